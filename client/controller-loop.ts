@@ -7,7 +7,6 @@
  */
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
-import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { retryAfterMsOf } from '../lib/loop.ts';
 import { fencedClient } from './client-interceptor.ts';
@@ -56,6 +55,7 @@ export class ControllerLoop {
   readonly #context: SharedContext;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #running = new Set<Cancellation>();
 
   constructor({ definition, queue, context }: ControllerLoopOptions) {
     this.#definition = definition;
@@ -68,6 +68,10 @@ export class ControllerLoop {
   /** Runs until the queue is shut down. `signal` aborts the reconciles in progress. */
   async run(signal: AbortSignal): Promise<void> {
     const { concurrency } = this.#definition.options;
+    const cancelAll = (): void => {
+      for (const each of this.#running) each.cancel(signal.reason);
+    };
+    signal.addEventListener('abort', cancelAll, { once: true });
     await Promise.all(Array.from({ length: concurrency }, () => this.#runWorker(signal)));
   }
 
@@ -83,7 +87,7 @@ export class ControllerLoop {
     this.metrics.total++;
     this.metrics.active++;
     try {
-      this.#onSuccess(key, await this.#reconcile(key, signal));
+      this.#onSuccess(key, await this.#reconcile(key));
     } catch (error) {
       if (!signal.aborted) this.#onError(key, error);
     } finally {
@@ -129,29 +133,57 @@ export class ControllerLoop {
   }
 
   /** Runs the reconcile function until it returns or times out. */
-  async #reconcile(key: string, parent: AbortSignal): Promise<Result | undefined> {
-    const limit = new LinkedAbort(parent);
+  async #reconcile(key: string): Promise<Result | undefined> {
+    const cancellation = new Cancellation();
     const timer = this.#clock.after(this.#definition.options.timeoutMs, () => {
       this.metrics.timeouts++;
-      limit.abort(new ApiError('Timeout', `reconcile of ${key} exceeded its time limit`));
+      cancellation.cancel(new ApiError('Timeout', `reconcile of ${key} exceeded its time limit`));
     });
-    const { signal } = limit;
-    const client = fencedClient(this.#context.client, () => signal.throwIfAborted());
+    const { cache, client, events, clock, random, logger } = this.#context;
+    this.#running.add(cancellation);
     try {
-      // A reconcile function may keep running after its timeout. That is harmless, because the API client
-      // that it was given rejects all writes after the timeout.
-      const work = this.#definition.reconcile(key, { ...this.#context, key, client, signal });
-      return (await Promise.race([work, rejectOnAbort(signal)])) ?? undefined;
+      const work = this.#definition.reconcile(key, {
+        key,
+        cache,
+        events,
+        clock,
+        random,
+        logger,
+        // A reconcile function may keep running after its timeout. That is harmless, because this client then
+        // rejects all writes.
+        client: fencedClient(client, () => cancellation.throwIfCancelled()),
+        get signal() {
+          return cancellation.signal;
+        },
+      });
+      return (await Promise.race([work, cancellation.rejection])) ?? undefined;
     } finally {
       timer.cancel();
-      limit.release();
+      this.#running.delete(cancellation);
     }
   }
 }
 
-function rejectOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_resolve, reject) => {
-    if (signal.aborted) reject(signal.reason);
-    else signal.addEventListener('abort', () => reject(signal.reason), { once: true });
+/** Cancels one reconcile. The AbortSignal is created on demand, because it costs more than most reconciles. */
+class Cancellation {
+  #reject: (reason: unknown) => void = () => {};
+  readonly rejection = new Promise<never>((_resolve, reject) => {
+    this.#reject = reject;
   });
+  #controller: AbortController | undefined;
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  cancel(reason: unknown): void {
+    this.#reject(reason);
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+  }
+
+  throwIfCancelled(): void {
+    this.#controller?.signal.throwIfAborted();
+  }
 }

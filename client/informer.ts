@@ -182,21 +182,19 @@ export class Informer<T extends KubeObject> {
   }
 
   #notify(handler: ChangeHandler<T>, change: Change<T>): void {
-    const report = (error: unknown): void => {
-      this.handlerErrors++;
-      const { plural } = this.resource;
-      this.#logger.error(
-        { err: error, resource: plural, key: keyOf(change.object) },
-        'an informer event handler threw an error',
-      );
-    };
     try {
       const result: unknown = handler(change);
       // A handler may be async. Catch its rejection, which would otherwise crash the process.
-      if (result instanceof Promise) result.catch(report);
+      if (result instanceof Promise) result.catch((error: unknown) => this.#report(error, change));
     } catch (error) {
-      report(error);
+      this.#report(error, change);
     }
+  }
+
+  #report(error: unknown, { object }: Change<T>): void {
+    this.handlerErrors++;
+    const fields = { err: error, resource: this.resource.plural, key: keyOf(object) };
+    this.#logger.error(fields, 'an informer event handler threw an error');
   }
 }
 

@@ -32,6 +32,8 @@ export interface ObjectReader<T extends KubeObject> {
    * unknown index.
    */
   by(index: string, value: string): T[];
+  /** Returns the number of objects that `by` would return, in constant time. */
+  count(index: string, value: string): number;
 }
 
 interface Index<T> {
@@ -80,48 +82,64 @@ export class ObjectCache<T extends KubeObject> implements ObjectReader<T> {
   }
 
   by(index: string, value: string): T[] {
+    const found: T[] = [];
+    const keys = this.#keysBy(index, value);
+    if (keys) for (const key of keys) found.push(this.#objects.get(key)!);
+    return found;
+  }
+
+  count(index: string, value: string): number {
+    return this.#keysBy(index, value)?.size ?? 0;
+  }
+
+  #keysBy(index: string, value: string): Set<string> | undefined {
     const entry = this.#indexes.get(index);
     if (!entry) throw new RangeError(`no index called ${JSON.stringify(index)}`);
-    const found: T[] = [];
-    for (const key of entry.keys.get(value) ?? []) found.push(this.#objects.get(key)!);
-    return found;
+    return entry.keys.get(value);
   }
 
   /** Adds an index and populates it from the cached objects. Replaces any index with the same name. */
   addIndex(name: string, valuesOf: IndexFunction<T>): void {
+    if (this.#indexes.get(name)?.valuesOf === valuesOf) return;
     const index: Index<T> = { valuesOf, keys: new Map() };
-    for (const [key, object] of this.#objects) insert(index, key, object);
+    for (const [key, object] of this.#objects) insert(index, key, valuesOf(object));
     this.#indexes.set(name, index);
   }
 
   /** Stores the object and returns the object that it replaced, if any. */
   set(object: T): T | undefined {
     const key = keyOf(object);
-    const previous = this.remove(key);
+    const previous = this.#objects.get(key);
     this.#objects.set(key, object);
-    for (const index of this.#indexes.values()) insert(index, key, object);
+    for (const index of this.#indexes.values()) {
+      const values = index.valuesOf(object);
+      const before = previous ? index.valuesOf(previous) : [];
+      if (values.length === before.length && values.every((value, at) => value === before[at])) continue;
+      withdraw(index, key, before);
+      insert(index, key, values);
+    }
     return previous;
   }
 
   remove(key: string): T | undefined {
     const previous = this.#objects.get(key);
     if (!previous) return undefined;
-    for (const index of this.#indexes.values()) withdraw(index, key, previous);
+    for (const index of this.#indexes.values()) withdraw(index, key, index.valuesOf(previous));
     this.#objects.delete(key);
     return previous;
   }
 }
 
-function insert<T>(index: Index<T>, key: string, object: T): void {
-  for (const value of index.valuesOf(object)) {
+function insert<T>(index: Index<T>, key: string, values: readonly string[]): void {
+  for (const value of values) {
     const keys = index.keys.get(value);
     if (keys) keys.add(key);
     else index.keys.set(value, new Set([key]));
   }
 }
 
-function withdraw<T>(index: Index<T>, key: string, object: T): void {
-  for (const value of index.valuesOf(object)) {
+function withdraw<T>(index: Index<T>, key: string, values: readonly string[]): void {
+  for (const value of values) {
     const keys = index.keys.get(value);
     if (keys?.delete(key) && keys.size === 0) index.keys.delete(value);
   }

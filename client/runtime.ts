@@ -71,7 +71,7 @@ export class ControllerRuntime {
     this.#random = random;
     this.#logger = logger;
     this.events = new EventRecorder({ ...options, clock, random, logger });
-    // Each running reconcile adds an abort listener, so disable the listener leak warning.
+    // Each controller adds an abort listener, so disable the listener leak warning.
     setMaxListeners(0, this.#abort.signal);
   }
 
@@ -106,7 +106,7 @@ export class ControllerRuntime {
     });
     for (const resource of definition.resources) this.informer(resource);
     const caches = this.#cachesOf(definition);
-    const enqueue = (key: string): void => queue.addAfter(key, definition.options.gatherMs);
+    const enqueue = (key: string): void => queue.gather(key, definition.options.gatherMs);
     for (const attach of definition.sources) attach(this, caches, enqueue);
     const context = {
       ...caches,
@@ -184,13 +184,17 @@ export class ControllerRuntime {
 
   #cachesOf({ name, resources }: ControllerDefinition): Caches {
     const readable = new Set(resources.map(({ apiVersion, plural }) => `${apiVersion}/${plural}`));
+    const known = new WeakMap<object, ObjectReader<KubeObject>>();
     return {
       cache: <T extends KubeObject>(resource: Resource<T>): ObjectReader<T> => {
+        const cache = known.get(resource);
+        if (cache) return cache as ObjectReader<T>;
         if (!readable.has(`${resource.apiVersion}/${resource.plural}`)) {
           throw new RangeError(
             `controller ${name} reads ${resource.plural} without declaring it: add .reads(${resource.kind}) to the controller's definition`,
           );
         }
+        known.set(resource, this.informer(resource).cache);
         return this.informer(resource).cache;
       },
     };

@@ -1,7 +1,7 @@
 /**
  * Shared informers that outlive the controllers that use them. A controller may stop and start again, for
- * example when it regains leadership or when the API server's set of kinds changes. It then reuses the
- * already filled caches instead of waiting for a full relist.
+ * example when it regains leadership. It then reuses the already filled caches instead of waiting for a full
+ * relist.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -32,16 +32,9 @@ export class SharedInformers {
     return new BorrowedInformer<T>(origin as unknown as Informer<T>, { ...this.#options, resource });
   }
 
-  /** Stops the informers of all kinds not in `resources`, such as kinds that the API no longer serves. */
-  async keepOnly(resources: readonly Resource<KubeObject>[]): Promise<void> {
-    const kept = new Set(resources.map(keyOf));
-    const gone = [...this.#informers].filter(([key]) => !kept.has(key));
-    for (const [key] of gone) this.#informers.delete(key);
-    await Promise.all(gone.map(([, informer]) => informer.stop()));
-  }
-
-  stop(): Promise<void> {
-    return this.keepOnly([]);
+  async stop(): Promise<void> {
+    await Promise.all([...this.#informers.values()].map((informer) => informer.stop()));
+    this.#informers.clear();
   }
 }
 

@@ -122,6 +122,11 @@ export class WorkQueue {
     this.#delayed.set(key, { dueMs, timer });
   }
 
+  /** Like `addAfter`, but does nothing if the key is queued, because its worker will see the latest state. */
+  gather(key: string, delayMs: number): void {
+    if (!this.#queued.has(key) && !this.#dirty.has(key)) this.addAfter(key, delayMs);
+  }
+
   /** Requeues the key with exponential backoff, based on the number of retries since the last `forget`. */
   retry(key: string, atLeastMs = 0): void {
     const failures = (this.#failures.get(key) ?? 0) + 1;

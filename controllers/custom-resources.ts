@@ -29,15 +29,3 @@ export function customResources(definitions: readonly CustomResourceDefinition[]
       ];
     });
 }
-
-/**
- * Returns a string that identifies a set of API resource types. Two sets with the same types get the same
- * string, regardless of order.
- */
-export function resourcesFingerprint(resources: readonly Resource<KubeObject>[]): string {
-  return JSON.stringify(
-    resources
-      .map(({ apiVersion, plural, kind, namespaced }) => [apiVersion, plural, kind, namespaced])
-      .sort(),
-  );
-}

@@ -1,18 +1,15 @@
 /**
- * Runs all controllers for one leadership term, until `signal` aborts. All controllers restart when a custom
- * resource type is added or removed, because the garbage collector must watch every kind. The informer caches
- * are retained across these restarts, and from one leadership term to the next.
+ * Runs all controllers for one leadership term, until `signal` aborts. The informer caches of built-in kinds
+ * are retained from one leadership term to the next.
  */
 
-import { builtinResources, CustomResourceDefinition } from '../api/kinds/resources.ts';
+import { builtinResources } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
 import type { ControllerDefinition } from '../client/controller.ts';
 import { ControllerRuntime } from '../client/runtime.ts';
 import type { SharedInformers } from '../client/shared-informers.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
-import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
-import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { alertDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
 import {
@@ -36,12 +33,13 @@ import type { CertificateOptions } from './certificates/obtain.ts';
 import { certificatesController } from './certificates/reconcile.ts';
 import { batchCronJobController, cronJobController } from './cron-job/reconcile.ts';
 import { cronWorkflowController } from './cron-workflow/reconcile.ts';
-import { customResources, resourcesFingerprint } from './custom-resources.ts';
 import { daemonSetController } from './daemon-set/reconcile.ts';
 import { deploymentController } from './deployment/reconcile.ts';
 import { disruptionController } from './disruption/reconcile.ts';
 import type { ControllerFilter } from './enabled-controllers.ts';
 import { endpointsController, jobEndpointsController } from './endpoints/reconcile.ts';
+import { CollectedKinds } from './garbage-collector/collected-kinds.ts';
+import { CustomKindCollector } from './garbage-collector/custom-kinds.ts';
 import { garbageCollectors } from './garbage-collector/garbage-collector.ts';
 import { gatewayController } from './gateway/reconcile.ts';
 import { jobSizeController } from './horizontal-autoscaler/job-size.ts';
@@ -117,7 +115,7 @@ const controllers = (
 ): ControllerDefinition[] => [
   jobController(),
   cronJobController,
-  batchJobController,
+  batchJobController(),
   batchCronJobController,
   deploymentController(),
   replicaSetController(),
@@ -239,68 +237,25 @@ export interface RunOptions {
 
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
 export async function runControllers(options: RunOptions): Promise<void> {
-  const { clock, random, logger, signal, machineProviders: directory } = options;
-  // Create ProviderCalls, which provisions machines for node pools, outside the loop that restarts the
-  // controllers. A restart then does not interrupt provisioning.
-  const calls = new ProviderCalls({ directory, signal });
-  const restartLoop = new Loop({
-    name: 'controllers',
-    step: (ended) => runUntilKindsChange(options, { calls, ended }),
-    intervalMs: 0,
-    backoff: { baseMs: 100, maxMs: 2_000 },
-    ...(clock ? { clock } : {}),
-    ...(random ? { random } : {}),
-    logger,
-  });
-  await new Promise<void>((resolve) => {
-    if (signal.aborted) return resolve();
-    signal.addEventListener('abort', () => resolve(), { once: true });
-    restartLoop.start();
-  });
-  await restartLoop.stop();
-}
-
-/** Runs the controllers until the set of custom resource types changes or the `ended` signal is aborted. */
-async function runUntilKindsChange(
-  options: RunOptions,
-  { calls, ended }: { calls: ProviderCalls; ended: AbortSignal },
-): Promise<void> {
-  const { client, component, logger, shared, clock = systemClock, random = systemRandom } = options;
-  const custom = customResources((await client.list(CustomResourceDefinition, { signal: ended })).items);
-  await shared?.keepOnly([...builtinResources, ...custom]);
-  const runtime = new ControllerRuntime({
-    client,
-    component,
-    logger,
-    clock,
-    random,
-    ...(shared ? { shared } : {}),
-  });
-  const { isChosen = () => true } = options;
-  const collectors = garbageCollectors([...builtinResources, ...custom]);
+  const { client, component, logger, shared, signal, clock = systemClock, random = systemRandom } = options;
+  if (signal.aborted) return;
+  const { isChosen = () => true, machineProviders: directory } = options;
+  const common = { client, logger, clock, random };
+  const runtime = new ControllerRuntime({ ...common, component, ...(shared ? { shared } : {}) });
+  const kinds = new CollectedKinds();
+  const customKinds = new CustomKindCollector(kinds, common);
+  const collectors = [...garbageCollectors(builtinResources, kinds), customKinds.controller()];
   const wanted = [
-    ...controllers(options, calls).filter(({ name }) => isChosen(name)),
+    ...controllers(options, new ProviderCalls({ directory, signal })).filter(({ name }) => isChosen(name)),
     ...(isChosen(garbageCollectorName) ? collectors : []),
   ];
   for (const definition of wanted) runtime.add(definition);
-  const life = new LinkedAbort(ended);
-  const definitions = runtime.informer(CustomResourceDefinition);
-  const checkKinds = (): void => {
-    const served = customResources(definitions.cache.list());
-    if (definitions.hasSynced && resourcesFingerprint(served) !== resourcesFingerprint(custom)) life.abort();
-  };
-  definitions.onChange(checkKinds);
-  definitions.whenSynced().then(checkKinds);
-  await runWithNodes(runtime, options, life.signal);
-  life.release();
+  await runWithNodes(runtime, options);
+  await customKinds.stop();
 }
 
-async function runWithNodes(
-  runtime: ControllerRuntime,
-  options: RunOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const { client, logger, clock = systemClock, isChosen = () => true } = options;
+async function runWithNodes(runtime: ControllerRuntime, options: RunOptions): Promise<void> {
+  const { client, logger, signal, clock = systemClock, isChosen = () => true } = options;
   if (!isChosen(nodeLifecycleName)) return runtime.run(signal);
   const nodes = new NodeLifecycle({
     client,

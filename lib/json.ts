@@ -15,3 +15,19 @@ export function copyJson<T>(value: T): T {
   for (const name in copy) if (typeof copy[name] === 'object') copy[name] = copyJson(copy[name]);
   return copy;
 }
+
+/** Returns whether two JSON values are equal, ignoring key order and undefined fields. */
+export function sameJson(left: unknown, right: unknown): boolean {
+  if (left === right) return true;
+  if (Array.isArray(left))
+    return (
+      Array.isArray(right) &&
+      left.length === right.length &&
+      left.every((item, at) => sameJson(item, right[at]))
+    );
+  if (!isJsonObject(left) || !isJsonObject(right)) return false;
+  for (const key in left)
+    if (!sameJson(left[key], Object.hasOwn(right, key) ? right[key] : undefined)) return false;
+  for (const key in right) if (right[key] !== undefined && !Object.hasOwn(left, key)) return false;
+  return true;
+}

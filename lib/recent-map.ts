@@ -12,6 +12,10 @@ export class RecentMap<K, V> {
     return this.#values.get(key);
   }
 
+  delete(key: K): void {
+    this.#values.delete(key);
+  }
+
   set(key: K, value: V): void {
     this.#values.delete(key);
     this.#values.set(key, value);

@@ -15,6 +15,7 @@ const stalledMs = 300_000;
 const container = { name: 'main', image: 'app:1', resources: { requests: { cpu: '10m', memory: '16Mi' } } };
 
 export interface Round {
+  client: Client;
   /** An empty namespace. */
   namespace: string;
   count: number;
@@ -30,8 +31,7 @@ export async function startObserver(client: Client): Promise<ControllerRuntime> 
 
 /** Creates Deployments with a Service each, changes their image, and deletes them. */
 export async function runDeployments(observer: ControllerRuntime, round: Round): Promise<void> {
-  const { client } = observer;
-  const { namespace, count } = round;
+  const { client, namespace, count } = round;
   const forEach = (work: (key: { namespace: string; name: string }) => Promise<unknown>): Promise<number> =>
     parallel(count, inFlight, (index) => work({ namespace, name: `web-${index}` }));
   await forEach(async (metadata) => {
@@ -82,9 +82,12 @@ async function rolledOut(
 }
 
 /** Creates Jobs of one Pod each, and waits until they are complete. */
-export async function runJobs(observer: ControllerRuntime, { namespace, count }: Round): Promise<void> {
+export async function runJobs(
+  observer: ControllerRuntime,
+  { client, namespace, count }: Round,
+): Promise<void> {
   await parallel(count, inFlight, (index) =>
-    observer.client.create(BatchJob, {
+    client.create(BatchJob, {
       metadata: { namespace, name: `short-${index}` },
       spec: { template: { spec: { restartPolicy: 'Never', containers: [container] } } },
     }),

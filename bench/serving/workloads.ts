@@ -9,6 +9,7 @@
 import { parseArgs } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease, Namespace } from '../../api/kinds/resources.ts';
+import type { Client } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { BenchCluster, createNodes, parallel } from '../kit/control-plane.ts';
@@ -25,14 +26,14 @@ import { replicas, runDeployments, runJobs, startObserver } from '../kit/workloa
 
 const components = ['API server', 'controllers', 'scheduler', 'etcd'];
 const warmUpShare = 0.1;
-/** A control plane that uses less CPU time than this in a second has finished its work. */
-const idleCpuMs = 100;
+/** A control plane that uses less CPU time than this in a second has finished its work. Profilers add some. */
+const idleCpuMs = process.env['GANTRY_PROFILES'] === undefined ? 80 : 350;
 
 interface System {
   name: string;
   /** The process names, in the order of `components`. */
   processes: readonly string[];
-  start(cell: BenchCluster, nodes: number): Promise<HttpClient>;
+  start(cell: BenchCluster, nodes: number): Promise<{ client: HttpClient; kubelet: Client }>;
 }
 
 const gantry: System = {
@@ -49,7 +50,8 @@ const gantry: System = {
     );
     cell.startPart('scheduler');
     cell.startPart('controllers');
-    return cell.client;
+    // An administrator may not remove a terminating Pod.
+    return { client: cell.client, kubelet: await cell.clientOf('controllers') };
   },
 };
 
@@ -60,7 +62,7 @@ const kubernetes: System = {
     const { client } = await startKubernetes(cell);
     await createNodes(client, nodes);
     startKubernetesControllers(cell);
-    return client;
+    return { client, kubelet: client };
   },
 };
 
@@ -114,15 +116,15 @@ export async function run(args: string[]): Promise<Table[]> {
 async function measure(system: System, scenarios: readonly Scenario[], nodes: number): Promise<Figures[]> {
   const cell = await BenchCluster.start('etcd');
   try {
-    const client = await system.start(cell, nodes);
-    const observer = await startObserver(client);
+    const { client, kubelet } = await system.start(cell, nodes);
+    const observer = await startObserver(kubelet);
     let rounds = 0;
     const round = async ({ run, count }: Scenario): Promise<Figures> => {
       const namespace = `round-${rounds++}`;
       await client.create(Namespace, { metadata: { name: namespace } });
       const before = { requests: await requestCounts(client), cpuMs: cpuMsOf(cell, system) };
       const startMs = performance.now();
-      await run(observer, { namespace, count });
+      await run(observer, { client, namespace, count });
       const seconds = (performance.now() - startMs) / 1000;
       await untilIdle(cell, system);
       const cpuMs = cpuMsOf(cell, system).map((ms, at) => (ms - before.cpuMs[at]!) / count);
@@ -149,9 +151,9 @@ function cpuMsOf(cell: BenchCluster, { processes }: System): number[] {
   return processes.map((name) => all.get(name) ?? 0);
 }
 
-/** Waits up to a minute for deferred work, such as writing events, so that it is counted too. */
+/** Waits up to 30 seconds for deferred work, such as writing events, so that it is counted too. */
 async function untilIdle(cell: BenchCluster, system: System): Promise<void> {
-  for (let seconds = 0; seconds < 60; seconds++) {
+  for (let seconds = 0; seconds < 30; seconds++) {
     const before = sum(cpuMsOf(cell, system));
     await sleep(systemClock, 1000);
     if (sum(cpuMsOf(cell, system)) - before < idleCpuMs) return;
@@ -174,7 +176,7 @@ function costTable({ title, count }: Scenario, figures: readonly Figures[]): Tab
       row('wall time, s', ({ seconds }) => seconds),
     ],
     notes: [
-      'One round after a warm-up round of a tenth of the size. A request that writes several objects counts once.',
+      'One round after a warm-up round of a tenth of the size. Each operation of a transaction counts as a request.',
       "The simulated kubelet's requests are counted, but not its own CPU time.",
     ],
   };

@@ -2,9 +2,9 @@
  * Builds the desired Gantry Job for a batch/v1 Job: copies the common fields and converts the pod template to
  * a task template. Pure functions.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { BatchJob, Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
 import { belongingTo, taskTemplateOf } from '../workloads/job-of.ts';
 
 type JobSpec = NonNullable<Draft<Job>['spec']>;
@@ -32,7 +32,7 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
 /** Returns the updated spec for an existing Gantry Job, or undefined if the job is already up to date. */
 export function changedJobSpec(batchJob: BatchJob, { spec }: Job): JobSpec | undefined {
   const wanted = { ...spec, ...mutableFields(batchJob) };
-  return isDeepStrictEqual(spec, withoutUnset(wanted)) ? undefined : (wanted as JobSpec);
+  return sameJson(spec, wanted) ? undefined : (wanted as JobSpec);
 }
 
 /**
@@ -51,8 +51,4 @@ function mutableFields({ spec }: BatchJob) {
     suspend,
     activeDeadlineSeconds: deadline,
   };
-}
-
-function withoutUnset(fields: object): object {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }

@@ -6,33 +6,52 @@
  * If a batch/v1 Job is suspended and has never started, its Gantry Job is not created yet. An external
  * queueing controller can therefore still change where the pods will run.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { BatchJob, Job, Node, Task } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
+import {
+  type ControllerDefinition,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../workloads/owned.ts';
 import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../workloads/pod-ownership.ts';
-import { allNodesSupportNetworks, ownersOfJob } from '../workloads/related-objects.ts';
+import { ProgressLimiter, sameConditionsHold } from '../workloads/progress-limiter.ts';
+import {
+  allNodesSupportNetworks,
+  networksIndex,
+  networksOf,
+  ownersOfJob,
+} from '../workloads/related-objects.ts';
 import { creationFailure, withReplicaFailure } from '../workloads/replica-failure.ts';
 import { workloadOptions } from '../workloads/workload-controller.ts';
+import { statusBody } from '../writes.ts';
 import { changedJobSpec, newJobSpec } from './desired-job.ts';
 import { batchJobStatus, eventsForStatusChange } from './status.ts';
 
 const defaultManagedBy = 'kubernetes.io/job-controller';
 
-export const batchJobController = controller(BatchJob)
-  .owns(Job)
-  .reads(Node)
-  .index(Task, madeForIndex, madeFor)
-  .watches(Task, ownersOfJob(BatchJob), affectsOwnership)
-  .options({ ...workloadOptions, name: 'batch-job' })
-  .reconcile(reconcileBatchJob);
+export function batchJobController(): ControllerDefinition {
+  const limiter = new ProgressLimiter();
+  return controller(BatchJob)
+    .owns(Job)
+    .index(Node, networksIndex, networksOf)
+    .index(Task, madeForIndex, madeFor)
+    .watches(Task, ownersOfJob(BatchJob), affectsOwnership)
+    .options({ ...workloadOptions, name: 'batch-job' })
+    .reconcile((batchJob, context) => reconcileBatchJob(batchJob, context, limiter));
+}
 
-async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext): Promise<Result | undefined> {
+async function reconcileBatchJob(
+  batchJob: BatchJob,
+  context: ReconcileContext,
+  limiter: ProgressLimiter,
+): Promise<Result | undefined> {
   const { cache, client, clock, events } = context;
   const { metadata, spec } = batchJob;
   if (metadata.deletionTimestamp !== undefined) return undefined;
@@ -40,13 +59,15 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
   const [job] = cache(Job).ownedBy(batchJob);
   let refusal: ApiError | undefined;
   if (!isFinished(batchJob)) {
-    const haveNetworks = allNodesSupportNetworks(cache(Node).list());
+    const haveNetworks = allNodesSupportNetworks(cache(Node));
     const wanted = job
       ? changedJobSpec(batchJob, job)
       : spec.suspend
         ? undefined
         : newJobSpec(batchJob, haveNetworks);
     if (wanted) ({ refusal } = await syncJob(batchJob, { job, spec: wanted }, { client, events }));
+    // The watch event of the new job triggers another reconcile, which writes the status.
+    if (wanted && !job && !refusal) return undefined;
     await syncPodOwnership(batchJob, job, context);
   }
   const status = withReplicaFailure(batchJobStatus(batchJob, job?.status ?? {}, clock.now()), {
@@ -54,11 +75,16 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
     message: creationFailure(job, refusal),
     nowMs: clock.now(),
   });
-  if (!isDeepStrictEqual(status, batchJob.status))
+  if (!sameJson(status, batchJob.status)) {
+    const isProgress =
+      !refusal && !isFinished(batchJob) && sameConditionsHold(batchJob.status.conditions, status.conditions);
+    const postponed = limiter.postpone(context, isProgress);
+    if (postponed) return postponed;
     await ignoringChanges(async () => {
-      await client.updateStatus(BatchJob, { ...batchJob, status });
+      await client.updateStatus(BatchJob, statusBody(batchJob, status));
       for (const event of eventsForStatusChange(status, batchJob.status)) events.record(batchJob, event);
     });
+  }
   if (refusal) throw refusal;
   const leftMs = lifetimeLeftMs({ ...batchJob, status }, clock.now());
   if (leftMs !== undefined && leftMs <= 0) await deleteJob(batchJob, client, BatchJob);

@@ -2,7 +2,6 @@
  * The Deployment controller. As in Kubernetes, it keeps a ReplicaSet for each revision and rolls out a change
  * by resizing them. It does not change pods or jobs; controllers/replica-set does.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Deployment, Job, ReplicaSet, Task } from '../../api/kinds/resources.ts';
@@ -18,12 +17,15 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
 import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';
-import { adoptersOf, claim } from '../workloads/adoption.ts';
+import { adoptersOf, claim, claimableBy, ownerlessIn, ownerlessIndex } from '../workloads/adoption.ts';
 import { selectorOf } from '../workloads/pod-ownership.ts';
+import { ProgressLimiter, sameConditionsHold } from '../workloads/progress-limiter.ts';
 import { withReplicaFailure } from '../workloads/replica-failure.ts';
 import { workloadOptions } from '../workloads/workload-controller.ts';
+import { statusBody } from '../writes.ts';
 import {
   asCurrent,
   currentReplicaSet,
@@ -54,23 +56,27 @@ const recreatingDeployment: KeyMapping<Task> = (task, caches) => {
   return deployment?.spec.strategy.type === 'Recreate' ? [keyOf(deployment)] : [];
 };
 
-export const deploymentController = (): ControllerDefinition =>
-  controller(Deployment)
+export function deploymentController(): ControllerDefinition {
+  const limiter = new ProgressLimiter();
+  return controller(Deployment)
     .owns(ReplicaSet)
     .owns(Job, ({ object }) => object.spec.queue !== undefined)
     .watches(ReplicaSet, adoptersOf(Deployment))
+    .index(ReplicaSet, ownerlessIndex, ownerlessIn)
     .index(Task, workloadIndex, workloadOfTask)
     .watches(Task, recreatingDeployment, hasTerminated)
     .options({ ...workloadOptions, name: 'deployment' })
-    .reconcile(reconcileDeployment);
+    .reconcile((deployment, context) => reconcileDeployment(deployment, context, limiter));
+}
 
 async function reconcileDeployment(
   deployment: Deployment,
   context: ReconcileContext,
+  limiter: ProgressLimiter,
 ): Promise<Result | undefined> {
   const { cache, client, clock } = context;
   if (deployment.metadata.deletionTimestamp !== undefined) return undefined;
-  const candidates = cache(ReplicaSet).list(deployment.metadata.namespace);
+  const candidates = claimableBy(deployment, cache(ReplicaSet));
   if (
     await claim({ resource: Deployment, object: deployment }, { resource: ReplicaSet, candidates }, context)
   )
@@ -88,10 +94,16 @@ async function reconcileDeployment(
     const { conditions: before } = deployment.status;
     status = withReplicaFailure(status, { before, message: refusal.message, nowMs: clock.now() });
   }
-  if (!isDeepStrictEqual(status, deployment.status))
-    await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
+  const isAtRest = deployment.spec.paused || isComplete(deployment, status);
+  if (!sameJson(status, deployment.status)) {
+    const isProgress =
+      !refusal && !isAtRest && sameConditionsHold(deployment.status.conditions, status.conditions);
+    const postponed = limiter.postpone(context, isProgress);
+    if (postponed) return postponed;
+    await ignoringChanges(() => client.updateStatus(Deployment, statusBody(deployment, status)));
+  }
   if (refusal) throw refusal;
-  if (deployment.spec.paused || isComplete(deployment, status))
+  if (isAtRest)
     for (const { metadata } of expiredReplicaSets(deployment, sets.old)) {
       const preconditions = { resourceVersion: metadata.resourceVersion ?? '' };
       await ignoringChanges(() => client.delete(ReplicaSet, metadata, { preconditions }));
@@ -137,7 +149,7 @@ async function updateRevision(
 ): Promise<boolean> {
   const wanted = asCurrent(deployment, current, old);
   const revision = String(revisionOf(wanted));
-  if (!isDeepStrictEqual(wanted, current)) await ignoringChanges(() => client.update(ReplicaSet, wanted));
+  if (!sameJson(wanted, current)) await ignoringChanges(() => client.update(ReplicaSet, wanted));
   else if (deployment.metadata.annotations?.[revisionAnnotation] !== revision) {
     const body = { metadata: { annotations: { [revisionAnnotation]: revision } } };
     await ignoringChanges(() => client.patch(Deployment, deployment.metadata, { type: 'merge', body }));
@@ -156,10 +168,11 @@ async function createReplicaSet(
   const draft = newReplicaSet(deployment, sets.old, replicas);
   const { namespace, name = '' } = draft.metadata;
   try {
-    await client.create(ReplicaSet, draft);
+    const revision = String(revisionOf(await client.create(ReplicaSet, draft)));
     recordScaling(deployment, { name, from: 0, to: replicas }, context);
-    const status = withCreatedReplicaSet(deployment, name, context.clock.now());
-    await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
+    const body = statusBody(deployment, withCreatedReplicaSet(deployment, name, context.clock.now()));
+    body.metadata.annotations = { ...body.metadata.annotations, [revisionAnnotation]: revision };
+    await ignoringChanges(() => client.updateStatus(Deployment, body));
   } catch (error) {
     if (isApiRejection(error)) {
       const refusal = asApiError(error);
@@ -191,7 +204,7 @@ async function resize(deployment: Deployment, sizes: Sizes, context: ReconcileCo
     const { metadata, spec } = set;
     const annotations = { ...metadata.annotations, ...sizeAnnotations(deployment) };
     const wanted = { ...set, metadata: { ...metadata, annotations }, spec: { ...spec, replicas } };
-    if (isDeepStrictEqual(wanted, set)) continue;
+    if (sameJson(wanted, set)) continue;
     hasChanged = true;
     // The remaining sizes were computed from a stale ReplicaSet.
     if (!(await isWritten(() => context.client.update(ReplicaSet, wanted)))) break;

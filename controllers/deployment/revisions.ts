@@ -4,11 +4,11 @@
  * rollout undo` read that annotation.
  */
 import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import type { Deployment, ReplicaSet } from '../../api/kinds/resources.ts';
 import { podHashLabel, revisionAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
 import { desiredReplicasAnnotation, maxReplicasAnnotation, sizeAnnotations } from './sizes.ts';
 
 /** Lists the revision numbers that a ReplicaSet had before the Deployment was rolled back to it. */
@@ -44,7 +44,7 @@ export function oldestFirst(sets: readonly ReplicaSet[]): ReplicaSet[] {
 /** Returns the ReplicaSet that has the Deployment's pod template, or the oldest one if there are several. */
 export function currentReplicaSet({ spec }: Deployment, sets: readonly ReplicaSet[]): ReplicaSet | undefined {
   const wanted = withoutHash(spec.template);
-  return oldestFirst(sets.filter((set) => isDeepStrictEqual(withoutHash(set.spec.template), wanted)))[0];
+  return oldestFirst(sets.filter((set) => sameJson(withoutHash(set.spec.template), wanted)))[0];
 }
 
 function withoutHash(template: Deployment['spec']['template']): unknown {

@@ -3,23 +3,35 @@
  * informational: components that evict tasks do not read it, and instead recompute the budget for each
  * eviction.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import { desiredConcurrency } from '../../api/kinds/jobs/job-state.ts';
 import { Job, PodDisruptionBudget, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import {
+  labelIndex,
+  labelKeysOf,
+  possiblySelected,
+  possiblySelecting,
+  selectorIndex,
+  selectorKeysOf,
+} from '../label-index.ts';
 import { decideStatus } from './decide.ts';
 
 const whenFactsChange: Predicate<Task> = (change) =>
-  change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
+  change.type !== 'updated' || !sameJson(factsOf(change.old), factsOf(change.object));
 
 const whenDesiredCountChanges: Predicate<Job> = (change) =>
   change.type !== 'updated' || desiredConcurrency(change.old) !== desiredConcurrency(change.object);
 
 export const disruptionController = controller(PodDisruptionBudget)
+  .index(Task, labelIndex, labelKeysOf)
+  .index(PodDisruptionBudget, selectorIndex, (budget) =>
+    selectorKeysOf(budget, budget.spec.selector?.matchLabels),
+  )
   .watches(Task, budgetsOver, whenFactsChange)
   .watches(Job, budgetsOfNamespace, whenDesiredCountChanges)
   .options({ name: 'disruption' })
@@ -31,7 +43,7 @@ function factsOf(task: Task): unknown {
 }
 
 function budgetsOver(task: Task, caches: Caches): string[] {
-  const budgets = caches.cache(PodDisruptionBudget).list(task.metadata.namespace);
+  const budgets = possiblySelecting(caches.cache(PodDisruptionBudget), task);
   return budgets.filter((budget) => coversLabels(budget, task.metadata.labels)).map(keyOf);
 }
 
@@ -44,11 +56,11 @@ async function reconcileBudget(
   { cache, client, clock }: Pick<ReconcileContext, 'cache' | 'client' | 'clock'>,
 ): Promise<undefined> {
   const { namespace } = budget.metadata;
-  const tasks = cache(Task)
-    .list(namespace)
-    .filter(({ metadata }) => coversLabels(budget, metadata.labels));
+  const tasks = possiblySelected(cache(Task), namespace, budget.spec.selector?.matchLabels).filter(
+    ({ metadata }) => coversLabels(budget, metadata.labels),
+  );
   const jobOf = ({ spec }: Task): Job | undefined => cache(Job).get(`${namespace}/${spec.job}`);
   const status = decideStatus(budget, { tasks, jobOf, nowMs: clock.now() });
-  if (isDeepStrictEqual(status, budget.status)) return;
+  if (sameJson(status, budget.status)) return;
   await ignoringChanges(() => client.updateStatus(PodDisruptionBudget, { ...budget, status }));
 }

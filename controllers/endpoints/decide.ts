@@ -8,10 +8,10 @@
  * request therefore cannot produce a duplicate slice.
  */
 import { createHash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import type { EndpointSlice } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
+import { sameJson } from '../../lib/json.ts';
 import type { EndpointGroup } from './desired-endpoints.ts';
 
 export const maxEndpointsPerSlice = 100;
@@ -39,8 +39,8 @@ export interface SliceOwner {
 }
 
 /**
- * Returns the actions that bring the EndpointSlices of `owner` to the desired state. `slices` holds all
- * EndpointSlices in the namespace. Slices that belonged to an earlier object with the same name as `owner`
+ * Returns the actions that bring the EndpointSlices of `owner` to the desired state. `slices` must include
+ * those with the owner's labels or name prefix. Slices that belonged to an earlier object with the same name as `owner`
  * are deleted. Deletions come last, so that no endpoint is temporarily missing.
  */
 export function decideEndpoints(
@@ -53,7 +53,7 @@ export function decideEndpoints(
   const used = new Set<EndpointSlice>();
   const actions = groups.flatMap((group) => {
     const fitting = own.filter(
-      ({ addressType, ports }) => addressType === group.addressType && isDeepStrictEqual(ports, group.ports),
+      ({ addressType, ports }) => addressType === group.addressType && sameJson(ports, group.ports),
     );
     for (const slice of fitting) used.add(slice);
     return decideGroup(group, fitting, sliceNames(owner, group, slices));
@@ -137,11 +137,11 @@ function* sliceNames(
 function actionOf({ slice, name, endpoints }: Draft, { addressType, ports }: EndpointGroup): Action[] {
   if (!slice) return [{ do: 'create', name, addressType, ports, endpoints }];
   if (endpoints.length === 0) return [{ do: 'delete', slice }];
-  return isDeepStrictEqual(slice.endpoints, endpoints) ? [] : [{ do: 'update', slice, endpoints }];
+  return sameJson(slice.endpoints, endpoints) ? [] : [{ do: 'update', slice, endpoints }];
 }
 
 function isChanged({ slice, endpoints }: Draft): boolean {
-  return slice !== undefined && !isDeepStrictEqual(slice.endpoints, endpoints);
+  return slice !== undefined && !sameJson(slice.endpoints, endpoints);
 }
 
 function identityOf({ targetRef, addresses }: Endpoint): string {

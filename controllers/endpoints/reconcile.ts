@@ -3,7 +3,6 @@
  * `decideEndpoints`. Service slices work as in Kubernetes. Job slices provide the DNS names of individual
  * tasks.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { isMarkedLeaving } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -19,7 +18,22 @@ import { taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
-import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  generationChanged,
+  type Predicate,
+  type ReconcileContext,
+} from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
+import {
+  labelIndex,
+  labelKeysOf,
+  possiblySelected,
+  possiblySelecting,
+  selectorIndex,
+  selectorKeysOf,
+} from '../label-index.ts';
 import { decideEndpoints } from './decide.ts';
 import {
   desiredEndpointGroups,
@@ -32,7 +46,7 @@ import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
 
 const whenEndpointFieldsChange: Predicate<Task> = (change) =>
-  change.type !== 'updated' || !isDeepStrictEqual(endpointFields(change.old), endpointFields(change.object));
+  change.type !== 'updated' || !sameJson(endpointFields(change.old), endpointFields(change.object));
 
 /**
  * How long to batch changes. A reconcile reads all tasks of the Service or job, and many of them may change
@@ -40,24 +54,44 @@ const whenEndpointFieldsChange: Predicate<Task> = (change) =>
  */
 const gatherMs = 50;
 const bySharedNode = 'node whose network it uses';
+const byPrefix = 'name prefix';
+const concurrency = 16;
 
 export const endpointsController = controller(Service)
   .owns(EndpointSlice)
   .watches(Task, affectedServices, whenEndpointFieldsChange)
   .index(Task, bySharedNode, sharedNodeOf)
+  .index(Task, labelIndex, labelKeysOf)
+  .index(Service, selectorIndex, (service) => selectorKeysOf(service, service.spec.selector))
+  .index(EndpointSlice, byPrefix, prefixesOf)
   .watches(
     Endpoints,
     (endpoints) => [keyOf(endpoints)],
     ({ object }) => isUserManaged(object.metadata),
   )
-  .options({ name: 'endpoints', gatherMs })
+  .options({ name: 'endpoints', gatherMs, concurrency })
   .reconcile(reconcileService);
 
 export const jobEndpointsController = controller(Job)
+  .when((change) => generationChanged(change) || change.object.spec.distributed !== undefined)
   .owns(EndpointSlice)
-  .owns(Task, whenEndpointFieldsChange)
-  .options({ name: 'job-endpoints', gatherMs })
+  .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
+  .index(EndpointSlice, byPrefix, prefixesOf)
+  .options({ name: 'job-endpoints', gatherMs, concurrency })
   .reconcile(reconcileJob);
+
+/** Indexes a slice by the prefix of its name, and by that of the Service or job that its labels name. */
+function prefixesOf({ metadata: { namespace, name, labels = {} } }: EndpointSlice): string[] {
+  const job = labels[jobNameLabel];
+  return [/^(.+)-[\da-f]{8}-\d+$/.exec(name)?.[1], labels[serviceNameLabel], job && `${job}.tasks`]
+    .filter((prefix) => prefix !== undefined)
+    .map((prefix) => `${namespace}/${prefix}`);
+}
+
+function jobWithTaskNames(task: Task, { cache }: Caches): string[] {
+  const job = cache(Job).get(`${task.metadata.namespace}/${controllerOf(task)?.name}`);
+  return job && hasTaskNames(job) ? [keyOf(job)] : [];
+}
 
 /**
  * Returns the Services whose endpoints may change when this task changes. The result includes the Services
@@ -77,7 +111,7 @@ function neighboursOf({ spec }: Task, caches: Caches): readonly Task[] {
 }
 
 function servicesOf(task: Task, caches: Caches): string[] {
-  const services = caches.cache(Service).list(task.metadata.namespace);
+  const services = possiblySelecting(caches.cache(Service), task);
   return services.filter((service) => isMember(service, task)).map(keyOf);
 }
 
@@ -103,20 +137,20 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   if (deletionTimestamp !== undefined) return;
   const labels = { [serviceNameLabel]: name, [managedByLabel]: endpointsManager };
   const written = cache(Endpoints).get(keyOf(service));
-  const isLeft =
-    Object.keys(service.spec.selector ?? {}).length === 0 && written && isUserManaged(written.metadata);
+  const { selector = {} } = service.spec;
+  const hasSelector = Object.keys(selector).length > 0;
+  const tasks = hasSelector ? possiblySelected(cache(Task), namespace, selector) : [];
+  const isLeft = !hasSelector && written && isUserManaged(written.metadata);
   let problem: string | undefined;
   const mayPublish = (task: Task, port: EndpointPort): boolean => {
     if (!isForeignPort(task, port, () => neighboursOf(task, { cache }))) return true;
     problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is left out of the Service's endpoints: the task uses the host network of node ${task.spec.nodeName}, where that port belongs to a task in another namespace. Declare the port in the container, so that the task is scheduled to a node where the port is free, or set hostNetwork: false`;
     return false;
   };
-  const groups = isLeft
-    ? manualEndpointGroups(written)
-    : desiredEndpointGroups(service, cache(Task).list(namespace), mayPublish);
+  const groups = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
   if (problem !== undefined)
     events.record(service, { type: 'Warning', reason: 'ForeignPort', message: problem });
-  const slices = cache(EndpointSlice).list(namespace);
+  const slices = cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`);
   const actions = decideEndpoints({ uid, prefix: name, labels }, groups, slices);
   await writeSlices({ client, owner: service, labels }, actions);
 }
@@ -141,7 +175,7 @@ async function reconcileJob(job: Job, { cache, client }: Context): Promise<undef
   const tasks = hasTaskNames(job) ? cache(Task).ownedBy(job) : [];
   const own = tasks.filter((task) => controllerOf(task)?.uid === uid);
   const groups = job.spec.distributed ? memberEndpointGroups(own) : desiredJobEndpointGroups(own);
-  const slices = cache(EndpointSlice).list(namespace);
+  const slices = cache(EndpointSlice).by(byPrefix, `${namespace}/${name}.tasks`);
   const actions = decideEndpoints({ uid, prefix: `${name}.tasks`, labels }, groups, slices);
   await writeSlices({ client, owner: job, labels }, actions);
 }

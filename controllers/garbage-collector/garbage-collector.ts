@@ -1,24 +1,14 @@
 /**
  * The garbage collector deletes objects whose owners no longer exist. It also implements foreground and
- * orphan deletion. There is one controller per kind. An object is enqueued in these cases:
- * - Its own ownership metadata changes.
- * - One of its owners is deleted.
- * - It is terminating, and one of its dependents changes.
+ * orphan deletion. There is one controller per built-in kind, and one for all custom kinds (custom-kinds.ts).
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import {
-  type Caches,
-  type ControllerDefinition,
-  controller,
-  type ReconcileContext,
-  type Result,
-  type Source,
-} from '../../client/controller.ts';
-import type { Change } from '../../client/informer.ts';
+import { type ControllerDefinition, controller, type Result, type Source } from '../../client/controller.ts';
 import { markPodsOrphaned } from '../workloads/orphaning.ts';
+import { CollectedKinds } from './collected-kinds.ts';
 import {
   blockingFinalizer,
   type CollectionAction,
@@ -30,119 +20,61 @@ import {
   withoutFinalizer,
   withoutOwner,
 } from './decide.ts';
-import { keyOfOwner, OwnerLookup, resourceOf } from './owner-lookup.ts';
+import { isOwnedBy, ownerStateOf } from './owner-lookup.ts';
 
-/**
- * Returns one garbage collection controller per kind. `resources` must include every kind that can be an
- * owner or a dependent.
- */
-export function garbageCollectors(resources: readonly Resource<KubeObject>[]): ControllerDefinition[] {
+export const collectorConcurrency = 16;
+
+/** Returns one garbage collection controller per kind. Each adds its kind to `kinds`. */
+export function garbageCollectors(
+  resources: readonly Resource<KubeObject>[],
+  kinds = new CollectedKinds(),
+): ControllerDefinition[] {
   // Events and Uploads have no owners and expire automatically. Caching them would only cost memory.
   const excluded = ['/Event', 'gantry.dev/Upload'];
-  const collected = resources.filter(({ kind, group }) => !excluded.includes(`${group}/${kind}`));
-  const owners = new OwnerLookup(collected);
-  const queues: Collector['queues'] = new Map();
-  return collected.map((resource) => collectorOf({ resource, owners, collected, queues }));
+  return resources
+    .filter(({ kind, group }) => !excluded.includes(`${group}/${kind}`))
+    .map((resource) => collectorOf(resource, kinds));
 }
 
-interface Collector {
-  resource: Resource<KubeObject>;
-  owners: OwnerLookup;
-  /** Every kind that can be an owner or a dependent. */
-  collected: readonly Resource<KubeObject>[];
-  /**
-   * Maps each kind to the function that enqueues an object in that kind's garbage collection controller. Each
-   * controller watches only its own kind. It uses this map to enqueue owners and dependents of other kinds.
-   */
-  queues: Map<Resource<KubeObject>, (key: string) => void>;
-}
-
-function collectorOf(collector: Collector): ControllerDefinition {
-  const { resource, owners, collected, queues } = collector;
+function collectorOf(resource: Resource<KubeObject>, kinds: CollectedKinds): ControllerDefinition {
   const definition = controller(resource)
-    .options({ name: `garbage-collector-${resource.plural}`, concurrency: 8 })
-    .reconcile((object, context) => collect(object, { ...collector, context }));
-  const forgetOnList: Source = (informers) => informers.informer(resource).onList(() => owners.forget());
-  const enqueueRelated: Source = (informers, caches, enqueue) => {
-    queues.set(resource, enqueue);
-    informers.informer(resource).onChange((change) => {
-      if (!concernsOwnership(change)) return;
-      if (change.type === 'deleted') enqueueDependents(change.object, collector, caches);
-      else enqueue(keyOf(change.object));
-      if (change.type === 'updated') enqueueTerminatingOwners(change.old, collector, caches);
-      enqueueTerminatingOwners(change.object, collector, caches);
-    });
-  };
-  return { ...definition, sources: [forgetOnList, enqueueRelated], resources: collected };
+    .options({ name: `garbage-collector-${resource.plural}`, concurrency: collectorConcurrency })
+    .reconcile((object, { client }) => collect(object, { resource, kinds, client }));
+  const source: Source = (informers, _caches, enqueue) => kinds.add(informers.informer(resource), enqueue);
+  return { ...definition, sources: [source] };
 }
 
-function enqueueDependents(owner: KubeObject, { collected, queues }: Collector, caches: Caches): void {
-  for (const resource of collected)
-    for (const child of caches.cache(resource).ownedBy(owner)) queues.get(resource)?.(keyOf(child));
-}
-
-/**
- * Enqueues each terminating owner of `child`, because the owner's deletion may be waiting for this child.
- * Owners that are not terminating are skipped. If such an owner is deleted later, the watch event for that
- * deletion enqueues it.
- */
-function enqueueTerminatingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
-  for (const owner of child.metadata.ownerReferences ?? []) {
-    const resource = resourceOf(owner, collected);
-    if (!resource) continue;
-    const key = keyOf({ metadata: keyOfOwner(owner, resource, child) });
-    if (caches.cache(resource).get(key)?.metadata.deletionTimestamp !== undefined)
-      queues.get(resource)?.(key);
-  }
-}
-
-/**
- * Returns whether a change affects garbage collection. Most updates are heartbeats and status reports, which
- * do not.
- */
-function concernsOwnership(change: Change<KubeObject>): boolean {
-  return change.type !== 'updated' || ownership(change.old) !== ownership(change.object);
-}
-
-/**
- * Serializes the object's deletionTimestamp, finalizers and ownerReferences to one string, so that two
- * versions of the object are cheap to compare.
- */
-function ownership({ metadata }: KubeObject): string {
-  const { deletionTimestamp, finalizers, ownerReferences } = metadata;
-  return JSON.stringify([deletionTimestamp, finalizers, ownerReferences]);
-}
-
-interface Collection extends Collector {
-  context: ReconcileContext;
+interface Collection {
+  /** The kind of the object that is being collected. */
+  resource: Resource<KubeObject>;
+  kinds: CollectedKinds;
+  client: Client;
 }
 
 /** The delay before retrying after a write conflict, which gives the cache time to catch up. */
 const retryMs = 50;
 
-async function collect(object: KubeObject, collection: Collection): Promise<Result | undefined> {
+export async function collect(object: KubeObject, collection: Collection): Promise<Result | undefined> {
   const finalizer = blockingFinalizer(object);
   try {
-    if (finalizer === orphanFinalizer) await markPodsOrphaned(object, collection.context.client);
+    if (finalizer === orphanFinalizer) await markPodsOrphaned(object, collection.client);
     const action = finalizer
       ? await evaluateOwner(object, finalizer, collection)
       : await evaluateDependent(object, collection);
     await applyAction(action, object, collection);
-    return undefined;
+    // The kind of an owner may be defined later, so look again, with backoff.
+    const isUndecided = object.metadata.ownerReferences?.some((owner) => !collection.kinds.resourceOf(owner));
+    return isUndecided ? { requeueAfterMs: 0 } : undefined;
   } catch (error) {
     if (hasReason(error, 'Conflict')) return { requeueAfterMs: retryMs };
     throw error;
   }
 }
 
-async function evaluateDependent(
-  object: KubeObject,
-  { owners, context }: Collection,
-): Promise<CollectionAction> {
+async function evaluateDependent(object: KubeObject, collection: Collection): Promise<CollectionAction> {
   const states = new Map<string, OwnerState>();
-  const lookup = { client: context.client, caches: context };
   for (const owner of object.metadata.ownerReferences ?? []) {
-    const state = await owners.stateOf(owner, object, lookup);
+    const state = await ownerStateOf(owner, object, collection);
     states.set(owner.uid, state);
   }
   return decideChild(object, ({ uid }) => states.get(uid) ?? 'unknown');
@@ -165,7 +97,7 @@ async function evaluateOwner(
       dependents.filter((dependent) => !isInOwnershipCycle(dependent, object, collection)),
       uid,
     );
-  const action = decide(cachedDependents(object, collection));
+  const action = decide(collection.kinds.cachedDependents(object));
   if (action.type !== 'release') return action;
   return decide(await liveDependents(object, collection));
 }
@@ -174,24 +106,16 @@ async function evaluateOwner(
  * Detects an ownership cycle. Two objects under foreground deletion that own each other, directly or
  * indirectly, would otherwise wait for each other forever.
  */
-function isInOwnershipCycle(
-  dependent: KubeObject,
-  owner: KubeObject,
-  { owners, context }: Collection,
-): boolean {
-  return blockingFinalizer(dependent) === foregroundFinalizer && owners.isOwnedBy(owner, dependent, context);
-}
-
-function cachedDependents(owner: KubeObject, { collected, context }: Collection): KubeObject[] {
-  return collected.flatMap((resource) => context.cache(resource).ownedBy(owner));
+function isInOwnershipCycle(dependent: KubeObject, owner: KubeObject, { kinds }: Collection): boolean {
+  return blockingFinalizer(dependent) === foregroundFinalizer && isOwnedBy(owner, dependent, kinds);
 }
 
 async function liveDependents(
   { metadata }: KubeObject,
-  { collected, context: { client } }: Collection,
+  { kinds, client }: Collection,
 ): Promise<KubeObject[]> {
   const { namespace, uid } = metadata;
-  const reachable = collected.filter((resource) => resource.namespaced || namespace === undefined);
+  const reachable = kinds.resources.filter((resource) => resource.namespaced || namespace === undefined);
   const lists = await Promise.all(
     reachable.map((resource) => client.list(resource, namespace === undefined ? {} : { namespace })),
   );
@@ -205,9 +129,8 @@ async function applyAction(
   object: KubeObject,
   collection: Collection,
 ): Promise<void> {
-  const { resource, collected, context } = collection;
-  const { client } = context;
-  const forEachDependent = forEachOf(collected);
+  const { resource, kinds, client } = collection;
+  const forEachDependent = forEachOf(kinds);
   switch (action.type) {
     case 'keep':
       return;
@@ -237,10 +160,10 @@ async function applyAction(
 
 type Act = (resource: Resource<KubeObject>, child: KubeObject) => Promise<void>;
 
-function forEachOf(collected: readonly Resource<KubeObject>[]) {
+function forEachOf(kinds: CollectedKinds) {
   return async (dependents: readonly KubeObject[], act: Act): Promise<void> => {
     for (const child of dependents) {
-      const resource = resourceOf(child, collected);
+      const resource = kinds.resourceOf(child);
       if (resource) await ignoreNotFound(() => act(resource, child));
     }
   };
@@ -257,13 +180,13 @@ async function deleteOrDetachDependent(
   owner: KubeObject,
   collection: Collection,
 ): Promise<void> {
-  const { client } = collection.context;
+  const { client, kinds } = collection;
   const rest = withoutOwner(child, owner.metadata.uid ?? '');
   if (rest.metadata.ownerReferences && (await evaluateDependent(rest, collection)).type !== 'delete') {
     await client.update(kind, rest);
     return;
   }
-  const isOwner = cachedDependents(child, collection).length > 0;
+  const isOwner = kinds.cachedDependents(child).length > 0;
   await deleteObject(kind, child, client, isOwner ? 'Foreground' : 'Background');
 }
 

@@ -48,6 +48,10 @@ class AutoscalingState {
   }
 }
 
+const usesScale: Predicate<Job> = (change) =>
+  change.object.spec.scale !== undefined ||
+  (change.type === 'updated' && change.old.spec.scale !== undefined);
+
 const isDemanded: Predicate<Job> = (change) =>
   change.type === 'updated' &&
   change.object.status.scale?.lastDemandTime !== change.old.status.scale?.lastDemandTime;
@@ -55,7 +59,7 @@ const isDemanded: Predicate<Job> = (change) =>
 export function jobSizeController(): ControllerDefinition {
   const memory = new AutoscalingState();
   return controller(Job)
-    .when((change) => generationChanged(change) || isDemanded(change))
+    .when((change) => usesScale(change) && (generationChanged(change) || isDemanded(change)))
     .reads(Task)
     .reads(Service)
     .reads(CustomResourceDefinition)

@@ -12,15 +12,18 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, generationChanged } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
+const scalableToZeroIndex = 'scalable to zero';
+
 export const scaleFromZeroController = controller(Service)
+  .index(Job, scalableToZeroIndex, (job) => (canScaleToZero(job) ? [job.metadata.namespace ?? ''] : []))
   .watches(Job, servicesOf, generationChanged)
   .options({ name: 'waking' })
   .reconcile(async (service, { cache, client }) => {
     const { namespace, name, annotations = {}, deletionTimestamp } = service.metadata;
     if (deletionTimestamp !== undefined) return;
     const sleepers = cache(Job)
-      .list(namespace)
-      .filter((job) => canScaleToZero(job) && !job.metadata.deletionTimestamp && canWake(service, job))
+      .by(scalableToZeroIndex, namespace ?? '')
+      .filter((job) => !job.metadata.deletionTimestamp && canWake(service, job))
       .map(({ metadata }) => metadata.name);
     const wanted = sleepers.length === 0 ? undefined : sleepers.sort().join(',');
     if (annotations[wakesAnnotation] === wanted) return;

@@ -23,15 +23,18 @@ import { canaryTrafficAnnotation, shareText } from './canary-shares.ts';
 const whenShareChanges: Predicate<Job> = (change) =>
   shareOf(change.object) !== (change.type === 'updated' ? shareOf(change.old) : undefined);
 
+const canaryIndex = 'canary traffic';
+
 export const canaryTrafficController = controller(Service)
+  .index(Job, canaryIndex, (job) => (shareOf(job) ? [job.metadata.namespace ?? ''] : []))
   .watches(Job, servicesOf, whenShareChanges)
   .options({ name: 'canary-traffic' })
   .reconcile(async (service, { cache, client }) => {
     const { namespace, name, annotations = {}, deletionTimestamp } = service.metadata;
     if (deletionTimestamp !== undefined) return;
     const jobs = cache(Job)
-      .list(namespace)
-      .filter((job) => !job.metadata.deletionTimestamp && shareOf(job) && selectsJob(service, job));
+      .by(canaryIndex, namespace ?? '')
+      .filter((job) => !job.metadata.deletionTimestamp && selectsJob(service, job));
     const wanted = jobs.length === 0 ? undefined : jobs.map(shareOf).sort().join(',');
     if (annotations[canaryTrafficAnnotation] === wanted) return;
     const body = { metadata: { annotations: { [canaryTrafficAnnotation]: wanted ?? null } } };

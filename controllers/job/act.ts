@@ -14,7 +14,7 @@ import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../client/client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { type Events, withReplicaSetEvents } from '../workloads/owner-events.ts';
+import { type Events, taskEvents } from '../workloads/owner-events.ts';
 import { statusWrite } from '../writes.ts';
 import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
@@ -49,12 +49,31 @@ const createsAtOnce = 100;
  * AtMostOnce tasks also writes its status. Throws the first error after in-flight requests have finished.
  */
 export async function act(job: Job, { actions, status }: JobDecision, context: ActContext): Promise<Job> {
+  const ofJob = { client: context.client, events: taskEvents(context.events, job) };
   const written = job.spec.update.replicaSets
     ? await changeReplicaSets(job, { actions, status }, context)
-    : await changeTasks(job, { actions, status }, context);
+    : await changeTasks(job, { actions, status }, ofJob);
   if (actions.some(({ type }) => type === 'deleteJob')) await deleteJob(job, context.client, Job);
-  for (const action of actions) if (action.type === 'revert') await revert(job, action, context);
+  for (const action of actions) if (action.type === 'revert') await revert(job, action, ofJob);
   return written ?? job;
+}
+
+/** Creates a new job's tasks and writes its first status in one transaction. Returns the written job. */
+export async function startJob(
+  job: Job,
+  { actions, status }: JobDecision,
+  context: ActContext,
+): Promise<Job> {
+  const [set] = job.spec.update.replicaSets ?? [];
+  const source = set ? jobOfReplicaSet(job, set) : job;
+  const creations = actions.filter((action) => action.type === 'create');
+  const [written] = await context.client.transact([
+    statusWrite(Job, job, status),
+    ...creations.map((action) => creationOf(source, action)),
+  ]);
+  const names = creations.map(({ index, attempt }) => taskName(job, index, attempt));
+  report(job, { reason: 'SuccessfulCreate', verb: 'Created', names }, taskEvents(context.events, job, set));
+  return written as Job;
 }
 
 async function changeTasks(
@@ -85,7 +104,7 @@ async function changeReplicaSets(
     const name = action.type === 'create' ? action.replicaSet : workloadNameOf(action.task);
     const group = groups.get(name) ?? {
       actions: [],
-      events: withReplicaSetEvents(
+      events: taskEvents(
         events,
         job,
         replicaSetNamed(job, name) ??

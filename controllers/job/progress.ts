@@ -109,13 +109,18 @@ function madeProgress(job: Job, counts: Counts): boolean {
   );
 }
 
+/** Returns whether the rollout is neither complete, stuck nor waiting. */
+export function isUpdating({ conditions }: Job['status']): boolean {
+  return conditionOf(conditions, type)?.reason === updatingReason;
+}
+
 /**
  * Returns the time at which the job's rollout will exceed its progress deadline, assuming that it makes no
  * further progress. Returns undefined if no rollout is in progress.
  */
 export function stuckAtMs(job: Job): number | undefined {
-  const { lastProgressTime, conditions } = job.status;
-  const isUnderway = conditionOf(conditions, type)?.reason === updatingReason && mayProgress(job);
+  const { lastProgressTime } = job.status;
+  const isUnderway = isUpdating(job.status) && mayProgress(job);
   if (!isUnderway || lastProgressTime === undefined) return undefined;
   return Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
 }

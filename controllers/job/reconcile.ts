@@ -4,15 +4,16 @@
  *
  * The cache may be stale, so the controller uses it only to detect that there may be work to do. The
  * controller then reads the job and its tasks from the API server, and decides again. Stale data therefore
- * never causes it to create a duplicate task or delete the wrong task. No essential state is held between
- * reconciles, so a crash between two writes only causes a delay.
+ * never causes it to create a duplicate task or delete the wrong task. cached-actions.ts describes two
+ * exceptions that need no read. No essential state is held between reconciles, so a crash between two writes
+ * only causes a delay.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, Job, Node, PersistentVolumeClaim, Secret, Task } from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
+import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import {
   type ControllerDefinition,
@@ -20,13 +21,18 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
+import { labelIndex, labelKeysOf, possiblySelected } from '../label-index.ts';
 import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
-import { act } from './act.ts';
+import { ProgressLimiter, sameConditionsHold, sooner } from '../workloads/progress-limiter.ts';
+import { statusBody } from '../writes.ts';
+import { act, startJob } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
 import { awaitedIndex, awaitedKeysOf, syncRelease, waitingJobsOf } from './after/sync-release.ts';
 import { withIndexVariables } from './batch/index-env.ts';
 import { saveOutputs } from './batch/job-outputs.ts';
 import { requirePreviousRunEnded } from './batch/previous-run.ts';
+import { ExpectedTasks, isFirstStep, isPlainWorkload, type JobAndTasks } from './cached-actions.ts';
 import { expandClaims, syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
 import {
@@ -36,18 +42,28 @@ import {
   settingIndex,
   settingKeysOf,
 } from './follow-settings.ts';
+import { kstatusTypes } from './kstatus.ts';
 import { affectsPlacement, jobsPerNode, typeIndex, typeOf } from './node-watch.ts';
 import type { JobDecision } from './plan.ts';
+import { isUpdating } from './progress.ts';
 import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
 
 const followAgainMs = 30_000;
 
+/** What the controller remembers between reconciles, only to save requests. */
+export class JobMemory {
+  readonly pacer = new ReconcilePacer();
+  readonly limiter = new ProgressLimiter();
+  readonly expectedTasks = new ExpectedTasks();
+}
+
 export function jobController(): ControllerDefinition {
-  const pacer = new ReconcilePacer();
+  const memory = new JobMemory();
   const recent = new RecentSettings();
   return controller(Job)
     .owns(Task)
+    .index(Task, labelIndex, labelKeysOf)
     .index(Job, typeIndex, typeOf)
     .watches(Node, jobsPerNode, affectsPlacement)
     .index(Job, settingIndex, settingKeysOf)
@@ -56,12 +72,12 @@ export function jobController(): ControllerDefinition {
     .index(Job, awaitedIndex, awaitedKeysOf)
     .watches(Job, waitingJobsOf)
     .reads(PersistentVolumeClaim)
-    .options({ name: 'job', concurrency: 8 })
+    .options({ name: 'job', concurrency: 16 })
     .reconcile(async (job, context) => {
       const followed = await follow(job, context, recent);
       // If the job was just updated, stop here. The watch event for that update triggers another reconcile.
       if (followed === 'written' || (await syncRelease(job, context))) return undefined;
-      const result = await reconcileJob(job, context, pacer);
+      const result = await reconcileJob(job, context, memory);
       return sooner(result, followed);
     });
 }
@@ -89,28 +105,27 @@ async function follow(
   }
 }
 
-function sooner(one: Result | undefined, other: Result | undefined): Result | undefined {
-  if (!one || !other) return one ?? other;
-  return one.requeueAfterMs < other.requeueAfterMs ? one : other;
-}
-
 export async function reconcileJob(
   job: Job,
   context: ReconcileContext,
-  pacer: ReconcilePacer,
+  memory: JobMemory,
 ): Promise<Result | undefined> {
-  const { clock, key } = context;
+  const { cache, client, clock, events, key } = context;
+  const { pacer } = memory;
   const pauseMs = pacer.pauseMs(key, clock.monotonicMs(), job.metadata.resourceVersion);
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
-  const tasks = context.cache(Task).ownedBy(job);
+  const tasks = cache(Task).ownedBy(job);
   const expected = decideJob(job, { tasks, nodes: nodesFor(job, context) }, clock.now());
   const isQuiet = isSafeFromCache(job, expected);
-  const decided: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
+  const decided: Decided | undefined = isQuiet
+    ? { job, decision: expected }
+    : ((await actOnCached({ job, decision: expected }, context, memory)) ??
+      (await actOnLive(job, context, memory)));
   if (!decided) return undefined;
   if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
   await syncClaimOwners(job, context);
-  const retry = await expandClaims(job, { ...context, events: withOwnerEvents(context.events, job) });
-  const result = sooner(await conclude(decided, context, pacer), retry);
+  const retry = await expandClaims(job, { cache, client, events: withOwnerEvents(events, job) });
+  const result = sooner(await conclude(decided, context, memory), retry);
   if (decided.error) throw decided.error;
   const isNoOp = !isQuiet && decided.decision.actions.length === 0;
   pacer.note(key, { tasks: tasks.length, isQuiet, isNoOp, nowMs: clock.monotonicMs() });
@@ -129,7 +144,7 @@ async function saveOutputsOrReport(
     const error = new ApiError(reason, `cannot store the outputs of the job: ${message}`);
     context.events.record(job, { type: 'Warning', reason: 'FailedCreate', message: error.message });
     const status = withFailure(job, { status: job.status, error, nowMs: context.clock.now() });
-    if (!isDeepStrictEqual(status, job.status)) await writeStatus({ ...job, status }, context.client);
+    if (!sameJson(status, job.status)) await writeStatus({ ...job, status }, context.client);
     throw error;
   }
 }
@@ -161,27 +176,62 @@ interface Decided {
   error?: ApiError;
 }
 
+/** Executes a decision that was made from the cache. Returns undefined if the API server must be read first. */
+async function actOnCached(
+  { job, decision }: Decided,
+  context: ReconcileContext,
+  memory: JobMemory,
+): Promise<Decided | undefined> {
+  if (!isPlainWorkload(job)) return undefined;
+  const { namespace, name, uid, resourceVersion = '' } = job.metadata;
+  const cached = { job, tasks: possiblySelected(context.cache(Task), namespace, { [jobNameLabel]: name }) };
+  // The decision did not consider the names that released pods and those of an earlier job still use.
+  if (cached.tasks.some((task) => controllerOf(task)?.uid !== uid)) return undefined;
+  if (memory.expectedTasks.allows(cached, decision.actions))
+    return execute({ ...cached, decision }, context, memory);
+  if (!isFirstStep(cached, decision.actions)) return undefined;
+  // If the cause of a failure lasts, `actOnLive` meets it again and reports it.
+  const started = await startJob(job, await withIndexVariables(job, decision, context), context).catch(
+    () => undefined,
+  );
+  if (!started) return undefined;
+  memory.expectedTasks.expect(cached, decision.actions);
+  memory.pacer.noteWrite(context.key, resourceVersion, context.clock.monotonicMs());
+  return { job: started, decision: { ...decision, status: started.status } };
+}
+
 /**
  * Repeats the reconcile without the cache: reads the job and its tasks from the API server, decides which
  * actions to take, and executes them. Returns undefined if the job was deleted.
  */
-async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decided | undefined> {
-  const { client, events } = context;
-  const live = await readLive(cached, client);
+async function actOnLive(
+  cached: Job,
+  context: ReconcileContext,
+  memory: JobMemory,
+): Promise<Decided | undefined> {
+  const live = await readLive(cached, context.client);
   if (!live) return undefined;
-  const nowMs = context.clock.now();
   const nodes = nodesFor(live.job, context);
-  const decision = decideJob(live.job, { tasks: live.tasks, nodes }, nowMs);
+  const decision = decideJob(live.job, { tasks: live.tasks, nodes }, context.clock.now());
   await saveOutputsOrReport(live, context);
+  return execute({ ...live, decision }, context, memory);
+}
+
+async function execute(
+  { job, tasks, decision }: JobAndTasks & Decided,
+  context: ReconcileContext,
+  { expectedTasks }: JobMemory,
+): Promise<Decided> {
   try {
-    requirePreviousRunEnded(live, decision.actions);
-    const withVariables = await withIndexVariables(live.job, decision, context);
-    const job = await act(live.job, withVariables, { client, events: withOwnerEvents(events, live.job) });
-    return { job, decision: job === live.job ? decision : { ...decision, status: job.status } };
+    requirePreviousRunEnded({ job, tasks }, decision.actions);
+    expectedTasks.forget(job);
+    const written = await act(job, await withIndexVariables(job, decision, context), context);
+    expectedTasks.expect({ job, tasks }, decision.actions);
+    return { job: written, decision: written === job ? decision : { ...decision, status: written.status } };
   } catch (thrown) {
     const error = asApiError(thrown);
-    const status = withFailure(live.job, { status: decision.status, error, nowMs });
-    return { job: live.job, decision: { ...decision, status }, error };
+    const status = withFailure(job, { status: decision.status, error, nowMs: context.clock.now() });
+    return { job, decision: { ...decision, status }, error };
   }
 }
 
@@ -207,9 +257,12 @@ async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; 
 async function conclude(
   { job, decision: { status, requeueAfterMs } }: Decided,
   { client, clock, events, key }: ReconcileContext,
-  pacer: ReconcilePacer,
+  { pacer, limiter }: JobMemory,
 ): Promise<Result | undefined> {
-  if (!isDeepStrictEqual(status, job.status)) {
+  const result = requeueAfterMs === undefined ? undefined : { requeueAfterMs };
+  if (!sameJson(status, job.status)) {
+    const postponed = limiter.postpone({ key, clock }, isOnlyProgress(job, status));
+    if (postponed) return sooner(postponed, result);
     const { resourceVersion = '' } = job.metadata;
     const written = await writeStatus({ ...job, status }, client);
     // Wait for the status write to reach the cache only if it changed the job. A write that changes nothing
@@ -224,7 +277,19 @@ async function conclude(
     if (written && restartsOf(status) > restartsOf(job.status)) reportRestart(written, events);
     if (written && !stuckBy(job)) reportStuck(written, events);
   }
-  return requeueAfterMs === undefined ? undefined : { requeueAfterMs };
+  return result;
+}
+
+/** Returns whether the new status holds nothing that must be saved at once, or that a rollout waits for. */
+function isOnlyProgress(job: Job, status: Job['status']): boolean {
+  const { spec, status: before } = job;
+  const ownConditions = ({ conditions = [] }: Job['status']): Condition[] =>
+    conditions.filter(({ type }) => !kstatusTypes.includes(type));
+  if (!isPlainWorkload(job) || before.startTime !== status.startTime) return false;
+  if (!sameConditionsHold(ownConditions(before), ownConditions(status))) return false;
+  if (spec.update.replicaSets)
+    return isUpdating(status) && spec.update.replicaSets.some(({ replicas }) => replicas > 0);
+  return !isFinished(job) && status.succeeded === before.succeeded && status.failed === before.failed;
 }
 
 /**
@@ -233,7 +298,7 @@ async function conclude(
  */
 async function writeStatus(job: Job, client: Client): Promise<Job | undefined> {
   try {
-    return await client.updateStatus(Job, job);
+    return await client.updateStatus(Job, statusBody(job, job.status));
   } catch (error) {
     if (hasReason(error, 'Conflict', 'NotFound')) return undefined;
     throw error;

@@ -20,6 +20,7 @@ import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
+import { JsonMemo } from '../../lib/memo.ts';
 import { withSortedKeys } from '../sort-keys.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
 import { outputFieldsOf } from './batch/job-outputs.ts';
@@ -37,19 +38,25 @@ const podIndexLabel = 'apps.kubernetes.io/pod-index';
 
 /**
  * Caches the hash of a job's task template, which is needed on every reconcile and for every new task. The
- * cache key is the job's spec object. That is safe because specs are never mutated.
+ * cache key is the template object. That is safe because templates are never mutated.
  */
-const hashes = new WeakMap<Job['spec'], string>();
+const hashes = new WeakMap<
+  Job['spec']['template'],
+  { priorityClassName: string | undefined; hash: string }
+>();
+/** Every status update brings a new copy of the same template. */
+const hashesByContent = new JsonMemo<string>(4096);
 
 /**
  * Returns a 10-digit hex hash of the job's task template and priority class. Tasks with a different hash are
  * out of date.
  */
 export function templateHash({ spec }: Job): string {
-  const known = hashes.get(spec);
-  if (known !== undefined) return known;
-  const hash = hashOf(spec);
-  hashes.set(spec, hash);
+  const { template, priorityClassName } = spec;
+  const known = hashes.get(template);
+  if (known && known.priorityClassName === priorityClassName) return known.hash;
+  const hash = hashesByContent.get([template, priorityClassName], () => hashOf(spec));
+  hashes.set(template, { priorityClassName, hash });
   return hash;
 }
 

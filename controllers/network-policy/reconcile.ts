@@ -4,7 +4,6 @@
  *   selector. It publishes the addresses in EndpointSlices, which the node agents read.
  * - `network-policy-notices` warns once if a policy selects tasks on which it cannot be enforced.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { groupsOf, selects } from '../../api/kinds/networking/policies/isolation.ts';
 import {
@@ -22,6 +21,7 @@ import {
   generationChanged,
   type ReconcileContext,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { decideEndpoints } from '../endpoints/decide.ts';
 import { writeSlices } from '../endpoints/slice-writes.ts';
@@ -71,14 +71,13 @@ export const networkPeersController = controller(NetworkPolicy)
   .watches(
     Task,
     groupsWith,
-    (change) => change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object)),
+    (change) => change.type !== 'updated' || !sameJson(factsOf(change.old), factsOf(change.object)),
   )
   .watches(
     Namespace,
     (_namespace, caches) => groupsAt(anywhere, caches).keys(),
     (change) =>
-      change.type !== 'updated' ||
-      !isDeepStrictEqual(change.old.metadata.labels, change.object.metadata.labels),
+      change.type !== 'updated' || !sameJson(change.old.metadata.labels, change.object.metadata.labels),
   )
   .options({ name: 'network-peers', gatherMs })
   .reconcileKey(reconcilePeers);

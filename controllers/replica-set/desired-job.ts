@@ -2,9 +2,9 @@
  * Computes the Gantry Job that runs the pods of a ReplicaSet. A job can run several ReplicaSets, so each one
  * changes only its own entry in `spec.update.replicaSets`. Pure functions.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { JobReplicaSet } from '../../api/kinds/jobs/job-update.ts';
 import type { Deployment, Job } from '../../api/kinds/resources.ts';
+import { sameJson } from '../../lib/json.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { asKnownTo, belongingTo, followOf, taskTemplateOf } from '../workloads/job-of.ts';
 import type { Replicated } from './lookup.ts';
@@ -103,7 +103,7 @@ export function isUpToDate({ spec }: Job, wanted: Spec): boolean {
   const { replicaSets = [], ...update } = wanted.update;
   const isPlain =
     !spec.update.replicaSets && replicaSets.length === 1 && sizeOf(replicaSets) === spec.replicas;
-  return isDeepStrictEqual(spec, isPlain ? { ...wanted, update } : wanted);
+  return sameJson(spec, isPlain ? { ...wanted, update } : wanted);
 }
 
 function sizeOf(entries: readonly JobReplicaSet[]): number {

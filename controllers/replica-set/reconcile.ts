@@ -2,7 +2,6 @@
  * The controllers for ReplicaSets and ReplicationControllers. They tell a Gantry Job how many pods to run for
  * each set, and report the state of the pods in the set's status. Only the job controller creates tasks.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import {
   Deployment,
@@ -18,10 +17,13 @@ import {
   type Caches,
   type ControllerDefinition,
   controller,
+  generationChanged,
   type KeyMapping,
+  type Predicate,
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
@@ -34,8 +36,11 @@ import {
   orphansOf,
   syncPodOwnership,
 } from '../workloads/pod-ownership.ts';
+import { ProgressLimiter, sameConditionsHold, sooner } from '../workloads/progress-limiter.ts';
+import { networksIndex, networksOf } from '../workloads/related-objects.ts';
 import { creationFailure, withReplicaFailure } from '../workloads/replica-failure.ts';
 import { whenFactsChange, workloadOptions } from '../workloads/workload-controller.ts';
+import { statusBody } from '../writes.ts';
 import { adoptedPodsOf, claimPods, deleteSurplusPods, type PodState } from './adopted-pods.ts';
 import { jobOf, podsOf, type Replicated, workloadIndex, workloadOfTask, workloadsOfJob } from './lookup.ts';
 import { removeDeletedEntries, syncEntry } from './sync-job.ts';
@@ -44,10 +49,16 @@ export const replicaSetController = (): ControllerDefinition => controllerFor(Re
 export const replicationControllerController = (): ControllerDefinition =>
   controllerFor(ReplicationController, 'replication-controller');
 
+const affectsJob: Predicate<Deployment> = (change) =>
+  generationChanged(change) ||
+  (change.type === 'updated' &&
+    !sameJson(change.old.metadata.annotations, change.object.metadata.annotations));
+
 function controllerFor<T extends Replicated>(resource: Resource<T>, name: string): ControllerDefinition {
   const pacer = new ReconcilePacer();
+  const limiter = new ProgressLimiter();
   const builder = controller(resource)
-    .reads(Node)
+    .index(Node, networksIndex, networksOf)
     .reads(Deployment)
     .reads(ReplicaSet)
     .index(Job, workloadIndex, workloadsOfJob)
@@ -57,7 +68,7 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
     .owns(Job)
     .watches(Job, setsOfJob(resource.kind))
     .watches(Task, setsOfTask(resource));
-  if (resource.kind === ReplicaSet.kind) builder.watches(Deployment, activeSetsOf);
+  if (resource.kind === ReplicaSet.kind) builder.watches(Deployment, activeSetsOf, affectsJob);
   return builder.options({ ...workloadOptions, name }).reconcileKey(async (key, context) => {
     const { cache, clock } = context;
     const pauseMs = pacer.pauseMs(key, clock.monotonicMs());
@@ -65,16 +76,16 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
     if (await removeDeletedEntries(resource, context)) return undefined;
     const set = cache(resource).get(key);
     if (!set || set.metadata.deletionTimestamp !== undefined) return undefined;
-    const result = await reconcileSet(resource, set, context);
+    const result = await reconcileSet({ resource, set }, context, limiter);
     pacer.note(key, { tasks: set.status.replicas, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
     return result;
   });
 }
 
 async function reconcileSet<T extends Replicated>(
-  resource: Resource<T>,
-  set: T,
+  { resource, set }: { resource: Resource<T>; set: T },
   context: ReconcileContext,
+  limiter: ProgressLimiter,
 ): Promise<Result | undefined> {
   const { client, clock } = context;
   if (await claimPods({ resource, object: set }, context)) return undefined;
@@ -83,7 +94,10 @@ async function reconcileSet<T extends Replicated>(
   const facts = job ? factsOfSet(set, job, context) : [];
   const pods = { adopted: adoptedPodsOf(set, context), ofJob: facts.filter(({ live }) => live) };
   const replicas = set.spec.replicas - (await deleteSurplusPods(pods, set.spec.replicas, context));
-  const { isObserved, refusal } = await syncEntry({ resource, set, job, replicas }, context);
+  const { isObserved, refusal } = await syncEntry(
+    { resource, set, job, replicas, livePods: pods.ofJob.length },
+    context,
+  );
   // Several sets can share the job, so its failure concerns this set only if the set lacks pods.
   const message = creationFailure(pods.ofJob.length < replicas ? job : undefined, refusal);
   const status = withReplicaFailure(statusOf(set, [...pods.adopted, ...pods.ofJob], isObserved), {
@@ -91,10 +105,24 @@ async function reconcileSet<T extends Replicated>(
     message,
     nowMs: clock.now(),
   });
-  if (!isDeepStrictEqual(status, set.status))
-    await ignoringChanges(() => client.updateStatus(resource, { ...set, status }));
+  const result = whenFactsChange(facts, clock.now());
+  if (!sameJson(status, set.status)) {
+    const postponed = limiter.postpone(context, !refusal && isOnlyProgress(set, status));
+    if (postponed) return sooner(postponed, result);
+    await ignoringChanges(() => client.updateStatus(resource, statusBody(set, status)));
+  }
   if (refusal) throw refusal;
-  return whenFactsChange(facts, clock.now());
+  return result;
+}
+
+/** A rollout takes its next step when pods become available or are gone, so those changes are not postponed. */
+function isOnlyProgress({ spec, status: before }: Replicated, status: Replicated['status']): boolean {
+  return (
+    status.replicas >= before.replicas &&
+    status.availableReplicas === (before.availableReplicas ?? 0) &&
+    (status.replicas !== spec.replicas || status.availableReplicas !== spec.replicas) &&
+    sameConditionsHold(before.conditions, status.conditions)
+  );
 }
 
 function factsOfSet(set: Replicated, job: Job, context: ReconcileContext): TaskFacts[] {

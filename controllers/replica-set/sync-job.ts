@@ -25,6 +25,8 @@ interface Sync {
   job: Job | undefined;
   /** The number of pods that the job should run for the set. */
   replicas: number;
+  /** The number of pods that it does run. */
+  livePods: number;
 }
 
 export interface Synced {
@@ -47,7 +49,10 @@ export async function syncEntry(sync: Sync, context: ReconcileContext): Promise<
   const change = changeFor(sync, context);
   if (change === 'wait') return { isObserved: false };
   if (change !== 'none') return write(sync, change, context);
-  return { isObserved: sync.job?.status.observedGeneration === sync.job?.metadata.generation };
+  const { job, replicas, livePods } = sync;
+  // A set of size zero waits for the job's status, because the strategy Recreate must know that no pod is coming.
+  const hasItsPods = replicas > 0 && livePods === replicas;
+  return { isObserved: hasItsPods || job?.status.observedGeneration === job?.metadata.generation };
 }
 
 function changeFor(sync: Sync, context: ReconcileContext): Change | 'none' | 'wait' {
@@ -73,7 +78,7 @@ function changeFor(sync: Sync, context: ReconcileContext): Change | 'none' | 'wa
     isCurrent,
     isOwnJob,
     deployment: isShared ? { object: deployment, otherPods: podsOutside(job, siblings, context) } : undefined,
-    haveNetworks: allNodesSupportNetworks(context.cache(Node).list()),
+    haveNetworks: allNodesSupportNetworks(context.cache(Node)),
   });
   const adoptsPods = job !== undefined && orphanedWorkloads(job).includes(name);
   return job && !owner && !adoptsPods && isUpToDate(job, spec)
@@ -149,7 +154,7 @@ function entriesOf(job: Job, { cache, clock }: ReconcileContext): JobReplicaSet[
     const name = workloadNameOf(task) ?? '';
     if (live) counts.set(name, (counts.get(name) ?? 0) + 1);
   }
-  const haveNetworks = allNodesSupportNetworks(cache(Node).list());
+  const haveNetworks = allNodesSupportNetworks(cache(Node));
   return [...counts].reverse().flatMap(([name, replicas]): JobReplicaSet[] => {
     const set = cache(ReplicaSet).get({ namespace: job.metadata.namespace, name });
     const entry = { name, uid: set?.metadata.uid ?? '', replicas };

@@ -10,7 +10,6 @@
  * A job with steady usage therefore causes no writes. A new leader resumes from the saved history. Each job
  * is reconciled once a minute, and whenever a container is OOM-killed.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { HorizontalPodAutoscaler, Job, LimitRange, Node, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -22,6 +21,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { withOwnerEvents } from '../workloads/owner-events.ts';
 import { annotatedSizing, workloads } from './annotated-sizing.ts';
 import { applySizes } from './apply-sizes.ts';
@@ -45,9 +45,7 @@ const soonMs = 2000;
 const whenKilled: Predicate<Task> = (change) => {
   const { containerStatuses = [] } = change.object.status;
   if (change.type === 'deleted' || !containerStatuses.some(wasOomKilled)) return false;
-  return (
-    change.type !== 'updated' || !isDeepStrictEqual(containerStatuses, change.old.status.containerStatuses)
-  );
+  return change.type !== 'updated' || !sameJson(containerStatuses, change.old.status.containerStatuses);
 };
 
 export function verticalAutoscalerController(): ControllerDefinition {
@@ -86,9 +84,7 @@ async function evaluateJob(job: Job, context: ReconcileContext, known: Known): P
   const plan = isOver ? nothingToDo : decideSizes(next, tasks, clock.now());
   const conditions = withSizing(next, { plan, refusal: memory.refusalOf(key) }, clock.now());
   const status = { ...next.status, ...(conditions ? { conditions } : {}) };
-  const written = isDeepStrictEqual(status, job.status)
-    ? job
-    : await writeStatus({ ...job, status }, context);
+  const written = sameJson(status, job.status) ? job : await writeStatus({ ...job, status }, context);
   // If the status write conflicted, requeue the job explicitly. This controller does not reconcile a job when
   // only the job's status changes.
   if (!written) return { requeueAfterMs: soonMs };

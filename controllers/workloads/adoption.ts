@@ -10,8 +10,23 @@ import {
 } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { KeyMapping, ReconcileContext } from '../../client/controller.ts';
+import type { ObjectReader } from '../../client/object-cache.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { selectorOf } from './pod-ownership.ts';
+
+/** The name of a cache index that groups the objects without a controller by namespace. */
+export const ownerlessIndex = 'ownerless';
+export const ownerlessIn = (object: KubeObject): string[] =>
+  controllerOf(object) ? [] : [object.metadata.namespace ?? ''];
+
+/** Returns the objects that `owner` may adopt or release. Needs `ownerlessIndex`. */
+export function claimableBy<T extends KubeObject>(owner: KubeObject, cache: ObjectReader<T>): T[] {
+  const { namespace = '' } = owner.metadata;
+  const owned = cache
+    .ownedBy(owner)
+    .filter((one) => one.metadata.namespace === namespace && controllerOf(one));
+  return [...owned, ...cache.by(ownerlessIndex, namespace)];
+}
 
 export interface Owner {
   resource: Resource<KubeObject>;

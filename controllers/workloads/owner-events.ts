@@ -2,6 +2,7 @@
  * Records the events of a Gantry Job on its owning Kubernetes workload as well, because users look at the
  * object that they created.
  */
+import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { type Job, ReplicaSet } from '../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject, type OwnerReference } from '../../api/meta/object-meta.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
@@ -27,15 +28,25 @@ export function withOwnerEvents(events: Events, job: Job): Events {
   return workload ? alsoOn(workload, events) : events;
 }
 
-/** Also records events on one of the ReplicaSets that share the job, unless that ReplicaSet owns the job. */
-export function withReplicaSetEvents(
-  events: Events,
-  job: Job,
-  set: { name: string; uid: string } | undefined,
-): Events {
-  if (!set || set.uid === controllerOf(job)?.uid) return events;
+/**
+ * Returns the recorder for events about creating and deleting a job's tasks. `set` is the tasks' ReplicaSet, if
+ * any. As in Kubernetes, successes are recorded only on the workload that the Pods show as their owner. Warnings
+ * are also recorded on the job and its owner.
+ */
+export function taskEvents(events: Events, job: Job, set?: { name: string; uid: string }): Events {
   const { apiVersion, kind } = ReplicaSet;
-  return alsoOn(referenceTo({ apiVersion, kind, name: set.name, uid: set.uid }, job), events);
+  const isShared = set !== undefined && set.uid !== controllerOf(job)?.uid;
+  const sharingSet = isShared
+    ? referenceTo({ apiVersion, kind, name: set.name, uid: set.uid }, job)
+    : undefined;
+  const podOwner = sharingSet ?? (isOfWorkload(job.spec.template.metadata) ? workloadOf(job) : undefined);
+  return {
+    record(object, event) {
+      if (podOwner && event.type === 'Normal') return events.record(podOwner, event);
+      withOwnerEvents(events, job).record(object, event);
+      if (sharingSet) events.record(sharingSet, event);
+    },
+  };
 }
 
 /** Records each event on the given objects instead of the one that the caller names. */

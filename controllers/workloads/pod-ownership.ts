@@ -3,7 +3,6 @@
  * selector, the pod loses its owner reference and is replaced. This lets users take a pod out of service for
  * debugging. If such an ownerless pod matches the selector again, the workload's Gantry Job adopts it again.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { workloadAnnotation } from '../../api/kinds/names.ts';
 import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
@@ -16,6 +15,7 @@ import {
 } from '../../api/meta/label-selector.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Predicate, ReconcileContext } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { replicaSetNamed } from '../job/replica-sets.ts';
 
@@ -33,7 +33,7 @@ export const madeFor = ({ metadata, spec }: Task): string[] =>
  */
 export const affectsOwnership: Predicate<Task> = (change) =>
   change.type === 'updated' &&
-  (!isDeepStrictEqual(change.object.metadata.labels, change.old.metadata.labels) ||
+  (!sameJson(change.object.metadata.labels, change.old.metadata.labels) ||
     controllerOf(change.object)?.uid !== controllerOf(change.old)?.uid);
 
 /**

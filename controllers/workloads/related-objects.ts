@@ -4,6 +4,7 @@ import { Job, type Node, type Resource, type Task } from '../../api/kinds/resour
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { KeyMapping } from '../../client/controller.ts';
+import type { ObjectReader } from '../../client/object-cache.ts';
 
 /**
  * Returns a function that maps a task to the `namespace/name` of its workload, such as a DaemonSet. The
@@ -18,12 +19,18 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
   };
 }
 
+/** The name of a cache index that holds, under its own name, the nodes that can give tasks their own network. */
+export const networksIndex = 'task networks';
+export const networksOf = (node: Node): string[] => (supportsNetworks(node) ? [networksIndex] : []);
+
+export function supportsNetworks({ status }: Node): boolean {
+  return isConditionTrue(status.conditions, taskNetworksCondition);
+}
+
 /**
  * Returns whether every node can give tasks their own network. If some nodes cannot, a pod that needs its own
  * network could get stuck on one of them.
  */
-export function allNodesSupportNetworks(nodes: readonly Node[]): boolean {
-  return (
-    nodes.length > 0 && nodes.every(({ status }) => isConditionTrue(status.conditions, taskNetworksCondition))
-  );
+export function allNodesSupportNetworks(nodes: ObjectReader<Node>): boolean {
+  return nodes.size > 0 && nodes.count(networksIndex, networksIndex) === nodes.size;
 }

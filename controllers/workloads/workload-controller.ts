@@ -3,7 +3,6 @@
  * Gantry Job, pods or revisions change, and writes the status if it has changed. Changes are batched. The
  * more pods a workload has, the longer the batching delay.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import { ControllerRevision, Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
@@ -17,20 +16,26 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { adoptersOf, claim, mayAdopt } from './adoption.ts';
+import { statusBody } from '../writes.ts';
+import { adoptersOf, claim, claimableBy, mayAdopt, ownerlessIn, ownerlessIndex } from './adoption.ts';
 import { syncJob } from './owned.ts';
 import { madeFor, madeForIndex, syncPodOwnership } from './pod-ownership.ts';
-import { allNodesSupportNetworks, ownersOfJob } from './related-objects.ts';
+import { allNodesSupportNetworks, networksIndex, networksOf, ownersOfJob } from './related-objects.ts';
 import { creationFailure, withReplicaFailure } from './replica-failure.ts';
 
 /**
  * Nothing triggers a reconcile when an administrator allows the pods that were refused, so retries are at most
  * 30 seconds apart.
  */
-export const workloadOptions: ControllerOptions = { gatherMs: 20, backoff: { baseMs: 5, maxMs: 30_000 } };
+export const workloadOptions: ControllerOptions = {
+  concurrency: 16,
+  gatherMs: 20,
+  backoff: { baseMs: 5, maxMs: 30_000 },
+};
 
 interface Workload extends KubeObject {
   status: { conditions?: Condition[] };
@@ -68,8 +73,9 @@ export function workloadController<T extends Workload>(
   const pacer = new ReconcilePacer();
   return controller(resource)
     .owns(Job)
-    .reads(Node)
+    .index(Node, networksIndex, networksOf)
     .watches(Task, ownersOfJob(resource))
+    .index(ControllerRevision, ownerlessIndex, ownerlessIn)
     .index(Task, madeForIndex, madeFor)
     .owns(ControllerRevision)
     .watches(ControllerRevision, adoptersOf(resource))
@@ -80,7 +86,7 @@ export function workloadController<T extends Workload>(
       if (pauseMs > 0) return { requeueAfterMs: pauseMs };
       if (workload.metadata.deletionTimestamp !== undefined) return undefined;
       const owner = { resource, object: workload };
-      const candidates = cache(ControllerRevision).list(workload.metadata.namespace);
+      const candidates = claimableBy(workload, cache(ControllerRevision));
       if (await claim(owner, { resource: ControllerRevision, candidates }, context)) return undefined;
       const workloadContext = workloadContextOf(workload, context);
       const { job, facts } = workloadContext;
@@ -94,8 +100,8 @@ export function workloadController<T extends Workload>(
         ({ refusal } = await syncJob(workload, { job, spec }, context));
       const failure = { before: workload.status.conditions, message: creationFailure(job, refusal) };
       const status = withReplicaFailure(desired.status, { ...failure, nowMs: clock.now() });
-      if (!isDeepStrictEqual(status, workload.status))
-        await ignoringChanges(() => client.updateStatus(resource, { ...workload, status }));
+      if (!sameJson(status, workload.status))
+        await ignoringChanges(() => client.updateStatus(resource, statusBody(workload, status)));
       if (refusal) throw refusal;
       pacer.note(key, { tasks: facts.length, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
       return whenFactsChange(facts, clock.now());
@@ -116,7 +122,7 @@ function workloadContextOf(workload: KubeObject, context: ReconcileContext): Wor
     ...context,
     job,
     nodes,
-    haveNetworks: allNodesSupportNetworks(nodes),
+    haveNetworks: allNodesSupportNetworks(cache(Node)),
     facts: job ? podFacts(job, cache(Task).ownedBy(job), clock.now()) : [],
   };
 }

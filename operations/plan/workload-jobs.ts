@@ -8,7 +8,7 @@ import type { Draft } from '../../client/client.ts';
 import { newJobSpec } from '../../controllers/batch-job/desired-job.ts';
 import { identityOf } from '../../controllers/stateful-set/decide-job.ts';
 import { jobNamesOf, jobSpecOf, podHashLabel, revisionLabel } from '../../controllers/workloads/job-of.ts';
-import { allNodesSupportNetworks } from '../../controllers/workloads/related-objects.ts';
+import { supportsNetworks } from '../../controllers/workloads/related-objects.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /** A workload with a pod template. A DaemonSet has no `replicas`. */
@@ -25,7 +25,7 @@ export async function jobsOfWorkloads(
   workloads: readonly KubeObject[],
   { jobs, nodes }: { jobs: readonly Job[]; nodes: readonly Node[] },
 ): Promise<Job[]> {
-  const haveNetworks = allNodesSupportNetworks(nodes);
+  const haveNetworks = nodes.length > 0 && nodes.every(supportsNetworks);
   const planned: Job[] = [];
   for (const workload of workloads) {
     const known = jobs.find((job) => controllerOf(job)?.uid === workload.metadata.uid);

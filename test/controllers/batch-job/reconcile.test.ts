@@ -20,7 +20,7 @@ let cluster: TestCluster;
 let runtime: ControllerRuntime;
 
 beforeEach(async () => {
-  workloads = await WorkloadCluster.start(batchJobController);
+  workloads = await WorkloadCluster.start(batchJobController());
   ({ cluster, runtime } = workloads);
 });
 afterEach(() => workloads.stop());

@@ -7,8 +7,7 @@ import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { type Fault, FaultyClient } from '../../../client/testing/index.ts';
-import { reconcileJob } from '../../../controllers/job/reconcile.ts';
-import { ReconcilePacer } from '../../../controllers/job/reconcile-pacer.ts';
+import { JobMemory, reconcileJob } from '../../../controllers/job/reconcile.ts';
 import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -211,7 +210,7 @@ describe.each<[Fault, number]>([
 function reconcileOnce(
   job: Job,
   tasks: Task[],
-  pacer: ReconcilePacer,
+  memory: JobMemory,
   client = plane.client,
   clock: Clock = systemClock,
 ): Promise<unknown> {
@@ -222,7 +221,7 @@ function reconcileOnce(
     events: { record: () => {} },
     cache: () => ({ ownedBy: () => tasks }),
   };
-  return reconcileJob(job, context as unknown as ReconcileContext, pacer);
+  return reconcileJob(job, context as unknown as ReconcileContext, memory);
 }
 
 describe('a service whose new tasks are rejected', () => {
@@ -273,7 +272,7 @@ test('a delayed create request does not duplicate an AtMostOnce task', async () 
     },
   });
   const reconcile = async (client: Client): Promise<unknown> =>
-    reconcileOnce(await plane.client.get(Job, web), [], new ReconcilePacer(), client);
+    reconcileOnce(await plane.client.get(Job, web), [], new JobMemory(), client);
   await expect(reconcile(slow)).rejects.toThrow('timed out waiting for a response');
   await reconcile(plane.client);
   await arrive().catch(() => {});
@@ -285,7 +284,7 @@ describe('tasks that are too large together for one transaction', () => {
   const large = { type: 'Service', replicas: 63, template: { metadata, spec: { containers } } };
 
   test('are created one by one', async () => {
-    await reconcileOnce(await createJob(large), [], new ReconcilePacer());
+    await reconcileOnce(await createJob(large), [], new JobMemory());
     expect(await plane.tasks()).toHaveLength(63);
   });
 
@@ -312,7 +311,7 @@ test('a lost task that reports again just before its deletion is not duplicated'
       return proceed();
     },
   });
-  await reconcileOnce(await plane.client.get(Job, web), [lost], new ReconcilePacer(), client);
+  await reconcileOnce(await plane.client.get(Job, web), [lost], new JobMemory(), client);
   expect(await plane.taskNames()).toEqual(['web-0-0']);
 });
 
@@ -325,18 +324,18 @@ test('the controller skips a status write that would conflict because its cache 
       return proceed();
     },
   });
-  const pacer = new ReconcilePacer();
-  await reconcileOnce(job, [], pacer, client);
-  await reconcileOnce(job, [], pacer, client);
+  const memory = new JobMemory();
+  await reconcileOnce(job, [], memory, client);
+  await reconcileOnce(job, [], memory, client);
   expect(verbs).toEqual(['updateStatus']);
-  await reconcileOnce(await plane.client.get(Job, web), [], pacer, client);
+  await reconcileOnce(await plane.client.get(Job, web), [], memory, client);
   expect(verbs).toEqual(['updateStatus']);
 });
 
 test('a job is still reconciled after a restore of the store discards its latest status', async () => {
   const job = await createJob({ type: 'Service', replicas: 1 });
-  const [pacer, clock] = [new ReconcilePacer(), new VirtualClock()];
-  const restored = () => reconcileOnce(job, [], pacer, plane.client, clock);
+  const [memory, clock] = [new JobMemory(), new VirtualClock()];
+  const restored = () => reconcileOnce(job, [], memory, plane.client, clock);
   await restored();
   await plane.end('web-0-0');
   await clock.advance(60_000);
@@ -346,7 +345,7 @@ test('a job is still reconciled after a restore of the store discards its latest
 
 describe('a controller with a stale task cache', () => {
   async function reconcileSeeing(tasks: Task[]): Promise<void> {
-    await reconcileOnce(await plane.client.get(Job, web), tasks, new ReconcilePacer());
+    await reconcileOnce(await plane.client.get(Job, web), tasks, new JobMemory());
   }
 
   test('does not duplicate a task that is missing from the cache', async () => {
@@ -367,10 +366,10 @@ describe('a controller with a stale task cache', () => {
       call: async ({ verb, resource }, proceed) =>
         verb === 'list' && resource === Task ? ({ items: [] } as never) : proceed(),
     });
-    await reconcileOnce(job, [], new ReconcilePacer(), client);
+    await reconcileOnce(job, [], new JobMemory(), client);
     await plane.end('web-1-0', 'web-4-0');
     const kept = (await plane.tasks()).map(({ metadata }) => metadata.uid);
-    await reconcileOnce(await plane.client.get(Job, web), [], new ReconcilePacer(), client);
+    await reconcileOnce(await plane.client.get(Job, web), [], new JobMemory(), client);
     const tasks = await plane.tasks();
     expect(tasks.map(({ spec }) => spec.index)).toEqual([0, 1, 2, 3, 4, 5, 6]);
     expect(tasks.map(({ metadata }) => metadata.uid)).toEqual(expect.arrayContaining(kept));

@@ -36,7 +36,7 @@ beforeEach(async () => {
     replicaSetController(),
     statefulSetController(),
     daemonSetController(),
-    batchJobController,
+    batchJobController(),
     ...workloadCollectors(),
   );
   ({ client } = workloads.cluster);

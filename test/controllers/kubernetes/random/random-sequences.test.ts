@@ -53,7 +53,7 @@ describe('random sequences of operations', needs(program('kube-controller-manage
         replicaSetController(),
         statefulSetController(),
         daemonSetController(),
-        batchJobController,
+        batchJobController(),
         ...workloadCollectors(),
       );
       try {
