@@ -1,4 +1,4 @@
-/** Checks for free space on the disk that holds the image store. */
+/** Checks for free space on the disk that holds the image store, and bounds the time of work on it. */
 import { statfs } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
@@ -31,4 +31,13 @@ export function noSpace(bytes: number, free: number): ApiError {
     'InsufficientStorage',
     `the image needs about ${formatMebibytes(bytes)} on the node's disk, but only ${formatMebibytes(free)} are free`,
   );
+}
+
+/** The disk throughput (1 MB/s) that timeouts assume. On a slower disk, a tool may time out. */
+const slowestBytesPerMs = 1000;
+const leastTimeoutMs = 600_000;
+
+/** Returns the timeout for an external tool that reads or writes this many bytes. */
+export function timeoutFor(bytes: number): number {
+  return leastTimeoutMs + Math.ceil(bytes / slowestBytesPerMs);
 }

@@ -11,6 +11,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readPreloaded } from './archives/preload.ts';
+import { removeBases } from './base-cache.ts';
 import { readNames, removeName } from './image-names.ts';
 import { blobPath, blobsOf, imageDirectory, imageSizeBytes } from './image-store.ts';
 
@@ -39,7 +40,7 @@ const leftoverMs = 3_600_000;
 
 export async function collectImages(directory: string, collection: ImageGcOptions): Promise<ImageGcResult> {
   const { nowMs, bytes = Number.POSITIVE_INFINITY } = collection;
-  const collected: ImageGcResult = { removed: [], freedBytes: 0 };
+  const collected: ImageGcResult = { removed: [], freedBytes: await removeBases(directory) };
   for (const digest of await byLastUse(directory)) {
     if (collected.freedBytes >= bytes) break;
     // Check whether each image is in use just before removing it. Earlier removals may have taken a long

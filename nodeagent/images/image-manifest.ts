@@ -90,18 +90,16 @@ export function parseManifest(bytes: Buffer): ImageManifest {
 }
 
 /**
- * Converts an image manifest to OCI media types, for tools that support only OCI. To describe different layer
- * files, such as decompressed copies, pass their descriptors as `others`. They replace the manifest's list of
- * layers.
+ * Converts an image manifest to OCI media types, for tools that support only OCI.
  */
-export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buffer {
+export function ociManifest(bytes: Buffer): Buffer {
   const { config, layers } = parseManifest(bytes);
   const renamed = (descriptor: Descriptor): Descriptor => ({
     ...descriptor,
     mediaType: ociTypes[descriptor.mediaType] ?? descriptor.mediaType,
   });
   const manifest = { schemaVersion: 2, mediaType: ociManifestType, config: renamed(config) };
-  return Buffer.from(JSON.stringify({ ...manifest, layers: (others ?? layers).map(renamed) }));
+  return Buffer.from(JSON.stringify({ ...manifest, layers: layers.map(renamed) }));
 }
 
 /**

@@ -3,6 +3,7 @@
  * entries appear atomically by a rename:
  *
  *   images/<sha256 hex>/  rootfs/ (unpacked once) and meta.json
+ *   bases/<hex>/          a cache of unpacked layers that images share (base-cache.ts)
  *   blobs/sha256/<hex>    verified manifests, configurations and layers, as downloaded
  *   names/<escaped name>  the digest that a name refers to (image-names.ts)
  *   access/<hex>.json     the credentials that may use a private image (image-access.ts)

@@ -18,17 +18,25 @@ export interface LayerLimits {
   maxEntries: number;
 }
 
+export interface UnpackedSize {
+  bytes: number;
+  entries: number;
+}
+
 const defaultLimits: LayerLimits = { maxBytes: 64 * 1024 ** 3, maxEntries: 2_000_000 };
 /** The estimated disk overhead of a file, in addition to its content. */
 const entryBytes = 512;
 
-/** Validates the layers and returns their total unpacked size in bytes. Throws ApiError BadRequest. */
+/** Validates the layers and returns their size, added to that of the layers `below`. Throws ApiError BadRequest. */
 export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
-  limits: LayerLimits = defaultLimits,
-): Promise<number> {
+  {
+    limits = defaultLimits,
+    below = { bytes: 0, entries: 0 },
+  }: { limits?: LayerLimits; below?: UnpackedSize } = {},
+): Promise<UnpackedSize> {
   const { readTar } = await import('../../lib/archive/tar-reader.ts');
-  let [bytes, entries] = [0, 0];
+  let { bytes, entries } = below;
   for (const { digest, path } of layers) {
     try {
       for await (const entry of readTar(decompressedBytes(path))) {
@@ -47,7 +55,7 @@ export async function checkLayers(
       throw new ApiError('BadRequest', `invalid image layer ${digest.slice(0, 19)}: ${message}`);
     }
   }
-  return bytes;
+  return { bytes, entries };
 }
 
 function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefined {

@@ -3,28 +3,17 @@
  * atomically with a rename.
  */
 import { createWriteStream } from 'node:fs';
-import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { runCommand } from '../command.ts';
+import { runStartCommand } from '../start-command.ts';
+import { type Layer, restoreBase, saveBase, sharedLayerCount, type UnpackTarget } from './base-cache.ts';
 import { compressionOf, decompressedBytes } from './compression.ts';
-import { requireSpace } from './disk-space.ts';
-import { type Descriptor, ociManifest, parseManifest } from './image-manifest.ts';
+import { requireSpace, timeoutFor } from './disk-space.ts';
+import { type Descriptor, ociManifest, parseManifest, sha256 } from './image-manifest.ts';
 import { blobPath, imageDirectory, readMeta } from './image-store.ts';
-import { checkLayers } from './layer-check.ts';
+import { checkLayers, type UnpackedSize } from './layer-check.ts';
 import { linkLayout } from './oci-layout.ts';
-
-/**
- * The disk throughput (1 MB/s) that is assumed when computing timeouts for external tools. On a slower disk,
- * a tool may time out.
- */
-const slowestBytesPerMs = 1000;
-const leastTimeoutMs = 600_000;
-
-/** Returns the timeout for an external tool that reads or writes this many bytes. */
-export function timeoutFor(bytes: number): number {
-  return leastTimeoutMs + Math.ceil(bytes / slowestBytesPerMs);
-}
 
 /**
  * Unpacks an image whose blobs are all in the node's image store. The caller cleans up the temporary
@@ -38,35 +27,79 @@ export async function unpackImage(directory: string, digest: string, scratch: st
     // Delete it and unpack the image again.
     await rm(home, { recursive: true, force: true });
   }
-  const bytes = await readFile(blobPath(directory, digest));
-  const { config: configBlob, layers } = parseManifest(bytes);
+  const { config: configBlob, layers } = parseManifest(await readFile(blobPath(directory, digest)));
   const { config = {}, rootfs } = JSON.parse(await readFile(blobPath(directory, configBlob.digest), 'utf8'));
-  const unpackedBytes = await checkLayers(
-    layers.map((layer) => ({ ...layer, path: blobPath(directory, layer.digest) })),
-  );
-  await requireSpace(directory, unpackedBytes);
-  const layout = join(scratch, `layout-of-${digest.slice(-12)}`);
-  const staged = `${layout}-unpacked`;
+  const staged = join(scratch, `unpacked-${digest.slice(-12)}`);
   await mkdir(staged, { mode: 0o755 });
-  const readable = await readableLayers(directory, layers, { diffIds: rootfs?.diff_ids ?? [], scratch });
-  const manifest = ociManifest(bytes, readable.layers);
-  await linkLayout(directory, layout, { manifest, own: readable.files });
-  const source = ['--image', `${layout}:image`, join(staged, 'rootfs')];
-  const timeoutMs = timeoutFor(unpackedBytes);
-  // When not running as root, unpack all files as owned by the current user.
-  const owners = process.getuid?.() === 0 ? [] : ['--rootless'];
-  await runCommand('umoci', ['raw', 'unpack', ...owners, ...source], { timeoutMs });
-  const sizeBytes = layers.reduce((sum, { size }) => sum + size, unpackedBytes);
+  const { bytes } = await buildRootfs(
+    layers.map((layer, index) => ({ ...layer, diffId: rootfs?.diff_ids?.[index] ?? '' })),
+    { directory, scratch, rootfs: join(staged, 'rootfs') },
+  );
+  const sizeBytes = layers.reduce((sum, { size }) => sum + size, bytes);
   await writeFile(join(staged, 'meta.json'), JSON.stringify({ config, sizeBytes }));
   // Flush the unpacked files to disk before their staging directory is renamed into place. Otherwise a power
   // failure could leave an image with empty files.
-  await runCommand('sync', ['--file-system', staged], { timeoutMs });
+  await runStartCommand('sync', ['--file-system', staged], { timeoutMs: timeoutFor(bytes) });
   await mkdir(join(directory, 'images'), { recursive: true, mode: 0o755 });
   // The rename fails if a concurrent unpack of the same image finished first. That is fine, because images
   // with the same digest have the same content.
   await rename(staged, home).catch(async (error: unknown) => {
     if (!(await stat(home).catch(() => undefined))) throw error;
   });
+}
+
+/** Starts from a cached base if there is one, and caches the layers that another image on the node has too. */
+async function buildRootfs(layers: readonly Layer[], target: UnpackTarget): Promise<UnpackedSize> {
+  // Only root can copy files that the image makes unreadable.
+  if (process.getuid?.() !== 0) return applyLayers(layers, target);
+  let { layerCount, size } = await restoreBase(layers, target);
+  const shared = await sharedLayerCount(target.directory, layers, layerCount);
+  if (shared > layerCount) {
+    size = await applyLayers(layers.slice(layerCount, shared), target, size);
+    const { uid, gid } = await stat(target.rootfs);
+    // Each run of umoci gives the top directory to root, so such an image must be unpacked in one run.
+    if (uid !== 0 || gid !== 0) {
+      await rm(target.rootfs, { recursive: true });
+      return applyLayers(layers, target);
+    }
+    await saveBase(layers.slice(0, shared), target, size);
+    layerCount = shared;
+  }
+  return applyLayers(layers.slice(layerCount), target, size);
+}
+
+/** Validates the layers, and unpacks them over the files that the target already has. */
+async function applyLayers(
+  layers: readonly Layer[],
+  { directory, scratch, rootfs }: UnpackTarget,
+  below?: UnpackedSize,
+): Promise<UnpackedSize> {
+  const size = await checkLayers(
+    layers.map(({ digest }) => ({ digest, path: blobPath(directory, digest) })),
+    { below },
+  );
+  await requireSpace(directory, size.bytes - (below?.bytes ?? 0));
+  const layout = await mkdtemp(join(scratch, 'layout-'));
+  const readable = await readableLayers(directory, layers, layout);
+  // umoci unpacks only whole images, so it gets an image that consists of these layers.
+  const configBytes = Buffer.from(
+    JSON.stringify({ rootfs: { type: 'layers', diff_ids: layers.map(({ diffId }) => diffId) } }),
+  );
+  const config = {
+    mediaType: 'application/vnd.oci.image.config.v1+json',
+    digest: sha256(configBytes),
+    size: configBytes.length,
+  };
+  const configFile = join(layout, 'config.json');
+  await writeFile(configFile, configBytes);
+  const manifest = ociManifest(Buffer.from(JSON.stringify({ config, layers: readable.layers })));
+  await linkLayout(directory, layout, { manifest, own: readable.files.set(config.digest, configFile) });
+  // When not running as root, unpack all files as owned by the current user.
+  const owners = process.getuid?.() === 0 ? [] : ['--rootless'];
+  await runStartCommand('umoci', ['raw', 'unpack', ...owners, '--image', `${layout}:image`, rootfs], {
+    timeoutMs: timeoutFor(size.bytes),
+  });
+  return size;
 }
 
 /**
@@ -76,11 +109,11 @@ export async function unpackImage(directory: string, digest: string, scratch: st
  */
 async function readableLayers(
   directory: string,
-  layers: readonly Descriptor[],
-  { diffIds, scratch }: { diffIds: readonly string[]; scratch: string },
+  layers: readonly Layer[],
+  scratch: string,
 ): Promise<{ layers: Descriptor[]; files: Map<string, string> }> {
   const files = new Map<string, string>();
-  const readable = layers.map(async (layer, index): Promise<Descriptor> => {
+  const readable = layers.map(async ({ diffId, ...layer }, index): Promise<Descriptor> => {
     const blob = blobPath(directory, layer.digest);
     const compression = await compressionOf(blob);
     const mediaType = 'application/vnd.oci.image.layer.v1.tar';
@@ -90,9 +123,8 @@ async function readableLayers(
     await pipeline(decompressedBytes(blob), createWriteStream(file, { mode: 0o600 }));
     // The manifest given to umoci must list the decompressed file by its digest. The image configuration
     // already has that digest (the layer's diff ID), so there is no need to hash the file here.
-    const digest = diffIds[index] ?? '';
-    files.set(digest, file);
-    return { mediaType, digest, size: (await stat(file)).size };
+    files.set(diffId, file);
+    return { mediaType, digest: diffId, size: (await stat(file)).size };
   });
   return { layers: await Promise.all(readable), files };
 }

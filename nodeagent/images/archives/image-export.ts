@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { runCommand } from '../../command.ts';
+import { timeoutFor } from '../disk-space.ts';
 import { ociManifest } from '../image-manifest.ts';
 import { blobPath, findImage, imageSizeBytes, inScratch } from '../image-store.ts';
 import { linkLayout } from '../oci-layout.ts';
-import { timeoutFor } from '../unpack.ts';
 
 export type ArchiveFormat = 'oci-archive' | 'docker-archive';
 

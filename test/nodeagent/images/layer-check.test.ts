@@ -28,7 +28,7 @@ describe('a layer', () => {
   const check = (tar: Buffer, limits?: LayerLimits): Promise<number> => {
     const path = join(directory, `${count++}`);
     writeFileSync(path, tar);
-    return checkLayers([{ digest: `sha256:${'0'.repeat(64)}`, path }], limits);
+    return checkLayers([{ digest: `sha256:${'0'.repeat(64)}`, path }], { limits }).then(({ bytes }) => bytes);
   };
   const end = Buffer.alloc(1024);
 

@@ -1,0 +1,131 @@
+/**
+ * Caches bases: the unpacked lower layers that several images share. Copying a base is much faster than
+ * unpacking its layers again (design 0085).
+ *
+ * Invariant: no image depends on a base, so a base can be deleted at any time. It appears and disappears by a rename.
+ */
+import { randomUUID } from 'node:crypto';
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { runStartCommand } from '../start-command.ts';
+import { readJson } from './atomic-file.ts';
+import { freeBytes, requireSpace, timeoutFor } from './disk-space.ts';
+import { type Descriptor, parseManifest, sha256 } from './image-manifest.ts';
+import { blobPath, inScratch } from './image-store.ts';
+import type { UnpackedSize } from './layer-check.ts';
+
+export interface Layer extends Descriptor {
+  /** The digest of the uncompressed layer, according to the image's configuration. */
+  diffId: string;
+}
+
+export interface UnpackTarget {
+  /** The image store. */
+  directory: string;
+  scratch: string;
+  rootfs: string;
+}
+
+interface BaseMeta {
+  /** Differs between two bases of the same layers. */
+  id: string;
+  size: UnpackedSize;
+}
+
+const maxBases = 8;
+/** Layers that are smaller than this together unpack too quickly to be worth a base. */
+const minLayerBytes = 4 * 1024 ** 2;
+/** A base may take at most this part of the free disk space. */
+const maxDiskShare = 0.1;
+
+/** Copies the base that has the most of the lower layers to the target. Without a base, the count is 0. */
+export async function restoreBase(
+  layers: readonly Layer[],
+  { directory, rootfs }: UnpackTarget,
+): Promise<{ layerCount: number; size?: UnpackedSize }> {
+  for (let layerCount = layers.length; layerCount > 0; layerCount--) {
+    const base = basePath(directory, layers.slice(0, layerCount));
+    const meta = await readBaseMeta(base);
+    if (!meta) continue;
+    const { id, size } = meta;
+    await requireSpace(directory, size.bytes);
+    const isCopied = await copy(join(base, 'rootfs'), rootfs, size).then(
+      () => true,
+      () => false,
+    );
+    // The copy of a base that was deleted meanwhile can lack files although cp succeeded.
+    if (isCopied && (await readBaseMeta(base))?.id === id) return { layerCount, size };
+    await rm(rootfs, { recursive: true, force: true });
+  }
+  return { layerCount: 0 };
+}
+
+/** Returns how many lower layers another stored image has too, or `cached` if a new base would add little. */
+export async function sharedLayerCount(
+  directory: string,
+  layers: readonly Layer[],
+  cached: number,
+): Promise<number> {
+  let most = cached;
+  for (const hex of await readdir(join(directory, 'images')).catch(() => [])) {
+    const other = await readFile(blobPath(directory, `sha256:${hex}`))
+      .then(parseManifest)
+      .catch(() => undefined);
+    const different = layers.findIndex(({ digest }, index) => digest !== other?.layers[index]?.digest);
+    most = Math.max(most, different < 0 ? layers.length : different);
+  }
+  return layers.slice(cached, most).reduce((sum, { size }) => sum + size, 0) >= minLayerBytes ? most : cached;
+}
+
+/** Stores a copy of the target, which must consist of exactly these layers. */
+export async function saveBase(
+  layers: readonly Layer[],
+  { directory, rootfs }: UnpackTarget,
+  size: UnpackedSize,
+): Promise<void> {
+  if (size.bytes > maxDiskShare * (await freeBytes(directory))) return;
+  await removeBases(directory, maxBases - 1);
+  await inScratch(directory, async (staged) => {
+    await copy(rootfs, join(staged, 'rootfs'), size);
+    await writeFile(join(staged, 'meta.json'), JSON.stringify({ id: randomUUID(), size } satisfies BaseMeta));
+    await runStartCommand('sync', ['--file-system', staged], { timeoutMs: timeoutFor(size.bytes) });
+    await mkdir(join(directory, 'bases'), { recursive: true, mode: 0o700 });
+    await rename(staged, basePath(directory, layers));
+  }).catch(() => {
+    // Another unpack saved the base first, or the disk is full. The image does not need the base.
+  });
+}
+
+/** Deletes all bases but the `keep` newest, and returns the number of bytes freed. */
+export async function removeBases(directory: string, keep = 0): Promise<number> {
+  const names = await readdir(join(directory, 'bases')).catch(() => []);
+  const bases = await Promise.all(
+    names.map(async (name) => {
+      const path = join(directory, 'bases', name);
+      return { path, savedMs: (await stat(path).catch(() => undefined))?.mtimeMs ?? 0 };
+    }),
+  );
+  let freedBytes = 0;
+  for (const { path } of bases.sort((left, right) => right.savedMs - left.savedMs).slice(keep)) {
+    freedBytes += (await readBaseMeta(path))?.size.bytes ?? 0;
+    // The rename fails if another agent that shares the store was faster.
+    await inScratch(directory, (trash) => rename(path, join(trash, 'base')).catch(() => {}));
+  }
+  return freedBytes;
+}
+
+/** The name covers the blobs' digests, because a pull has proved its access to those, and not to the diff IDs. */
+function basePath(directory: string, layers: readonly Layer[]): string {
+  const chain = JSON.stringify(layers.map(({ digest, diffId }) => [digest, diffId]));
+  return join(directory, 'bases', sha256(Buffer.from(chain)).slice('sha256:'.length));
+}
+
+function readBaseMeta(base: string): Promise<BaseMeta | undefined> {
+  return readJson(join(base, 'meta.json'));
+}
+
+async function copy(from: string, to: string, { bytes }: UnpackedSize): Promise<void> {
+  await runStartCommand('cp', ['--archive', '--reflink=auto', '--', from, to], {
+    timeoutMs: timeoutFor(bytes),
+  });
+}
