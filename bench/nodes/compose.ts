@@ -5,12 +5,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { gantry } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const file = resolve(import.meta.dirname, '../../test/e2e/compose-app/compose.yaml');
-const runs = 3;
 
 interface Seconds {
   total: number;
@@ -25,7 +25,8 @@ const parts: Record<string, (seconds: Seconds) => number> = {
   "beyond the images, without the cluster's start": ({ total, images, cluster }) => total - images - cluster,
 };
 
-export async function run(): Promise<Table> {
+export async function run(args: string[]): Promise<Table> {
+  const runs = Number(parseArgs({ args, options: { runs: { type: 'string', default: '3' } } }).values.runs);
   const results: Seconds[] = [];
   for (let index = 0; index < runs; index++) results.push(await timeUp());
   return {

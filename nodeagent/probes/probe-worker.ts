@@ -46,6 +46,12 @@ export interface ProbeWorkerOptions {
   logger: Logger;
 }
 
+/**
+ * The first attempt of a startup probe races with the program's start. A probe that has the shortest period is
+ * therefore retried this often during its first period. These retries do not count as failures.
+ */
+const earlyRetryMs = 200;
+
 export class ProbeWorker {
   health: Health;
   /** The failed liveness or startup probe that requires the container to be killed, if any. */
@@ -55,6 +61,8 @@ export class ProbeWorker {
   readonly #tallies = new Map<ProbeKind, Tally>();
   /** The container's start time on the monotonic clock. */
   readonly #startedMs: number;
+  /** When the startup probe's first period ends, on the monotonic clock. */
+  #earlyUntilMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
 
   constructor(options: ProbeWorkerOptions) {
@@ -97,13 +105,17 @@ export class ProbeWorker {
     const { clock, attempt, container, onChange, onResult, onFailure, onWarning } = this.#options;
     const delayMs = this.#startedMs + probe.initialDelaySeconds * 1000 - clock.monotonicMs();
     if (delayMs > 0) return delayMs;
+    const isEarlyRetry = this.#earlyPauseMs(kind) !== undefined;
     const { isSuccess, message, isUnknown } = await attempt(probe, signal);
     // Discard the result if the loop was stopped while the probe ran.
     if (signal.aborted) return undefined;
+    if (isEarlyRetry && !isSuccess) return this.#earlyPauseMs(kind) ?? 0;
     onResult?.(kind, isUnknown ? 'unknown' : isSuccess ? 'successful' : 'failed');
     if (!isSuccess && !isUnknown) onFailure(kind, message);
     else if (message !== '') onWarning(kind, message);
     if (isUnknown) return undefined;
+    if (kind === 'startup' && probe.periodSeconds === 1 && !this.#tallies.has(kind))
+      this.#earlyUntilMs = clock.monotonicMs() + 1000;
     const { tally, verdict } = countOutcome(probe, this.#tallies.get(kind) ?? noOutcomes, isSuccess);
     this.#tallies.set(kind, tally);
     const health = healthAfter(container, this.health, kind, verdict);
@@ -112,6 +124,11 @@ export class ProbeWorker {
     if (isFatalFailure(kind, verdict)) this.fatal = { kind, message };
     if (hasChanged || this.fatal) onChange();
     this.#follow();
-    return undefined;
+    return this.#earlyPauseMs(kind);
+  }
+
+  #earlyPauseMs(kind: ProbeKind): number | undefined {
+    const leftMs = this.#earlyUntilMs - this.#options.clock.monotonicMs();
+    return kind === 'startup' && leftMs > 0 ? Math.min(earlyRetryMs, leftMs) : undefined;
   }
 }

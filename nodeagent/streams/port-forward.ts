@@ -13,7 +13,7 @@ const portBytes = 2;
  * ServiceUnavailable if the connection fails.
  */
 export async function connectPort(port: number, host = '127.0.0.1'): Promise<Socket> {
-  const socket = connect({ host, port, allowHalfOpen: true });
+  const socket = connect({ host, port, allowHalfOpen: true, noDelay: true });
   try {
     await once(socket, 'connect');
     return socket;

@@ -116,16 +116,29 @@ describe('ProbeWorker', () => {
   it('runs no other probe until the startup probe has passed', async () => {
     const { worker, failures } = watch(
       {
-        startupProbe: probe({ periodSeconds: 1, failureThreshold: 9 }),
+        startupProbe: probe({ periodSeconds: 2, failureThreshold: 9 }),
         livenessProbe: probe({ failureThreshold: 1 }),
       },
       [false, false, true],
     );
-    await clock.advance(1500);
+    await clock.advance(3500);
     expect(worker.health.started).toBe(false);
     await clock.advance(1000);
     expect(worker.health).toEqual({ started: true, ready: true });
     expect(failures).toEqual(['startup', 'startup']);
+  });
+
+  it('retries a startup probe within its first second, without counting those failures', async () => {
+    const { worker, asked, failures } = watch({ startupProbe: probe({ periodSeconds: 1 }) }, [false]);
+    await clock.advance(5000);
+    expect(asked).toEqual([0, 0.2, 0.4, 0.6, 0.8, 1, 2]);
+    expect([failures.length, worker.fatal?.kind]).toEqual([3, 'startup']);
+  });
+
+  it('accepts the success of an early retry', async () => {
+    const { worker } = watch({ startupProbe: probe({ periodSeconds: 1 }) }, [false, true]);
+    await clock.advance(200);
+    expect(worker.health.started).toBe(true);
   });
 
   it('marks the container ready after the first successful readiness probe', async () => {
