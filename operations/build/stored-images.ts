@@ -21,9 +21,10 @@ import {
   WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { recordedVersions } from '../history/recorded-versions.ts';
 import { findStored, requireReference } from './cluster-images.ts';
 
 export interface NamespaceRequest {
@@ -102,29 +103,46 @@ async function withFullDigest(request: NamespaceRequest, image: string): Promise
   throw new ApiError('NotFound', `${image} matches ${matches.length} stored images; see 'gantry image list'`);
 }
 
-/** Deletes the versions that have no tag and that no workload refers to. Returns their references. */
+/** Deletes the versions without a tag that no workload or its history refers to. Returns their references. */
 export async function pruneStoredImages(request: NamespaceRequest): Promise<string[]> {
-  const versions = await listStoredImages(request.client, request.namespace);
+  const { client, namespace, signal } = request;
+  const untagged = (await listStoredImages(client, namespace)).filter(({ tags }) => !tags?.length);
+  if (untagged.length === 0) return [];
   const users = await usersByDigest(request);
-  const unused = versions
-    .filter(
-      ({ digest, manifests = [], tags }) =>
-        !tags?.length && ![digest, ...manifests].some((each) => users.has(each)),
-    )
-    .map(({ name, digest }) => `${name}@${digest}`);
-  for (const image of unused) await deleteStoredImage(request, image, { force: true });
-  return unused;
+  const deleted: string[] = [];
+  for (const { name, digest, manifests = [] } of untagged) {
+    if ([digest, ...manifests].some((each) => users.has(each))) continue;
+    const path = `${repositoryPath(namespace, repositoryOf(requireReference(name)))}/manifests/${digest}`;
+    try {
+      await client.raw(`${path}?ifUntagged`, { method: 'DELETE', signal });
+      deleted.push(`${name}@${digest}`);
+    } catch (error) {
+      // The version was tagged or deleted after it was listed.
+      if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
+    }
+  }
+  return deleted;
 }
 
-/** Maps each digest that a workload or an unfinished task mentions to one such object, as `kind/name`. */
+/** Maps each digest that a workload, its history or an unfinished task mentions to one such user. */
 async function usersByDigest({ client, namespace, signal }: NamespaceRequest): Promise<Map<string, string>> {
-  const tasks = await client.list(Task, { namespace, signal });
-  const lists: KubeObject[][] = [];
-  for (const kind of workloadKinds) lists.push((await client.list(kind, { namespace, signal })).items);
-  const objects = [...lists.flat(), ...tasks.items.filter(({ status }) => !isTerminal(status.phase))];
   const users = new Map<string, string>();
-  for (const object of objects)
+  const note = (object: KubeObject, prefix = ''): void => {
     for (const digest of JSON.stringify(object).match(/sha256:[a-f0-9]{64}/g) ?? [])
-      if (!users.has(digest)) users.set(digest, `${object.kind.toLowerCase()}/${object.metadata.name}`);
+      if (!users.has(digest))
+        users.set(digest, `${prefix}${object.kind.toLowerCase()}/${object.metadata.name}`);
+  };
+  const tasks = await client.list(Task, { namespace, signal });
+  const earlier: KubeObject[] = [];
+  for (const resource of workloadKinds)
+    for (const workload of (await client.list(resource, { namespace, signal })).items) {
+      note(workload);
+      // Users roll back the owner, and not the objects that it creates.
+      if (controllerOf(workload)) continue;
+      const versions = (await recordedVersions(client, { resource, key: workload.metadata })) ?? [];
+      earlier.push(...versions.flatMap(({ object }) => object ?? []));
+    }
+  for (const task of tasks.items) if (!isTerminal(task.status.phase)) note(task);
+  for (const object of earlier) note(object, 'an earlier version of ');
   return users;
 }

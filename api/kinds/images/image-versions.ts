@@ -47,6 +47,11 @@ export function platformDigests(versions: readonly ImageVersion[]): Set<string> 
   return new Set(versions.flatMap(({ manifests = [] }) => manifests));
 }
 
+/** Returns whether neither a tag nor a multi-platform image refers to the version. */
+export function isUntagged(versions: readonly ImageVersion[], digest: string): boolean {
+  return !findVersion(versions, digest)?.tags?.length && !platformDigests(versions).has(digest);
+}
+
 function withoutTags(version: ImageVersion, removed: readonly string[]): ImageVersion {
   return { ...version, tags: (version.tags ?? []).filter((tag) => !removed.includes(tag)) };
 }

@@ -11,6 +11,7 @@ import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import {
   findVersion,
+  isUntagged,
   storedImageName,
   withoutReference,
   withVersion,
@@ -191,9 +192,17 @@ function contentOf(
   return { manifests: [...digests], sizeBytes: parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
 }
 
+/** With `?ifUntagged`, throws ApiError Conflict if the version has a tag or is part of a multi-platform image. */
 async function deleteManifest(call: RegistryCall): Promise<ApiResponse> {
-  requireVersion(call);
-  await changeVersions(call.backend, call, (versions) => withoutReference(versions, call.reference));
+  const { digest } = requireVersion(call);
+  await changeVersions(call.backend, call, (versions) => {
+    if (call.query.has('ifUntagged') && !isUntagged(versions, digest))
+      throw new ApiError(
+        'Conflict',
+        `a tag or a multi-platform image refers to ${call.repository}@${digest}`,
+      );
+    return withoutReference(versions, call.reference);
+  });
   return jsonResponse(202, {});
 }
 

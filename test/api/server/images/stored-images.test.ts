@@ -1,10 +1,12 @@
 /** What the API server decides without the registry. test/e2e/builds.test.ts covers pushes and pulls. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { imagePinsAnnotation, imagePinsOf } from '../../../../api/kinds/images/image-pins.ts';
-import { Namespace, Node, RoleBinding, StoredImage, Task } from '../../../../api/kinds/resources.ts';
+import { Job, Namespace, Node, RoleBinding, StoredImage, Task } from '../../../../api/kinds/resources.ts';
 import type { ApiError } from '../../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
+import type { Client } from '../../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
+import { pruneStoredImages } from '../../../../operations/build/stored-images.ts';
 
 const namespace = 'default';
 const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
@@ -120,4 +122,30 @@ it.each([
       ({ reason }: ApiError) => reason,
     ),
   ).toBe(expected);
+});
+
+it("a prune keeps a version in a job's history, and one that is tagged while it runs", async () => {
+  const { client } = cluster;
+  const metadata = { namespace, name: 'pruned' };
+  const untagged = (digit: string) => ({ ...version(digit, ''), tags: [] });
+  await client.create(StoredImage, { metadata, repository: 'pruned', versions: [...'5678'].map(untagged) });
+  const specOf = (digit: string) => ({
+    type: 'Service' as const,
+    template: { spec: specWith(`pruned@${digestOf(digit)}`) },
+  });
+  await client.create(Job, { metadata, spec: specOf('5') });
+  await client.patch(Job, metadata, { type: 'merge', body: { spec: specOf('6') } });
+  const editor = cluster.clientAs({ name: 'editor', groups: ['system:authenticated'] });
+  const raw: Client['raw'] = async (path, options) => {
+    const versions = [...[...'568'].map(untagged), version('7', 'new')];
+    if (path.includes(digestOf('7')))
+      await client.patch(StoredImage, metadata, { type: 'merge', body: { versions } });
+    return editor.raw(path, options);
+  };
+  const racing = new Proxy(editor, {
+    get: (target, name: keyof Client) => (name === 'raw' ? raw : target[name].bind(target)),
+  });
+  const { signal } = new AbortController();
+  expect(await pruneStoredImages({ client: racing, namespace, signal })).toEqual([`pruned@${digestOf('8')}`]);
+  expect((await client.get(StoredImage, metadata)).versions).toHaveLength(3);
 });
