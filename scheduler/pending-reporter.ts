@@ -8,7 +8,7 @@
  * If the cached copy of a task is known to be stale, a status write would conflict. The reporter therefore
  * waits until the cache has the newer version.
  */
-import { Task } from '../api/kinds/resources.ts';
+import { type NodePool, Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
@@ -18,12 +18,14 @@ import { WorkQueue } from '../client/work-queue.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
+import { poolToWaitFor } from './cluster-autoscaler/pool-to-wait-for.ts';
 import type { Explanation } from './core/explain.ts';
 import { pendingOf, pendingPatch, sameReasons } from './pending-status.ts';
 
 export interface PendingReporterOptions {
   client: Client;
   tasks: ObjectReader<Task>;
+  pools?: ObjectReader<NodePool> | undefined;
   events: EventRecorder;
   clock: Clock;
   random: Random;
@@ -126,13 +128,14 @@ export class PendingReporter {
   }
 
   async #write(key: string): Promise<void> {
-    const { tasks, events, clock } = this.#options;
+    const { tasks, pools, events, clock } = this.#options;
     const report = this.#reports.get(key);
     const task = tasks.get(key);
     if (!report || task?.metadata.uid !== report.uid || task.spec.nodeName !== undefined) return;
     const nowMs = clock.now();
     const before = task.status.pending;
-    const pending = pendingOf(report.explanation, before, nowMs);
+    const nodePool = poolToWaitFor(task, report.explanation, pools?.list() ?? []);
+    const pending = pendingOf({ ...report.explanation, nodePool }, before, nowMs);
     const { nominated } = report.explanation;
     const hasChanged =
       !before || !sameReasons(before, pending) || task.status.nominatedNodeName !== nominated;

@@ -8,8 +8,12 @@ import { formatAmount } from '../api/meta/quantity.ts';
 import type { Explanation } from './core/explain.ts';
 
 /** Builds `status.pending`. Its `since` timestamp is preserved as long as the reasons are unchanged. */
-export function pendingOf(explanation: Explanation, before: Pending | undefined, nowMs: number): Pending {
-  const { reason, message, total, rejected, closest, tooLarge } = explanation;
+export function pendingOf(
+  explanation: Explanation & Pick<Pending, 'nodePool'>,
+  before: Pending | undefined,
+  nowMs: number,
+): Pending {
+  const { reason, message, total, rejected, closest, tooLarge, nodePool } = explanation;
   const pending: Pending = { reason, message, since: timestamp(nowMs), nodes: { total, rejected } };
   if (closest) {
     const short = closest.shortages.map(({ resource, missing }) => [
@@ -19,6 +23,7 @@ export function pendingOf(explanation: Explanation, before: Pending | undefined,
     pending.closest = { node: closest.node, short: Object.fromEntries(short) };
   }
   if (tooLarge) pending.tooLarge = true;
+  if (nodePool) pending.nodePool = nodePool;
   if (before && sameReasons(pending, before)) pending.since = before.since;
   return pending;
 }
@@ -31,9 +36,9 @@ export function sameReasons(left: Pending, right: Pending): boolean {
   return reasonsOf(left) === reasonsOf(right);
 }
 
-function reasonsOf({ reason, nodes, tooLarge }: Pending): string {
+function reasonsOf({ reason, nodes, tooLarge, nodePool }: Pending): string {
   const rejections = (nodes?.rejected ?? []).map((rejection) => `${rejection.filter}: ${rejection.reason}`);
-  return [reason, tooLarge, ...rejections.sort()].join('\n');
+  return [reason, tooLarge, nodePool, ...rejections.sort()].join('\n');
 }
 
 /**
@@ -55,7 +60,12 @@ export function pendingPatch(
     metadata: { resourceVersion: metadata.resourceVersion },
     status: {
       // Write null explicitly, because a merge patch preserves omitted fields.
-      pending: { ...pending, closest: pending.closest ?? null, tooLarge: pending.tooLarge ?? null },
+      pending: {
+        ...pending,
+        closest: pending.closest ?? null,
+        tooLarge: pending.tooLarge ?? null,
+        nodePool: pending.nodePool ?? null,
+      },
       nominatedNodeName: nominated ?? null,
       conditions: withCondition(status.conditions, condition, nowMs),
     },

@@ -262,7 +262,12 @@ export class Scheduler {
     const shared = { client, clock: this.#clock, random: this.#random, logger: this.#logger };
     const events = new EventRecorder({ ...shared, component: this.#name });
     const warnings = new EventRecorder({ ...shared, component: this.#name });
-    const reporter = new PendingReporter({ ...shared, tasks: this.#tasks.cache, events: warnings });
+    const reporter = new PendingReporter({
+      ...shared,
+      tasks: this.#tasks.cache,
+      pools: this.#pools?.cache,
+      events: warnings,
+    });
     const { clock, random, logger } = shared;
     const term: Term = {
       events,

@@ -71,7 +71,10 @@ function unscheduled(task: Task, time: NextDeadline): Health {
       `scheduler ${schedulerName} has not processed the task; check that it is running`,
     );
   // Other schedulers do not say whether free capacity is all that the task lacks.
-  const mayFitLater = !status.pending || (status.pending.closest !== undefined && !status.pending.tooLarge);
+  const mayFitLater =
+    !status.pending ||
+    status.pending.nodePool !== undefined ||
+    (status.pending.closest !== undefined && !status.pending.tooLarge);
   const waitsForCapacity = spec.restartPolicy !== 'Always' && mayFitLater;
   const isStuck =
     unschedulableReasons.includes(reason) &&

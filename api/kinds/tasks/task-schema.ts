@@ -289,6 +289,9 @@ const pendingShape = closedObject(
         { description: 'How many nodes the scheduler evaluated, and why it rejected them.' },
       ),
     ),
+    nodePool: optional(
+      text('For batch work that no existing node could run, a node pool whose machines could.'),
+    ),
     tooLarge: optional(
       Type.Boolean({
         description:
