@@ -1,4 +1,6 @@
 /** Lists what is wrong in a cluster or a namespace, grouped by root cause. */
+
+import { names } from '../../api/kinds/names.ts';
 import {
   Backfill,
   BackupTarget,
@@ -35,7 +37,9 @@ import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { groupBy } from '../../lib/group-by.ts';
+import { type ApiResource, Discovery } from '../objects/discovery.ts';
 import { Remedies, workloadKinds, workloadOf } from './causes/remedies.ts';
 import { tracerOf } from './causes/trace.ts';
 import { idOf, type Problem } from './diagnosis.ts';
@@ -163,12 +167,32 @@ export async function listProblems({
       (kind) => namespace === undefined || kind.namespaced || kind === Node || kind === StorageClass,
     ),
   );
+  const failures: string[] = [];
+  const custom = customKinds(await new Discovery(client, clock).all()).filter(
+    ({ namespaced }) => namespaced || namespace === undefined,
+  );
+  // A conversion webhook or an extension API server that is down must not hide the other problems.
+  for (const kind of custom)
+    await reader
+      .read([kind])
+      .catch((error: unknown) =>
+        failures.push(safeLine(`cannot list ${kind.plural}.${kind.group}: ${messageOf(error)}`)),
+      );
   const unread = problemKinds.filter((kind) => !reader.kinds.includes(kind));
   const problems = findProblems(reader.objects, clock.now(), unread).filter(
     ({ object, affected }) =>
       namespace === undefined || object.namespace === namespace || affected.length > 0,
   );
-  return { problems, namespace, warnings: reader.warnings };
+  return { problems, namespace, warnings: [...reader.warnings, ...failures] };
+}
+
+/** Returns each custom kind in its preferred version. Kinds without watch, such as metrics, have no health. */
+function customKinds(served: readonly ApiResource[]): Kind[] {
+  const builtinGroups = new Set(Object.values(names).map(({ group }) => group));
+  const custom = served.filter(({ group, verbs }) => !builtinGroups.has(group) && verbs.includes('watch'));
+  return [...groupBy(custom, ({ plural, group }) => `${plural}.${group}`).values()].map(
+    ([preferred]) => preferred!,
+  );
 }
 
 /** A misspelt namespace must not look like a healthy one. */

@@ -160,6 +160,8 @@ test('the cause of a custom object comes from its conditions', async () => {
   expect((await line.gantry('why pages')).out).toMatch(
     /^cache.example.com\/pages is Unavailable\nCause: .*no quorum\n/,
   );
+  expect((await line.gantry('why')).out).toContain('cache.example.com/pages in default is Unavailable');
+  await line.gantry('delete cache.example.com/pages');
 });
 
 test('the cause names each job of a chain of dependencies', async () => {

@@ -12,6 +12,7 @@ import { closedPortReason } from '../tasks/listening-ports.ts';
 import { targetPortNumber } from '../tasks/target-port.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { isServing, isTerminal } from '../tasks/task-phase.ts';
+import { ingressBackends, type RouteBackend, routeBackends } from './backends.ts';
 import { byConditions, byStandardConditions } from './conditions.ts';
 import type { Related } from './related.ts';
 
@@ -72,12 +73,7 @@ function portsHealth({ spec: { ports = [] } }: Service, ready: readonly Task[]):
 }
 
 export function ingressHealth(ingress: Ingress, related: Related): Health {
-  const { defaultBackend, rules = [] } = ingress.spec ?? {};
-  const names = [
-    defaultBackend,
-    ...rules.flatMap(({ http }) => http?.paths.map(({ backend }) => backend) ?? []),
-  ].flatMap((backend) => backend?.service?.name ?? []);
-  const backends = backendsHealth(ingress, names, related);
+  const backends = backendsHealth(ingress, ingressBackends(ingress), related);
   const certificate = certificateHealth(ingress, related.nowMs);
   const ready = backendsCell(ingress);
   const isServed = ready !== '' || Boolean(ingress.status?.loadBalancer?.ingress?.length);
@@ -115,17 +111,9 @@ export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
 
 /** Also for gRPC, TLS and TCP routes, which refer to Gateways and Services in the same way. */
 export function routeHealth(route: HTTPRoute, related: Related): Health {
-  const { namespace: own } = route.metadata;
   const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
   if (!accepted) return notAccepted(route, 'no Gateway has accepted the route', related.nowMs);
-  const names = (route.spec.rules ?? [])
-    .flatMap(({ backendRefs = [] }) => backendRefs)
-    .filter(
-      ({ kind = Service.kind, namespace = own, weight }) =>
-        kind === Service.kind && namespace === own && weight !== 0,
-    )
-    .map(({ name }) => name);
-  return worstOf([accepted, backendsHealth(route, names, related)]) ?? accepted;
+  return worstOf([accepted, backendsHealth(route, routeBackends(route), related)]) ?? accepted;
 }
 
 /** No controller writes a status if the Gateway or class that an object refers to does not exist. */
@@ -135,9 +123,13 @@ function notAccepted({ metadata }: KubeObject, message: string, nowMs: number): 
     : health('Progressing', 'Pending', `${message} yet`);
 }
 
-/** Returns the health of the worst of the named Services, or undefined if all that are known can serve. */
-function backendsHealth(from: KubeObject, names: readonly string[], related: Related): Health | undefined {
-  const all = [...new Set(names)].flatMap((name): Health[] => {
+/** Returns the health of the worst of the backends, or undefined if all that are known can serve. */
+function backendsHealth(
+  from: KubeObject,
+  backends: readonly RouteBackend[],
+  related: Related,
+): Health | undefined {
+  const all = [...new Set(backends.map(({ name }) => name))].flatMap((name): Health[] => {
     const service = related.objects?.named(Service, from, name);
     const found = service && endpointsHealth(service, related);
     return found ? [{ ...found, message: `Service ${name}: ${found.message}` }] : [];

@@ -1,4 +1,6 @@
 /** Finds why an Ingress or a Gateway API route does not serve requests. Pure functions. */
+
+import { ingressBackends, type RouteBackend, routeBackends } from '../../../api/kinds/health/backends.ts';
 import { builtInIngressClass, ingressProxy } from '../../../api/kinds/networking/ingress-names.ts';
 import {
   Gateway,
@@ -16,15 +18,8 @@ import { type Cause, type Finding, leastHealthy } from './finding.ts';
 import { missingObject } from './references.ts';
 import { Remedies } from './remedies.ts';
 
-interface Backend {
-  name: string;
-  port: number | string | undefined;
-  /** The JSON pointer of the backend in its route. */
-  path: string;
-}
-
 export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
-  const { defaultBackend, rules = [], ingressClassName } = ingress.spec ?? {};
+  const { ingressClassName } = ingress.spec ?? {};
   const problems = problemsOf(ingress).map((line): Cause => {
     const [reason = '', ...rest] = line.split(': ');
     return { reason, message: rest.join(': ') };
@@ -39,18 +34,7 @@ export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
         }),
       },
     };
-  const backends = [
-    { service: defaultBackend?.service, path: '/spec/defaultBackend' },
-    ...rules.flatMap(({ http }, rule) =>
-      (http?.paths ?? []).map(({ backend }, at) => ({
-        service: backend.service,
-        path: `/spec/rules/${rule}/http/paths/${at}`,
-      })),
-    ),
-  ].flatMap(({ service, path }) =>
-    service ? [{ name: service.name, port: service.port?.name ?? service.port?.number, path }] : [],
-  );
-  const finding = examineBackends(ingress, backends, graph);
+  const finding = examineBackends(ingress, ingressBackends(ingress), graph);
   const own = problems.find(({ reason }) => reason !== 'NoEndpoints');
   if (finding.cause || (finding.next && isProblem(graph.health(finding.next)))) return finding;
   if (own) return { cause: own };
@@ -78,14 +62,7 @@ export function examineRoute(route: HTTPRoute, graph: ObjectGraph): Finding {
   }
   // No request reaches the backends, so their state explains nothing.
   if (graph.health(route)?.reason === 'NotAccepted') return {};
-  const backends = (route.spec.rules ?? []).flatMap(({ backendRefs = [] }, rule) =>
-    backendRefs.flatMap(({ kind = Service.kind, namespace = own, name, port, weight }, at) =>
-      kind === Service.kind && namespace === own && weight !== 0
-        ? [{ name, port, path: `/spec/rules/${rule}/backendRefs/${at}` }]
-        : [],
-    ),
-  );
-  return examineBackends(route, backends, graph);
+  return examineBackends(route, routeBackends(route), graph);
 }
 
 export function examineGateway(gateway: Gateway, graph: ObjectGraph): Finding {
@@ -94,7 +71,7 @@ export function examineGateway(gateway: Gateway, graph: ObjectGraph): Finding {
   return { cause: missingObject(gateway, reference, graph) };
 }
 
-function examineBackends(route: KubeObject, backends: readonly Backend[], graph: ObjectGraph): Finding {
+function examineBackends(route: KubeObject, backends: readonly RouteBackend[], graph: ObjectGraph): Finding {
   for (const backend of backends) {
     const reference = { kind: Service, name: backend.name, field: /\/(service|backendRefs\/\d+)\/name$/ };
     const cause = missingObject(route, reference, graph) ?? missingPort(route, backend, graph);
@@ -110,7 +87,7 @@ function examineBackends(route: KubeObject, backends: readonly Backend[], graph:
 
 function missingPort(
   route: KubeObject,
-  { name, port, path }: Backend,
+  { name, port, path }: RouteBackend,
   graph: ObjectGraph,
 ): Cause | undefined {
   const { ports = [], type } = graph.get(Service, route, name)?.spec ?? {};

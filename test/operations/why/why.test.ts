@@ -1,11 +1,20 @@
 /** Tests `gantry why` for a user who may read one namespace but not the whole cluster. */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Ingress, Job, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
+import {
+  CustomResourceDefinition,
+  Ingress,
+  Job,
+  RoleBinding,
+  Task,
+  Workflow,
+} from '../../../api/kinds/resources.ts';
 import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { diagnoseInDetail } from '../../../operations/why/diagnose.ts';
+import { listProblems } from '../../../operations/why/problems.ts';
+import { eventuallyPasses } from '../../kit/eventually.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';
@@ -102,4 +111,30 @@ test('for an Ingress, why shows its problems, or its addresses and backends', as
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
   await cluster.client.patch(Ingress, key, { type: 'merge', body: { status } }, { subresource: 'status' });
   expect(await text()).toContain('ingress default/shop is at 192.0.2.1; ready backends: 1/2\n');
+});
+
+test('the problem list has an unhealthy custom resource once, for those who may list it', async () => {
+  const { clock } = cluster;
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
+  await cluster.client.create(CustomResourceDefinition, {
+    metadata: { name: 'caches.example.com' },
+    spec: {
+      group: 'example.com',
+      scope: 'Namespaced',
+      names: { kind: 'Cache', plural: 'caches' },
+      versions: ['v1', 'v2'].map((name) => ({ name, served: true, storage: name === 'v1', schema })),
+    },
+  });
+  const status = { conditions: [{ type: 'Ready', status: 'False', reason: 'Full', message: 'no space' }] };
+  const body = { apiVersion: 'example.com/v1', kind: 'Cache', metadata: { name: 'pages' }, status };
+  await eventuallyPasses(async () => {
+    await cluster.client.raw('/apis/example.com/v1/namespaces/default/caches', { method: 'POST', body });
+  });
+  const { problems } = await listProblems({ client: cluster.client, clock });
+  expect(problems.filter(({ object }) => object.kind === 'Cache')).toMatchObject([
+    { cause: 'cache.example.com/pages: no space' },
+  ]);
+  const restricted = await listProblems({ client, clock, namespace });
+  expect(JSON.stringify(restricted.problems)).not.toContain('pages');
+  expect(restricted.warnings.join()).toContain('caches');
 });
