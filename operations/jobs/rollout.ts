@@ -1,5 +1,6 @@
 /** Restarts jobs and workloads, and promotes the canary update of a job. */
 import { promotedTemplateAnnotation, restartedAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
+import { dependencyWait } from '../../api/kinds/jobs/job-state.ts';
 import { DaemonSet, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -32,7 +33,8 @@ export interface Promotion {
 
 /**
  * Promotes the job's canary update. The promotion applies only to the current template, not to later changes.
- * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet.
+ * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet, or if
+ * `spec.after` holds that change back.
  */
 export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
   const job = await client.get(Job, key);
@@ -43,6 +45,12 @@ export async function promoteJob(client: Client, key: ObjectKey): Promise<Promot
     throw new ApiError(
       'Conflict',
       `the job controller has not observed the latest change to job/${key.name} yet; try again`,
+    );
+  const wait = dependencyWait(job);
+  if (wait)
+    throw new ApiError(
+      'Conflict',
+      `cannot promote job/${key.name} before its update has started. ${wait.message}`,
     );
   if (!awaitsPromotion(job)) return { job: key.name, promoted: false };
   const body = { metadata: { annotations: { [promotedTemplateAnnotation]: status.templateHash } } };

@@ -152,7 +152,9 @@ function hasReached(job: Job, awaited: Awaited): boolean {
   if (awaited === 'Complete' || job.spec.suspend) return false;
   if (job.spec.type !== 'Batch') return hasServiceReached(job, awaited);
   if (awaited === 'Started') return running + succeeded + failed > 0;
-  return readyReplicas > 0 && !isConditionTrue(conditions, 'Failed');
+  // The members of a distributed job work only together.
+  const isWhole = !job.spec.distributed || readyReplicas + succeeded >= desiredTaskCount(job);
+  return readyReplicas > 0 && isWhole && !isConditionTrue(conditions, 'Failed');
 }
 
 function hasServiceReached(job: Job, awaited: Awaited): boolean {

@@ -6,6 +6,7 @@ import { dependencyWait } from '../../../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { decideRelease } from '../../../../controllers/job/after/release.ts';
+import { nodeOf } from '../transcript.ts';
 import { newJob, templateOf, World } from '../world.ts';
 
 const hourMs = 3_600_000;
@@ -27,6 +28,7 @@ function reconcileAll(): void {
 
 function create(name: string, spec: Parameters<typeof newJob>[0]): World {
   const world = new World(newJob(spec, name));
+  world.nodes = ['n1', 'n2'].map(nodeOf);
   worlds.set(name, world);
   reconcileAll();
   return world;
@@ -155,4 +157,74 @@ test('a dependency that can never be met is explained', () => {
   messageOf('a', [{ job: 'b' }]);
   messageOf('b', [{ job: 'c' }]);
   expect(messageOf('c', [{ job: 'a' }])).toBe('Jobs wait for each other: c -> a -> b -> c.');
+});
+
+/** Lets deleted tasks terminate and new ones become ready, until the rollout can go no further. */
+function rollOut(world: World): void {
+  for (let step = 0; step < 8; step++) {
+    for (const { metadata } of world.tasks.values())
+      if (metadata.deletionTimestamp) world.vanish(metadata.name);
+    report(world, 'Running');
+  }
+}
+
+test('a PerNode job waits, gives a new node the released template, and is Ready once it has rolled out', () => {
+  const migrate = migration();
+  const agent = create('agent', { type: 'PerNode', after });
+  const first = create('first', { type: 'Batch', after: [{ job: 'agent' }] });
+  expect(agent.live).toEqual([]);
+  report(migrate, 'Succeeded');
+  expect([agent.live.length, first.live.length]).toEqual([2, 0]);
+  rollOut(agent);
+  expect(first.live).toHaveLength(1);
+  const again = migration();
+  change(agent, { template: templateOf('v2') });
+  const second = create('second', first.job.spec);
+  agent.nodes = [...agent.nodes, nodeOf('n3')];
+  rollOut(agent);
+  expect(versions(agent)).toEqual(['v1', 'v1', 'v1']);
+  report(again, 'Succeeded');
+  expect(second.live).toEqual([]);
+  rollOut(agent);
+  expect([versions(agent), second.live.length]).toEqual([['v2', 'v2', 'v2'], 1]);
+});
+
+test('a distributed job waits as a whole, is Ready with all members, and restarts without its dependency', () => {
+  const migrate = migration();
+  const train = create('train', { type: 'Batch', completions: 2, distributed: {}, after });
+  const client = create('client', { type: 'Batch', after: [{ job: 'train', condition: 'Ready' }] });
+  expect(train.live).toEqual([]);
+  report(migrate, 'Succeeded');
+  train.report('train-0-0', 'Running');
+  reconcileAll();
+  expect([train.live.length, client.live.length]).toEqual([2, 0]);
+  report(train, 'Running');
+  expect(client.live).toHaveLength(1);
+  worlds.delete('migrate');
+  report(train, 'Failed');
+  expect(train.live.map(({ metadata }) => metadata.name)).toEqual(['train-0-1', 'train-1-1']);
+});
+
+test('a canary starts after the dependency, and its dependents wait for the promotion', () => {
+  report(migration(), 'Succeeded');
+  const update = { maxUnavailable: 1, maxSurge: 0, minReadySeconds: 0, canary: 1 };
+  const web = create('web', { type: 'Service', replicas: 2, after, update });
+  rollOut(web);
+  for (const [running, next] of [
+    ['v1', 'v2'],
+    ['v2', 'v3'],
+  ] as const) {
+    const migrate = migration();
+    change(web, { template: templateOf(next) });
+    rollOut(web);
+    expect(versions(web).sort()).toEqual(['v1', running]);
+    report(migrate, 'Succeeded');
+    rollOut(web);
+    expect(versions(web).sort()).toEqual(['v1', next]);
+  }
+  const check = create('check', { type: 'Batch', after: [{ job: 'web' }] });
+  expect(dependencyWait(check.job)?.message).toContain('needs to be promoted');
+  web.promote();
+  rollOut(web);
+  expect([versions(web), check.live.length]).toEqual([['v3', 'v3'], 1]);
 });
