@@ -28,7 +28,7 @@ export const trigger: CommandFunction<TriggerOptions> = async (context, args, { 
   if (!wait) return code;
   const waitFor = async (run: Run): Promise<number> => {
     try {
-      await follow(context, client, runRollout({ client, clock }, run, timeoutMs));
+      await follow(context, client, await runRollout({ client, clock, signal }, run, timeoutMs));
       return exitCodes.ok;
     } catch (error) {
       const failed = reportFailure(error, io);

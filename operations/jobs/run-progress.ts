@@ -1,14 +1,15 @@
 /** Describes the progress of one run of a cron job or cron workflow, for `gantry trigger --wait`. */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { BatchJob, Job, Workflow } from '../../api/kinds/resources.ts';
+import { BatchJob, type Job, Workflow } from '../../api/kinds/resources.ts';
 import { awaitsApproval, notableSteps, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { isOver } from '../../api/kinds/workflows/workflow-state.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
 import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { type Progress, progressOf } from '../watch/job-progress.ts';
+import type { Progress } from '../watch/job-progress.ts';
 import type { Rollout } from '../watch/rollout-updates.ts';
+import type { WatchContext } from '../watch/streams.ts';
+import { withoutProgramText } from '../why/redaction.ts';
 
 export type Run = Job | BatchJob | Workflow;
 
@@ -21,26 +22,20 @@ export function runName(run: Run): string {
   return `${run.kind.toLowerCase()}${isBatchJob(run) ? '.batch' : ''}/${run.metadata.name}`;
 }
 
-export function runRollout(
-  { client, clock }: { client: Client; clock: Clock },
-  run: Run,
-  timeoutMs: number,
-): Rollout {
+export async function runRollout(context: WatchContext, run: Run, timeoutMs: number): Promise<Rollout> {
+  const { client } = context;
   const key = run.metadata;
-  const rollout = (labelSelector: string, progress: Rollout['progress']): Rollout => ({
-    name: runName(run),
-    progress,
-    tasks: { namespace: key.namespace, labelSelector },
-    timeoutMs,
-  });
   if (run.kind === Workflow.kind) return workflowRollout(client, run, timeoutMs);
   if (isBatchJob(run))
-    return rollout(formatLabelSelector(run.spec.selector ?? {}), async () =>
-      batchJobProgress(await client.get(BatchJob, key)),
-    );
-  return rollout(`${jobNameLabel}=${key.name}`, async () =>
-    progressOf(await client.get(Job, key), { nowMs: clock.now() }),
-  );
+    return {
+      name: runName(run),
+      progress: async () => batchJobProgress(await client.get(BatchJob, key)),
+      tasks: { namespace: key.namespace, labelSelector: formatLabelSelector(run.spec.selector ?? {}) },
+      timeoutMs,
+    };
+  // A trigger that does not wait must not load RxJS.
+  const { jobRollout } = await import('../watch/rollout-updates.ts');
+  return jobRollout(context, { key, timeoutMs });
 }
 
 function workflowRollout(client: Client, run: Run, timeoutMs: number): Rollout {
@@ -68,6 +63,7 @@ function batchJobProgress(job: BatchJob): Progress {
 
 function withOutcome({ status: { conditions } }: BatchJob | Workflow, text: string): Progress {
   const failed = conditionOf(conditions, 'Failed');
-  if (failed?.status === 'True') return { state: 'stuck', text: `failed: ${failed.message}` };
+  if (failed?.status === 'True')
+    return { state: 'stuck', text: `failed: ${withoutProgramText(failed.message ?? '')}` };
   return { state: isConditionTrue(conditions, 'Complete') ? 'done' : 'underway', text };
 }

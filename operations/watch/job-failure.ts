@@ -8,13 +8,13 @@ import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from '../why/redaction.ts';
 import type { Progress } from './job-progress.ts';
 import type { WatchContext } from './streams.ts';
 import { type LogSource, logLines } from './task-logs.ts';
 
 /** Enough to reach the message above an ordinary stack trace. */
 const tailLines = 30;
-const longestLine = 500;
 const logTimeoutMs = 5000;
 
 /** The jobs that the caller follows at the same time, by key. Each promise resolves once the result is reported. */
@@ -65,10 +65,12 @@ async function lastExit(
   if (!last) return [];
   const head = `task/${last.task.metadata.name}: ${exitText(last)}`;
   try {
+    const secrets = await secretValuesOf(last.task, context.client);
+    if (!secrets) return [`${head}; ${hiddenLogNote}`];
     const lines = await logTail(context, last);
     return lines.length === 0
       ? [head]
-      : [`${head}; its last log lines:`, ...lines.map((line) => `  ${line}`)];
+      : [`${head}; its last log lines:`, ...lines.map((line) => `  ${safeLine(line, secrets)}`)];
   } catch (error) {
     return [`${head}; cannot read its log: ${messageOf(error)}`];
   }
@@ -83,7 +85,7 @@ interface Exit extends LogSource {
 }
 
 function exitText({ task, container, exitCode, reason }: Exit): string {
-  const { message } = task.status;
+  const message = withoutProgramText(task.status.message ?? '');
   if (!message)
     return `container ${container} exited with code ${exitCode}${reason === 'Error' ? '' : ` (${reason})`}`;
   return message.includes(`code ${exitCode}`) ? message : `${message} (exit code ${exitCode})`;
@@ -116,7 +118,7 @@ async function logTail(context: WatchContext, exit: Exit): Promise<string[]> {
       query,
       AbortSignal.any([context.signal, timeout.signal]),
     ))
-      lines.push(line.slice(0, longestLine).trimEnd());
+      lines.push(line);
     return lines;
   } finally {
     timer.cancel();

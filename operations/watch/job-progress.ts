@@ -10,6 +10,7 @@ import { groupBy } from '../../lib/group-by.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
+import { withoutProgramText } from '../why/redaction.ts';
 
 export interface Progress {
   text: string;
@@ -27,7 +28,8 @@ export function progressOf(
 ): Progress {
   const { metadata, spec, status } = job;
   const failed = conditionOf(status.conditions, 'Failed');
-  if (failed?.status === 'True') return { state: 'stuck', text: `failed: ${failed.message}` };
+  if (failed?.status === 'True')
+    return { state: 'stuck', text: `failed: ${withoutProgramText(failed.message ?? '')}` };
   if (isConditionTrue(status.conditions, 'Complete')) return { state: 'done', text: batchText(job) };
   if (status.observedGeneration !== metadata.generation)
     return { state: 'underway', text: 'waiting for the job controller to observe the latest spec' };
@@ -115,7 +117,9 @@ export function notRunningReasons(tasks: readonly Task[], nowMs: number): string
 function obstacleOf(task: Task, nowMs: number): string | undefined {
   const health = taskHealth(task, new NextDeadline(nowMs));
   if (health.state === 'Complete') return undefined;
-  return isProblem(health) && health.state !== 'Failed' && health.message
-    ? health.message
-    : whyNotRunning(task.status);
+  const message =
+    isProblem(health) && health.state !== 'Failed' && health.message
+      ? health.message
+      : whyNotRunning(task.status);
+  return message && withoutProgramText(message);
 }

@@ -1,19 +1,24 @@
 /**
- * The stream behind `gantry rollout status` and `gantry apply --wait`. It polls rather than watches: progress
- * also depends on the current time, and polling limits a large rollout to two updates per second.
+ * The stream behind `gantry rollout status` and `gantry apply --wait`. It polls, because progress also depends
+ * on the current time, and because that limits a large rollout to two updates per second. A watch ends the last
+ * pause early.
  */
 import {
+  catchError,
   concatMap,
   connect,
   defer,
   distinctUntilChanged,
+  EMPTY,
   filter,
+  finalize,
   last,
   map,
   merge,
   type Observable,
-  race,
   repeat,
+  Subject,
+  share,
   skip,
   startWith,
   switchMap,
@@ -27,6 +32,7 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import { explainStuck, type FollowedJobs } from './job-failure.ts';
 import { notRunningReasons, type Progress, progressOf } from './job-progress.ts';
+import { objectStates } from './object-states.ts';
 import { aborted, after, type WatchContext } from './streams.ts';
 
 const pollMs = 500;
@@ -36,6 +42,8 @@ const pollMs = 500;
  */
 const stalledMs = 5000;
 const maximumReasons = 3;
+/** Each watch holds one of the client's connections, which the polls need too. */
+const maxWatchedJobs = 64;
 
 const unreachable: Progress = { state: 'underway', text: 'the API server is not responding' };
 
@@ -43,6 +51,8 @@ export interface Rollout {
   /** The name to show in messages, such as `job/web`. */
   name: string;
   progress(): Promise<Progress>;
+  /** Emits when the rollout appears to be done, so that `progress` is called at once. */
+  completions?: Observable<unknown>;
   /** Selects the tasks that can block the rollout. */
   tasks: { namespace: string | undefined; labelSelector: string };
   timeoutMs: number;
@@ -67,13 +77,25 @@ export function jobRollout(
   context: WatchContext,
   { key, generation, followed, timeoutMs }: JobRollout,
 ): Rollout {
+  const states =
+    (followed?.size ?? 0) > maxWatchedJobs ? EMPTY : objectStates(context, { resource: Job, key });
+  const progressNow = (job: Job): Progress =>
+    progressOf(job, { since: generation, nowMs: context.clock.now() });
   return {
     name: `job/${key.name}`,
     progress: async () => {
       const job = await context.client.get(Job, key);
-      const progress = progressOf(job, { since: generation, nowMs: context.clock.now() });
+      const progress = progressNow(job);
       return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
     },
+    completions: states.pipe(
+      filter(
+        (state) =>
+          state.type === 'state' && state.object !== undefined && progressNow(state.object).state === 'done',
+      ),
+      // Polling is enough for a user who may not watch jobs.
+      catchError(() => EMPTY),
+    ),
     tasks: { namespace: key.namespace, labelSelector: `${jobNameLabel}=${key.name}` },
     timeoutMs,
   };
@@ -148,18 +170,28 @@ interface Poll {
  * Polls the progress of a rollout. When the timeout expires or the wait is aborted, it polls one last time,
  * so that the resulting error describes the rollout's latest state.
  */
-function polls({ clock, signal }: WatchContext, { name, progress, timeoutMs }: Rollout): Observable<Poll> {
+function polls(
+  { clock, signal }: WatchContext,
+  { name, progress, completions = EMPTY, timeoutMs }: Rollout,
+): Observable<Poll> {
   return defer(() => {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const remainingMs = (): number => deadlineMs - clock.monotonicMs();
+    // The watch starts with the first pause, and stays open between pauses.
+    const ended = new Subject<void>();
+    const done = completions.pipe(
+      takeUntil(ended),
+      share({ resetOnRefCountZero: false, resetOnComplete: false }),
+    );
     return defer(() => orIfUnreachable(progress(), unreachable)).pipe(
-      repeat({ delay: () => race(after(clock, Math.min(pollMs, remainingMs())), aborted(signal)) }),
+      repeat({ delay: () => merge(after(clock, Math.min(pollMs, remainingMs())), aborted(signal), done) }),
       map(({ state, text }) => ({
         state,
         summary: `${name}: ${text}`,
         isFinal: state !== 'underway' || remainingMs() <= 0 || signal.aborted,
       })),
       takeWhile(({ isFinal }) => !isFinal, true),
+      finalize(() => ended.next()),
     );
   });
 }

@@ -21,7 +21,7 @@ import { readChange, readEvents, readLog } from './evidence.ts';
 import { type FindScope, findObject } from './find-object.ts';
 import { ObjectGraph } from './object-graph.ts';
 import { ObjectReader } from './read-objects.ts';
-import { safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
+import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
 import { refineCause } from './refine-cause.ts';
 
 export type { Diagnosis };
@@ -123,10 +123,7 @@ async function collectEvidence({ chain, cause, graph }: Traced, scope: DetailsRe
   const task = chain.findLast((each) => isKind(each, Task));
   const container = task && task.status.phase !== 'Unknown' ? failingContainer(task, graph) : undefined;
   const secrets = task && container ? await secretValuesOf(task, scope.client) : [];
-  if (container?.log && !secrets)
-    scope.onWarning(
-      "the log is not shown: the task's Secrets cannot be read, so their values cannot be hidden",
-    );
+  if (container?.log && !secrets) scope.onWarning(hiddenLogNote);
   const isOfTemplate = root === task || cause?.reason === 'FailedCreate';
   const [log, change, events] = await Promise.all([
     container?.log && secrets ? optional('the log', readLog(container, scope)) : undefined,

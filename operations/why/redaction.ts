@@ -12,6 +12,9 @@ const maxLineLength = 600;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
 const colorAndCursorCodes = /\u001b\[[\d;?]*[A-Za-z]/g;
 
+export const hiddenLogNote =
+  "the log is not shown: the task's Secrets cannot be read, so their values cannot be hidden";
+
 /** Returns one line without control characters or any of `secrets`. */
 export function safeLine(text: string, secrets: readonly string[] = []): string {
   const hidden = secrets.reduce(

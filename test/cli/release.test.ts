@@ -1,6 +1,6 @@
 /** Releases an application with a migration through the CLI, with the real job controller. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Job, Task } from '../../api/kinds/resources.ts';
+import { Job, Secret, Task } from '../../api/kinds/resources.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { sleep } from '../../lib/clock.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
@@ -178,4 +178,23 @@ test('apply accepts an empty annotation, and suggests a kind of the written apiV
   expect((await apply(release('v1').replace('Job', 'JOB'))).err).toContain(
     'did you mean kind "Job" in apiVersion "gantry.dev/v1"',
   );
+});
+
+test('the log of a failed job shows no Secret value', async () => {
+  const metadata = { namespace: 'default', name: 'db' };
+  await plane.client.create(Secret, { metadata, data: { PASSWORD: btoa('price') } });
+  outcome = 'Failed';
+  const { err } = await apply(
+    release('v1').replace('[migrate, v1]', '$&, envFrom: [{secretRef: {name: db}}]'),
+  );
+  expect(err).toContain('column "[redacted]" already exists');
+});
+
+test('a canary update cannot be promoted while it waits for its migration', async () => {
+  const canary = (version: string): string =>
+    release(version).replace('type: Service', '$&\n  replicas: 2\n  update: {canary: 1}');
+  await apply(canary('v1'));
+  outcome = 'Failed';
+  await apply(canary('v2'));
+  expect((await line.gantry('rollout promote job/api')).err).toContain('before its update has started');
 });

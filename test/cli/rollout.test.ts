@@ -115,6 +115,18 @@ test('rollout status names the exit code of a crashing task instead of its back-
   ]);
 });
 
+test('following a job ends with the rollout, without waiting for the next poll', async () => {
+  await report(1, 'TasksUpdating');
+  const { client, clock } = line.cluster;
+  const lines: string[] = [];
+  const out = (text: string): void => {
+    if (lines.push(text) === 1) void report(2, 'NewTasksAvailable');
+  };
+  const io = { out, err: () => {}, isTerminal: false, colours: false };
+  await followJob({ io, clock, signal: new AbortController().signal }, client, { key, timeoutMs: 20_000 });
+  expect(lines.at(-1)).toBe('job/web: 2 of 2 tasks up to date, 2 ready\n');
+});
+
 test('following a job resumes when the API server is available again', async () => {
   await report(2, 'NewTasksAvailable');
   const { client, clock } = line.cluster;
