@@ -30,13 +30,13 @@ import {
 } from './http/request-path.ts';
 import { methodNotAllowed } from './http/routing-errors.ts';
 import { asRegistryError, isRegistryPath, registryCredentials } from './images/registry-protocol.ts';
-import type { RequestLabels } from './metrics.ts';
 import {
   type AuthenticatedRequest,
   nonResourceRouteOf,
   type ProtectedRoute,
   type RouteServices,
 } from './non-resource-routes.ts';
+import type { RequestLabels } from './request-metrics.ts';
 import { requireServable } from './responses/negotiate.ts';
 import { statusResponse } from './responses/status-response.ts';
 import { toReadableFormat, wantsReadableFormat } from './responses/text-form.ts';
@@ -328,9 +328,12 @@ function withDeadline(
         ),
       ),
     );
-    handle()
-      .then(resolve, reject)
-      .finally(() => deadline.cancel());
+    const handled = handle();
+    handled.then(resolve, reject);
+    handled.then(
+      () => deadline.cancel(),
+      () => deadline.cancel(),
+    );
   });
 }
 

@@ -2,23 +2,10 @@
  * The Prometheus metrics served at /metrics. Where Kubernetes has an equivalent metric, the name and labels
  * match, so that existing dashboards work.
  */
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 
-/** The labels that identify a request's verb and target in metrics. */
-export interface RequestLabels {
-  verb: string;
-  group: string;
-  version: string;
-  resource: string;
-  subresource: string;
-  scope: '' | 'resource' | 'namespace' | 'cluster';
-}
-
-export interface RequestObservation extends RequestLabels {
-  dryRun: boolean;
-  code: number;
-  durationMs: number;
-}
+import { Counter, Gauge, Registry } from 'prom-client';
+import { groupBy } from '../../lib/group-by.ts';
+import { component, RequestMetrics, type RequestObservation } from './request-metrics.ts';
 
 /** The server state from which gauges are read: the watch cache, open watches and certificates. */
 export interface ObservedState {
@@ -34,88 +21,14 @@ interface WatchedKind {
   plural: string;
 }
 
-/** The counter and histograms for one combination of request labels. */
-interface RequestSeries {
-  count: Counter.Internal;
-  latencies: readonly Histogram.Internal<string>[];
-}
-
-const requestLabels = [
-  'verb',
-  'group',
-  'version',
-  'resource',
-  'subresource',
-  'scope',
-  'component',
-  'dry_run',
-];
-const component = 'apiserver';
-const latencyBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
-
-/**
- * Maps API verbs to the HTTP methods that Kubernetes uses as the `verb` label. Streaming requests are labeled
- * CONNECT.
- */
-const methodNames: Readonly<Record<string, string>> = {
-  create: 'POST',
-  update: 'PUT',
-  deletecollection: 'DELETE',
-};
-const streamSubresources = new Set(['attach', 'exec', 'log', 'portforward', 'proxy']);
-/**
- * The subresources allowed as label values. Others are reported as empty, because clients could otherwise
- * create unlimited series.
- */
-const subresources = new Set([
-  ...streamSubresources,
-
-  'approval',
-  'binding',
-  'demand',
-  'ephemeralcontainers',
-  'eviction',
-  'imagepeers',
-  'messages',
-  'removal',
-  'resize',
-  'retry',
-  'stop',
-  'scale',
-  'status',
-  'token',
-]);
-
 export class Metrics {
   readonly #registry = new Registry();
-  readonly #requests: Counter;
-  readonly #latencies: readonly Histogram[];
+  readonly #requests = new RequestMetrics(this.#registry);
   readonly #rejected: Counter;
   readonly #binds: Counter;
-  /**
-   * Caches the metric series for each combination of request labels. Looking up a series in the metrics
-   * library costs more than incrementing it.
-   */
-  readonly #series = new Map<string, RequestSeries>();
 
   constructor() {
     const registers = [this.#registry];
-    this.#requests = new Counter({
-      name: 'apiserver_request_total',
-      help: 'Number of completed API requests.',
-      labelNames: [...requestLabels, 'code'],
-      registers,
-    });
-    this.#latencies = ['apiserver_request_duration_seconds', 'apiserver_request_sli_duration_seconds'].map(
-      (name) =>
-        new Histogram({
-          name,
-          help: 'Request latency in seconds. For watches, the time until the response starts.',
-          labelNames: requestLabels,
-          buckets: latencyBuckets,
-          registers,
-        }),
-    );
     this.#rejected = new Counter({
       name: 'apiserver_rejected_requests_total',
       help: 'Number of requests rejected because too many requests of the same class (such as reads or writes) were in flight, in total or from one client.',
@@ -229,27 +142,12 @@ export class Metrics {
   }
 
   request(observed: RequestObservation): void {
-    const { verb, group, version, resource, scope, dryRun, code, durationMs } = observed;
-    const subresource = subresources.has(observed.subresource) ? observed.subresource : '';
-    const key = `${verb} ${code} ${dryRun} ${scope} ${group}/${version}/${resource}/${subresource}`;
-    let series = this.#series.get(key);
-    if (!series) this.#series.set(key, (series = this.#seriesOf({ ...observed, subresource })));
-    series.count.inc();
-    for (const latency of series.latencies) latency.observe(durationMs / 1000);
-  }
-
-  #seriesOf({ dryRun, code, durationMs: _duration, ...of }: RequestObservation): RequestSeries {
-    const isStream = streamSubresources.has(of.subresource);
-    const verb = isStream ? 'CONNECT' : (methodNames[of.verb] ?? of.verb.toUpperCase());
-    const labels = { ...of, verb, component, dry_run: dryRun ? 'All' : '' };
-    return {
-      count: this.#requests.labels({ ...labels, code }),
-      latencies: this.#latencies.map((latency) => latency.labels(labels)),
-    };
+    this.#requests.observe(observed);
   }
 
   plan(mode: string, outcomes: readonly ({ reason: string } | undefined)[]): void {
-    for (const outcome of outcomes) this.#binds.inc({ mode, outcome: outcome?.reason ?? 'bound' });
+    for (const [outcome, { length }] of groupBy(outcomes, (failure) => failure?.reason ?? 'bound'))
+      this.#binds.inc({ mode, outcome }, length);
   }
 
   rejected(lane: string, reason: string): void {

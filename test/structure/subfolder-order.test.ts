@@ -24,7 +24,7 @@ const orders: Record<string, readonly string[]> = {
     'responses patch protobuf',
     'http',
     'streams transactions metrics user',
-    'encryption',
+    'encryption request-metrics',
     'objects',
     'schema',
   ],
