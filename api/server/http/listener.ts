@@ -3,7 +3,7 @@
  * each request to `handle` and writes the response as fast as the client reads it.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
@@ -138,6 +138,8 @@ function acceptStreams(server: Server, streams: UpgradeHandler): void {
  * connections are closed.
  */
 async function drain(server: Server, clock: Clock): Promise<void> {
+  // Closing destroys connections whose response has ended, so first let such a response reach its socket.
+  await new Promise((resolve) => setImmediate(resolve));
   const force = clock.after(drainMs, () => server.closeAllConnections());
   await new Promise((resolve) => server.close(resolve));
   force.cancel();
@@ -183,13 +185,31 @@ function createServer(
   // Use real time, as Node.js does for the header timeout.
   const bodyLimit = { clock: systemClock, limitMs: clientTimeouts.requestMs };
   const chunks = new SharedChunks();
-  server.on('request', (raw, response) => {
+  const serve = (raw: IncomingMessage, response: ServerResponse): void => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
-    if (hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
+    if (!raw.complete && hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
-  });
+  };
+  server.on('request', inGroups(serve));
   return server;
+}
+
+/**
+ * Starts all requests that arrive in one turn of the event loop together, at its end. They then take each step of
+ * the pipeline one after another, while that step's code is in the CPU's caches (design 0092). By then a small
+ * body has also arrived, and needs no timer and no stream.
+ */
+function inGroups(serve: RequestListener): RequestListener {
+  let waiting: Parameters<RequestListener>[] = [];
+  const serveAll = (): void => {
+    const group = waiting;
+    waiting = [];
+    for (const [raw, response] of group) serve(raw, response);
+  };
+  return (raw, response) => {
+    if (waiting.push([raw, response]) === 1) setImmediate(serveAll);
+  };
 }
 
 async function answer(handle: Handle, raw: IncomingMessage, writer: ResponseWriter): Promise<void> {
@@ -243,6 +263,8 @@ function hasBody({ headers }: IncomingMessage): boolean {
  * BadRequest if the client disconnects.
  */
 function bodyOf(raw: IncomingMessage): Promise<Buffer> {
+  if (raw.destroyed) return Promise.reject(incompleteBody());
+  if (raw.complete && raw.readableLength <= maxBodyBytes) return Promise.resolve(raw.read() ?? noBody);
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
@@ -258,10 +280,12 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
       if (bytes <= maxBodyBytes) chunks.push(chunk);
     });
     raw.once('end', () => resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)));
-    raw.once('error', () =>
-      reject(new ApiError('BadRequest', 'the connection failed before the whole request body was received')),
-    );
+    raw.once('error', () => reject(incompleteBody()));
   });
+}
+
+function incompleteBody(): ApiError {
+  return new ApiError('BadRequest', 'the connection failed before the whole request body was received');
 }
 
 /**
