@@ -31,3 +31,10 @@ export function sameJson(left: unknown, right: unknown): boolean {
   for (const key in right) if (right[key] !== undefined && !Object.hasOwn(left, key)) return false;
   return true;
 }
+
+/** Returns a shallow copy without the named fields, and without those that are undefined. */
+export function omitFields(object: JsonObject, omitted: ReadonlySet<string>): JsonObject {
+  const kept: JsonObject = {};
+  for (const name in object) if (object[name] !== undefined && !omitted.has(name)) kept[name] = object[name];
+  return kept;
+}

@@ -132,8 +132,10 @@ function formatDecimal(nano: bigint, family: QuantityFamily): string {
   return `${digits}${decimalSuffixes.find(([, power]) => power === exponent)?.[0] ?? ''}`;
 }
 
+const canonical = new Memo<string | number, string>(1000);
+
 export function canonicalQuantity(text: string | number): string {
-  return formatQuantity(parseQuantity(text));
+  return canonical.get(text, () => formatQuantity(parseQuantity(text)));
 }
 
 /**

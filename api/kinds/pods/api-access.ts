@@ -34,12 +34,11 @@ const mountingFields = ['containers', 'initContainers'];
 export function withApiAccess(spec: Json): Json {
   const { serviceAccountName, automountServiceAccountToken = true, volumes = [] } = spec;
   if (serviceAccountName === undefined || automountServiceAccountToken !== true) return spec;
-  return {
-    ...withMounts(spec, (mounts) =>
-      mounts.some(({ mountPath }) => mountPath === apiAccessPath) ? mounts : [...mounts, mount],
-    ),
-    volumes: [...(volumes as Json[]), volume],
-  };
+  const shown = withMounts(spec, (mounts) =>
+    mounts.some(({ mountPath }) => mountPath === apiAccessPath) ? mounts : [...mounts, mount],
+  );
+  shown['volumes'] = [...(volumes as Json[]), volume];
+  return shown;
 }
 
 export function withoutApiAccess<T extends Json>(spec: T): T {
@@ -56,14 +55,15 @@ export function withoutApiAccess<T extends Json>(spec: T): T {
  * Applies `change` to the volume mounts of every container. Omits `volumeMounts` where the result is empty.
  */
 function withMounts(spec: Json, change: (mounts: Json[]) => Json[]): Json {
-  const changed = mountingFields.flatMap((field) => {
+  const changed = { ...spec };
+  for (const field of mountingFields) {
     const containers = spec[field] as Json[] | undefined;
-    if (!Array.isArray(containers)) return [];
-    const mounting = containers.map(({ volumeMounts = [], ...container }) => {
+    if (!Array.isArray(containers)) continue;
+    changed[field] = containers.map(({ volumeMounts = [], ...container }) => {
       const mounts = change(volumeMounts as Json[]);
-      return { ...container, ...(mounts.length > 0 ? { volumeMounts: mounts } : {}) };
+      if (mounts.length > 0) container['volumeMounts'] = mounts;
+      return container;
     });
-    return [[field, mounting]];
-  });
-  return { ...spec, ...Object.fromEntries(changed) };
+  }
+  return changed;
 }

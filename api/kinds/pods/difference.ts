@@ -12,6 +12,7 @@ type Json = Record<string, unknown>;
  * `applyDifference` applies the patch.
  */
 export function computeDifference(base: unknown, desired: unknown): unknown {
+  if (base === desired) return undefined;
   if (isJsonObject(base) && isJsonObject(desired)) return objectDifference(base, desired);
   if (Array.isArray(base) && Array.isArray(desired)) {
     const names = namesOf(base);
@@ -22,8 +23,8 @@ export function computeDifference(base: unknown, desired: unknown): unknown {
 
 function objectDifference(base: Json, desired: Json): Json | undefined {
   const patch: Json = {};
-  for (const [field, value] of Object.entries(desired)) {
-    const difference = computeDifference(base[field], value);
+  for (const field in desired) {
+    const difference = computeDifference(base[field], desired[field]);
     if (difference !== undefined) patch[field] = difference;
   }
   for (const field of Object.keys(base)) if (desired[field] === undefined) patch[field] = null;

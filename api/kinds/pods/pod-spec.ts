@@ -2,6 +2,7 @@
  * Converts between the spec of a Pod and the spec of a Task. The API server uses these functions for Pods, and
  * the workload controllers for pod templates, so this file must not load a schema. Pure functions.
  */
+import { omitFields } from '../../../lib/json.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { applyDifference, computeDifference } from './difference.ts';
 import { withoutUnsupportedFields } from './unsupported-fields.ts';
@@ -49,10 +50,10 @@ export function asPodSpec(spec: Json, podOnlyFields?: string): Json {
   return podOnlyFields === undefined ? shown : (applyDifference(shown, JSON.parse(podOnlyFields)) as Json);
 }
 
+const taskOnly: ReadonlySet<string> = new Set(taskOnlyFields);
+
 export function withoutTaskOnlyFields(spec: Json): Json {
-  return Object.fromEntries(
-    Object.entries(spec).filter(([field]) => !taskOnlyFields.some((own) => own === field)),
-  );
+  return omitFields(spec, taskOnly);
 }
 
 /** Returns the part of a Pod spec that a Task spec can represent. `before` is the spec of the stored task, if any. */

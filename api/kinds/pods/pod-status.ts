@@ -2,12 +2,14 @@
  * Converts between the status of a Task and the status of a Pod. The Pod status is derived entirely from the
  * task's and is not stored separately.
  */
+
 import { isDeepStrictEqual } from 'node:util';
+import { omitFields } from '../../../lib/json.ts';
 
 type Json = Record<string, unknown>;
 
 /** The Task status fields that have no equivalent in a Pod. */
-const hiddenFields = [
+const hiddenFields = new Set([
   'pending',
   'finishTime',
   'usage',
@@ -15,32 +17,33 @@ const hiddenFields = [
   'executorStatus',
   'outputs',
   'listeningPorts',
-];
+]);
 
-const hiddenContainerFields = ['pid', 'failedProbe', 'peakMemory', 'readinessFailure'];
+const hiddenContainerFields = new Set(['pid', 'failedProbe', 'peakMemory', 'readinessFailure']);
 
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
 
 export function podStatus(status: Json): Json {
-  const shown = Object.fromEntries(Object.entries(status).filter(([field]) => !hiddenFields.includes(field)));
-  const { hostIP, hostIPs = hostIP === undefined ? [] : [hostIP], addresses = hostIPs } = status;
-  const [ownIPs, podIPs] = [hostIPs, addresses].map((all) => (all as string[]).map((ip) => ({ ip })));
+  const shown = omitFields(status, hiddenFields);
   const conditions = podConditions(status);
-  return {
-    ...shown,
-    ...(conditions.length > 0 ? { conditions } : {}),
-    ...(ownIPs?.[0] ? { hostIPs: ownIPs } : {}),
-    ...(podIPs?.[0] ? { podIP: podIPs[0].ip, podIPs } : {}),
-    ...Object.assign(
-      {},
-      ...statusLists.map((field) => mapped(status, field, (each) => podContainerStatus(each, status))),
-    ),
-  };
+  if (conditions.length > 0) shown['conditions'] = conditions;
+  const { hostIP, hostIPs = hostIP === undefined ? [] : [hostIP], addresses = hostIPs } = status as Addresses;
+  if (hostIPs.length > 0) shown['hostIPs'] = hostIPs.map((ip) => ({ ip }));
+  if (addresses.length > 0) {
+    shown['podIP'] = addresses[0];
+    shown['podIPs'] = addresses.map((ip) => ({ ip }));
+  }
+  for (const field of statusLists) {
+    const list = status[field];
+    if (Array.isArray(list)) shown[field] = list.map((each) => podContainerStatus(each, status));
+  }
+  return shown;
 }
 
-function mapped(status: Json, field: string, change: (item: Json) => Json): Json {
-  const list = status[field];
-  return Array.isArray(list) ? { [field]: list.map(change) } : {};
+interface Addresses {
+  hostIP?: string;
+  hostIPs?: string[];
+  addresses?: string[];
 }
 
 /**
@@ -48,13 +51,12 @@ function mapped(status: Json, field: string, change: (item: Json) => Json): Json
  * Kubernetes clients rely on them.
  */
 function podContainerStatus({ state, ...status }: Json, { initContainerStatuses }: Json): Json {
-  for (const field of hiddenContainerFields) delete status[field];
   const isInitialised = ((initContainerStatuses ?? []) as Json[]).every(({ ready }) => ready);
   return {
     image: '',
     imageID: '',
     lastState: {},
-    ...status,
+    ...omitFields(status, hiddenContainerFields),
     ...(state ? { state: podContainerState(state as Json, isInitialised) } : {}),
   };
 }
@@ -131,6 +133,6 @@ const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs'
  */
 function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;
-  const hidden = Object.entries(known ?? {}).filter(([field]) => hiddenContainerFields.includes(field));
+  const hidden = Object.entries(known ?? {}).filter(([field]) => hiddenContainerFields.has(field));
   return { ...status, ...Object.fromEntries(hidden) };
 }

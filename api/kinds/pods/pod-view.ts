@@ -39,14 +39,10 @@ export const podView: View = {
 
   store({ metadata, spec: shown = {}, status = {}, ...rest }, before) {
     const spec = withoutPodViewDefaults(shown);
-    const kept = taskOnlyFields.flatMap((field) => {
-      const value = before?.spec?.[field];
-      return value === undefined ? [] : [[field, value]];
-    });
-    const taskSpec = {
-      ...asTaskSpec(withoutIgnoredFields(spec, before), before?.spec),
-      ...Object.fromEntries(kept),
-    } as Json;
+    const taskSpec = asTaskSpec(withoutIgnoredFields(spec, before), before?.spec);
+    if (before?.spec)
+      for (const field of taskOnlyFields)
+        if (before.spec[field] !== undefined) taskSpec[field] = before.spec[field];
     return {
       ...rest,
       apiVersion: apiVersionOf(names.Task),

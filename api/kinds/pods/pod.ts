@@ -2,7 +2,9 @@
  * Pod (core/v1) lets Kubernetes clients read and write Gantry's tasks. Pods are never stored. The API server
  * converts them to and from Tasks (pod-view.ts), and other components work only with Tasks.
  */
+
 import { isDeepStrictEqual } from 'node:util';
+import { JsonMemo } from '../../../lib/memo.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { defineKind, type KindDefinition } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -88,7 +90,15 @@ function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;
 }
 
-function validatePod({ metadata, spec }: Pod, old?: Pod): Cause[] {
+/** Pods are mostly created as replicas, which have the same spec. */
+const newSpecCauses = new JsonMemo<readonly Cause[]>(100);
+
+function validatePod(pod: Pod, old?: Pod): Cause[] {
+  const isNew = !old && pod.metadata.uid === undefined;
+  return isNew ? [...newSpecCauses.get(pod.spec, () => podCauses(pod))] : podCauses(pod, old);
+}
+
+function podCauses({ metadata, spec }: Pod, old?: Pod): Cause[] {
   const refused = forbiddenFieldCauses(spec, 'spec');
   if (refused.length > 0) return refused;
   const taskSpec = asNetworkedSpec(spec);

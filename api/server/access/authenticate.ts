@@ -57,9 +57,17 @@ export function createAuthenticator(options: { tokens?: TokenTable } = {}): Auth
   };
 }
 
-function certificateUser({ commonName, organizations }: NonNullable<Credentials['certificate']>): User {
+/** All requests of a connection present the same certificate object. */
+const certificateUsers = new WeakMap<object, User>();
+
+function certificateUser(certificate: NonNullable<Credentials['certificate']>): User {
+  const known = certificateUsers.get(certificate);
+  if (known) return known;
+  const { commonName, organizations } = certificate;
   if (![commonName, ...organizations].every((part) => printable.test(part))) throw unauthorized();
-  return knownUser(commonName, organizations);
+  const user = knownUser(commonName, organizations);
+  certificateUsers.set(certificate, user);
+  return user;
 }
 
 /** Returns the bearer token in an Authorization header, or undefined if the header contains none. */

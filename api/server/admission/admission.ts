@@ -3,6 +3,7 @@
  * itself. Runs after validation, for every write of every kind.
  */
 
+import { copyJson } from '../../../lib/json.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import {
   defaultAccount,
@@ -63,6 +64,7 @@ const limited = [names.Task, names.PersistentVolumeClaim].map(kindId);
  */
 export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served, verb, path } = call;
+  const id = kindId(served.kind);
   const refusal = nodeDenialReason(user, served.kind, {
     verb,
     object,
@@ -86,36 +88,34 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     if (old) admitClaimSize(call, object, old);
   }
   admitPriority(call, object, old);
-  if (kindId(served.kind) === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
-  if (old && kindId(served.kind) === kindId(names.CustomResourceDefinition))
-    warnOfDataLoss(call, object, old);
+  if (id === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
+  if (old && id === kindId(names.CustomResourceDefinition)) warnOfDataLoss(call, object, old);
   if (served.kind.group === names.Role.group) admitGrants(call, object, old);
   if (path.subresource === undefined || path.subresource === 'ephemeralcontainers')
     admitSecurity(call, object, old);
   if (!old && served.kind.plural === names.Pod.plural && served.kind.group === names.Pod.group)
     admitPod(call, object);
-  if (!old && kindId(served.kind) === kindId(names.Task)) admitTask(call, object);
-  if (path.subresource !== 'status' && kindId(served.kind) === kindId(names.Task))
+  if (!old && id === kindId(names.Task)) admitTask(call, object);
+  if (path.subresource !== 'status' && id === kindId(names.Task))
     admitStoredImages(call.backend.cache, object, old);
-  if (kindId(served.kind) === kindId(names.CertificateSigningRequest)) {
+  if (id === kindId(names.CertificateSigningRequest)) {
     if (old) admitRequestChange(call, object, old);
     else admitSigningRequest(call, object);
   }
-  if (old && kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);
-  if (kindId(served.kind) === kindId(names.Secret)) admitBootstrapToken(call, object);
-  if (!old && kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
-  if (kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaimHold(call, object, old);
-  if (!old && kindId(served.kind) === kindId(names.Ingress)) admitIngress(call, object);
+  if (old && id === kindId(names.Secret)) populateServiceAccountSecret(call, object);
+  if (id === kindId(names.Secret)) admitBootstrapToken(call, object);
+  if (!old && id === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
+  if (id === kindId(names.PersistentVolumeClaim)) admitClaimHold(call, object, old);
+  if (!old && id === kindId(names.Ingress)) admitIngress(call, object);
   admitSecretUse(call, object, old);
   admitBackupUse(call, object, old);
   admitHostClaims(call, object, old);
   warnOfIngressAnnotations(call, object);
-  if (!old && limited.includes(kindId(served.kind))) admitLimits(call, object);
+  if (!old && limited.includes(id)) admitLimits(call, object);
   if (path.subresource === 'resize') admitResizeLimits(call, object);
-  if (path.subresource === undefined && kindId(served.kind) === kindId(names.Service))
-    admitService(call, object, old);
+  if (path.subresource === undefined && id === kindId(names.Service)) admitService(call, object, old);
   // The size of a local snapshot is known only when the controller writes it to the status.
-  if (old && (path.subresource !== 'status' || kindId(served.kind) === kindId(names.VolumeSnapshot)))
+  if (old && (path.subresource !== 'status' || id === kindId(names.VolumeSnapshot)))
     call.backend.quotas.checkGrowth({ kind: served.kind, object }, old);
 }
 
@@ -208,13 +208,18 @@ function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
   return authorize({ user, ...requested }, backend.grants).allowed;
 }
 
+function asAccount(object: AnyObject): Partial<ServiceAccount> {
+  return object;
+}
+
 /** Defaults the task's `imagePullSecrets` and `automountServiceAccountToken` from its ServiceAccount. */
 function admitAccount({ backend }: Call, { metadata, spec = {} }: AnyObject): void {
   const name = spec['serviceAccountName'];
   const key = `${metadata.namespace}/${name ?? defaultAccount}`;
-  const account: Partial<ServiceAccount> = backend.cache.kind(names.ServiceAccount).get(key)?.parse() ?? {};
+  const account = backend.cache.kind(names.ServiceAccount).get(key)?.fact(asAccount) ?? {};
   const { automountServiceAccountToken: mounts, imagePullSecrets = [] } = account;
   const requested = spec['imagePullSecrets'] as unknown[] | undefined;
-  if (!requested?.length && imagePullSecrets.length > 0) spec['imagePullSecrets'] = imagePullSecrets;
+  if (!requested?.length && imagePullSecrets.length > 0)
+    spec['imagePullSecrets'] = copyJson(imagePullSecrets);
   if (name !== undefined && mounts === false) spec['automountServiceAccountToken'] ??= false;
 }

@@ -6,6 +6,7 @@
  * restores them.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
 import { storedKind } from '../../kinds/custom/custom-kind.ts';
 import type { CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
@@ -13,7 +14,6 @@ import { servedSchema } from '../../kinds/custom/served-schema.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { unknownFields } from '../schema/unknown-fields.ts';
 

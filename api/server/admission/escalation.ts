@@ -4,6 +4,7 @@
  * the role lift this restriction.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import type { ClusterRole } from '../../kinds/access/role.ts';
 import type { RoleBinding } from '../../kinds/access/role-binding.ts';
@@ -12,7 +13,6 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize, type PathAttributes, type ResourceAttributes } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 
 const roles: readonly string[] = [names.Role.kind, names.ClusterRole.kind];
 const bindings: readonly string[] = [names.RoleBinding.kind, names.ClusterRoleBinding.kind];

@@ -6,6 +6,7 @@
  * unavailable, but requests for them then fail.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
@@ -15,7 +16,6 @@ import type { Backend } from '../call.ts';
 import type { ApiDocuments } from '../discovery/api-documents.ts';
 import type { DiscoveredResource } from '../discovery/discovery.ts';
 import type { AggregatedOpenApi } from '../discovery/openapi-v2-json.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { ensureObject } from '../reconcilers/bootstrap.ts';
 import type { Change } from '../writes/proposal.ts';
 import { aggregatedResources } from './aggregated-resources.ts';

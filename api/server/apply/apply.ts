@@ -7,8 +7,8 @@
  * 3. Find the fields that changed.
  * 4. If other managers own changed fields, either report a conflict or transfer the ownership.
  */
+import { sameJson } from '../../../lib/json.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 import { type Conflict, conflictError } from './conflicts.ts';
 import { changedFields, fieldsOfNew, fieldsWithin } from './extract.ts';

@@ -6,8 +6,8 @@
  *
  * The schema determines what counts as a single field. Pure functions.
  */
+import { sameJson } from '../../../lib/json.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { type JsonSchema, memberSchema, oncePerSchema } from '../schema/json-schema.ts';
 import { elementsIn, type FieldSet, fieldNode, hasSelf, isEmptySet, noFields, self } from './field-set.ts';
 import { type Child, childrenOf } from './schema-walk.ts';

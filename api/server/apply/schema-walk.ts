@@ -4,8 +4,7 @@
  * a set. Without a schema, objects are split and lists are atomic.
  */
 
-import { isJsonObject } from '../../../lib/json.ts';
-import { sameJson } from '../objects/object-bytes.ts';
+import { isJsonObject, sameJson } from '../../../lib/json.ts';
 import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 
 /**

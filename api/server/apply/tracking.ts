@@ -5,11 +5,11 @@
  * Objects that Gantry's own components create get no managedFields, so they avoid the cost of tracking
  * (docs/design/0004-server-side-apply.md).
  */
+import { sameJson } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { nodeNameOf, type User } from '../user.ts';
 import { changedFields, fieldsOfNew } from './extract.ts';

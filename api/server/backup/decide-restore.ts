@@ -11,11 +11,12 @@
  * the store. Planning the same restore again afterwards yields no further writes.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isClaimKey, kindId } from '../objects/keys.ts';
-import { encodeObject, sameJson } from '../objects/object-bytes.ts';
+import { encodeObject } from '../objects/object-bytes.ts';
 import { isMachineRecord } from './machine-records.ts';
 import { type Entry, type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
 

@@ -20,9 +20,8 @@ import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { KeyValue, Operation, TransactionResult } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
-import { CachedObject, describeValue } from '../objects/cached-object.ts';
+import { CachedObject, encodeWrite } from '../objects/cached-object.ts';
 import { allocationKey, storeKey } from '../objects/keys.ts';
-import { encodeObject } from '../objects/object-bytes.ts';
 import { conflict, notFound } from '../objects/object-lifecycle.ts';
 import {
   type Allocation,
@@ -187,7 +186,7 @@ export class BindTransaction {
     const { accepted, refused, allocations } = decision;
     const key = keyOf(request);
     const object = this.#tasks.get(key);
-    const task = object?.parse<Task>();
+    const task = object?.read<Task>();
     const refusal = taskBindError(request, task, space.allocation);
     if (refusal || !object || !task) {
       refused.set(request, refusal ?? notFound(names.Task, request.name));
@@ -206,8 +205,7 @@ export class BindTransaction {
     allocations.set(request.node, space.allocation);
     const nowMs = this.#backend.clock.now();
     const bound = boundTask(placed, { node: request.node, wanted, claimed, nowMs });
-    const value = encodeObject(names.Task, bound);
-    describeValue(value, bound, object.kinds);
+    const value = encodeWrite(names.Task, bound, object);
     accepted.push({ request, task: object, value });
   }
 

@@ -2,12 +2,13 @@
  * Serves the API server's discovery and OpenAPI documents as serialized bytes. Each document is generated on
  * first request and cached until the set of served kinds changes.
  */
+
 import { createHash } from 'node:crypto';
+import { sameJson } from '../../../lib/json.ts';
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { metricsKinds } from '../../kinds/nodes/resource-metrics.ts';
 import type { KindTable } from '../objects/kind-table.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { contentTypeOf, negotiate } from '../responses/negotiate.ts';
 import {
   aggregatedDiscovery,

@@ -1,15 +1,26 @@
 /**
  * An immutable object at one revision, as held by the watch cache and the verb handlers. It stores the
  * serialized JSON, and lazily parses the labels and fields that selectors need.
+ *
+ * An object is mostly used just after it was written, so small caches keep its parsed and converted forms for a
+ * while (design 0092). They never change a result, and are therefore safe as module-level variables.
  */
+import { SizedCache } from '../../../lib/sized-cache.ts';
 import type { AnyKind, View } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
-import { type AnyObject, type KubeObject, splitKey } from '../../meta/object-meta.ts';
+import { type AnyObject, type KubeObject, keyOf, splitKey } from '../../meta/object-meta.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { withDefaults } from '../schema/schema-defaults.ts';
 import { pruneUnknownFields } from '../schema/unknown-fields.ts';
-import { encodeObject, replaceRevision, withRevision } from './object-bytes.ts';
+import {
+  type EncodedKind,
+  encodeAtRevision,
+  replaceRevision,
+  storedForm,
+  unpooled,
+  withRevision,
+} from './object-bytes.ts';
 
 interface SelectableMeta {
   kind: AnyKind;
@@ -17,23 +28,40 @@ interface SelectableMeta {
   fields: Readonly<Record<string, string | undefined>>;
 }
 
-/** Derives a value from an object. The result is cached and must not be modified. */
+/** Derives a value from an object. It must not modify the object, and callers must not modify the value. */
 type Reader<T> = (object: AnyObject) => T;
 
-/**
- * Saves the watch cache from parsing JSON that this server has just serialized. The watch cache needs each
- * object's labels and selectable fields to evaluate selectors. A write leaves them in this map, keyed by the
- * buffer that holds the object's JSON.
- */
-const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
+/** A linked list, because most objects have one or two facts, for which a Map is five times as large. */
+interface Fact {
+  read: Reader<unknown>;
+  value: unknown;
+  next: Fact | undefined;
+}
+
+interface PendingWrite {
+  value: Buffer;
+  object: AnyObject;
+  kinds: readonly AnyKind[];
+}
+
+const mebibyte = 1024 * 1024;
+/** By object key. The sizes of all three caches are bytes of JSON. */
+const pendingWrites = new SizedCache<string, PendingWrite>(mebibyte);
+const recentlyWritten = new SizedCache<CachedObject, AnyObject>(mebibyte);
+const recentlyShown = new SizedCache<CachedObject, { view: View; shown: CachedObject }>(12 * mebibyte);
+let lastRead: { of: CachedObject; object: AnyObject } | undefined;
+const noMetas: readonly SelectableMeta[] = [];
 
 /**
- * Remembers the labels and fields of `object` that selectors can match on. Call it before storing `value`,
- * the serialized object. The watch cache then does not have to parse `value` to get them.
+ * Serializes an object for the store. `current` is the stored object that it replaces. When the same bytes come
+ * back from the store, they need not be parsed, so the caller must not modify `object` once it is stored.
  */
-export function describeValue(value: Buffer, object: AnyObject, kinds: readonly AnyKind[]): void {
-  const metas = kinds.filter(({ view }) => !view).map((kind) => readMeta(kind, object));
-  if (metas.length > 0) described.set(value, metas);
+export function encodeWrite(kind: EncodedKind | AnyKind, object: AnyObject, current?: CachedObject): Buffer {
+  const stored = storedForm(kind, object, current && (() => current.parse()));
+  const value = Buffer.from(JSON.stringify(stored));
+  const kinds = current?.kinds ?? ('schema' in kind ? [kind] : []);
+  pendingWrites.set(keyOf(stored), { value, object: stored, kinds }, value.length);
+  return value;
 }
 
 export class CachedObject {
@@ -50,8 +78,8 @@ export class CachedObject {
    * the fields can differ between them. For example, one stored object is served both as a Task and as a Pod.
    * A CRD update can also change the fields. The newest entry comes first.
    */
-  #metas: readonly SelectableMeta[] = [];
-  #facts: Map<Reader<unknown>, unknown> | undefined;
+  #metas: readonly SelectableMeta[] = noMetas;
+  #facts: Fact | undefined;
   /**
    * The kind and API version that the stored JSON is known to conform to. A request for that version gets the
    * JSON as is, without conversion, pruning or defaulting. Used only for custom resources.
@@ -69,12 +97,12 @@ export class CachedObject {
     { value, modRevision }: Pick<KeyValue, 'value' | 'modRevision'>,
   ): CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
-    const metas = described.get(value);
-    if (metas) object.#metas = metas;
-    // The write that produced this JSON left the object's labels and selectable fields in a temporary map, to
-    // save parsing. They have now been copied, so delete the map entry. Garbage collection would remove it
-    // only when the JSON buffer is freed, and an in-process store can keep that buffer for a long time.
-    if (metas) described.delete(value);
+    const pending = pendingWrites.get(key);
+    if (!pending?.value.equals(value)) return object;
+    pendingWrites.delete(key);
+    pending.object.metadata.resourceVersion = String(modRevision);
+    object.#metas = pending.kinds.map((kind) => readMeta(kind, pending.object));
+    recentlyWritten.set(object, pending.object, value.length);
     return object;
   }
 
@@ -97,11 +125,29 @@ export class CachedObject {
     return kind.storageVersion === undefined || this.#fits === kind ? this : this.#definedBy(kind);
   }
 
+  /** Like `inVersion`, but keeps a view's result for a while, because clients often poll an object. */
+  keptInVersion(kind: AnyKind): CachedObject {
+    const { view } = kind;
+    if (!view || recentlyShown.get(this)?.view === view) return this.inVersion(kind);
+    const shown = new CachedObject(this.key, this.revision, unpooled(this.#shownBy(view).bytes));
+    recentlyShown.set(this, { view, shown }, shown.bytes.length);
+    return shown;
+  }
+
   /**
    * Returns a new copy, which the caller may modify. `T` is the type of the stored kind; it is not checked.
    */
   parse<T extends KubeObject = AnyObject>(): NoInfer<T> {
     return JSON.parse(this.bytes.toString()) as T;
+  }
+
+  /**
+   * Returns the parsed object, which callers share and must not modify. It is not parsed again if it was just
+   * written or read. A field that the JSON lacks may be present with the value undefined.
+   */
+  read<T extends KubeObject = AnyObject>(): NoInfer<T> {
+    if (lastRead?.of !== this) lastRead = { of: this, object: recentlyWritten.get(this) ?? this.parse() };
+    return lastRead.object as T;
   }
 
   /**
@@ -138,14 +184,22 @@ export class CachedObject {
    * also the cache key, so pass the same one every time, not a new closure.
    */
   fact<T>(read: Reader<T>): T {
-    this.#facts ??= new Map();
-    if (!this.#facts.has(read)) this.#facts.set(read, read(this.parse()));
-    return this.#facts.get(read) as T;
+    for (let fact = this.#facts; fact; fact = fact.next) if (fact.read === read) return fact.value as T;
+    const value = read(this.read());
+    this.#facts = { read, value, next: this.#facts };
+    return value;
   }
 
-  #shownBy({ show }: View): CachedObject {
-    const shown = encodeObject({ group: '' }, show(this.parse()));
-    return new CachedObject(this.key, this.revision, withRevision(shown, this.revision));
+  /** Drops the parsed and converted forms early. The watch cache calls this when it has a newer revision. */
+  release(): void {
+    recentlyWritten.delete(this);
+    recentlyShown.delete(this);
+  }
+
+  #shownBy(view: View): CachedObject {
+    const known = recentlyShown.get(this);
+    if (known?.view === view) return known.shown;
+    return new CachedObject(this.key, this.revision, encodeAtRevision(view.show(this.read()), this.revision));
   }
 
   /**
@@ -165,10 +219,9 @@ export class CachedObject {
   }
 
   #selectable(kind: AnyKind): SelectableMeta {
-    const known = this.#metas.find((meta) => meta.kind === kind);
-    if (known) return known;
-    const meta = readMeta(kind, (kind.view ? this : this.inVersion(kind)).parse());
-    this.#metas = [meta, ...this.#metas.slice(0, 1)];
+    for (const known of this.#metas) if (known.kind === kind) return known;
+    const meta = readMeta(kind, (kind.view ? this : this.inVersion(kind)).read());
+    this.#metas = this.#metas[0] ? [meta, this.#metas[0]] : [meta];
     return meta;
   }
 }
@@ -183,6 +236,7 @@ function isTerminating({ metadata }: AnyObject): boolean {
 
 function readMeta(kind: AnyKind, object: AnyObject): SelectableMeta {
   const fields: Record<string, string | undefined> = {};
-  for (const [field, read] of Object.entries(kind.selectableFields ?? {})) fields[field] = read(object);
+  const { selectableFields } = kind;
+  for (const field in selectableFields) fields[field] = selectableFields[field]!(object);
   return { kind, labels: object.metadata.labels ?? {}, fields };
 }

@@ -8,24 +8,46 @@ import { apiVersionOf } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Revision } from '../../store/store.ts';
 
-const metadataOpening = '"metadata":{';
+const metadataOpening = Buffer.from('"metadata":{');
 const versionOpening = '"resourceVersion":"';
 
+export type EncodedKind = Pick<AnyKind, 'group' | 'storageVersion' | 'view'>;
+
 /**
- * Serializes an object for the store, after converting it to the kind and API version in which it is stored.
- * For example, a Pod is stored as a Task. A Task has fields that a Pod lacks, and an update must not lose
- * them. They are copied from the currently stored object, which the `before` callback provides.
+ * Converts an object to the kind and API version in which it is stored. For example, a Pod is stored as a Task.
+ * A Task has fields that a Pod lacks, and an update must not lose them. They are copied from the currently
+ * stored object, which the `before` callback provides.
  */
-export function encodeObject(
-  { group, storageVersion, view }: Pick<AnyKind, 'group' | 'storageVersion' | 'view'>,
+export function storedForm(
+  { group, storageVersion, view }: EncodedKind,
   object: AnyObject,
   before?: () => AnyObject,
-): Buffer {
-  const stored = view ? view.store(object, before?.()) : object;
-  const { apiVersion: given, kind, metadata, ...rest } = stored;
-  const apiVersion = storageVersion === undefined ? given : apiVersionOf({ group, version: storageVersion });
-  const { resourceVersion: _version, ...storedMetadata } = metadata;
-  return Buffer.from(JSON.stringify({ apiVersion, kind, metadata: storedMetadata, ...rest }));
+): AnyObject {
+  const stored = inFieldOrder(view ? view.store(object, before?.()) : object, undefined);
+  if (storageVersion !== undefined) stored.apiVersion = apiVersionOf({ group, version: storageVersion });
+  return stored;
+}
+
+/** Returns a shallow copy that starts with apiVersion, kind and the given metadata.resourceVersion. */
+function inFieldOrder(object: AnyObject, resourceVersion: string | undefined): AnyObject {
+  const metadata = { resourceVersion, ...object.metadata };
+  metadata.resourceVersion = resourceVersion;
+  return Object.assign({ apiVersion: '', kind: '', metadata }, object, { metadata }) as AnyObject;
+}
+
+/** Serializes an object for the store. */
+export function encodeObject(kind: EncodedKind, object: AnyObject): Buffer {
+  return Buffer.from(JSON.stringify(storedForm(kind, object)));
+}
+
+/** Serializes an object for clients. */
+export function encodeAtRevision(object: AnyObject, revision: Revision): Buffer {
+  return Buffer.from(JSON.stringify(inFieldOrder(object, String(revision))));
+}
+
+/** Copies bytes out of Node's shared buffer pool, so that they can be kept. */
+export function unpooled(bytes: Buffer): Buffer {
+  return splice(bytes, { at: 0, remove: 0, insert: '' });
 }
 
 /**
@@ -34,7 +56,15 @@ export function encodeObject(
  */
 export function withRevision(stored: Buffer, revision: Revision): Buffer {
   const at = stored.indexOf(metadataOpening) + metadataOpening.length;
-  return splice(stored, { at, remove: 0, insert: `${versionOpening}${revision}",` });
+  return splice(stored, { at, remove: 0, insert: versionField(revision) });
+}
+
+export function lengthWithRevision(stored: Buffer, revision: Revision): number {
+  return stored.length + versionField(revision).length;
+}
+
+function versionField(revision: Revision): string {
+  return `${versionOpening}${revision}",`;
 }
 
 /**
@@ -55,17 +85,4 @@ function splice(
   result.write(insert, at, 'latin1');
   bytes.copy(result, at + insert.length, at + remove);
   return result;
-}
-
-/** Returns whether two JSON values are equal, ignoring key order and undefined fields. */
-export function sameJson(left: unknown, right: unknown): boolean {
-  if (left === right) return true;
-  if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return false;
-  if (Array.isArray(left) !== Array.isArray(right)) return false;
-  if (Array.isArray(left) && left.length !== (right as unknown[]).length) return false;
-  const [a, b] = [left as Record<string, unknown>, right as Record<string, unknown>];
-  return (
-    Object.keys(a).every((key) => sameJson(a[key], Object.hasOwn(b, key) ? b[key] : undefined)) &&
-    Object.keys(b).every((key) => b[key] === undefined || Object.hasOwn(a, key))
-  );
 }

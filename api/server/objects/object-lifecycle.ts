@@ -6,12 +6,12 @@
  * object is first marked as terminating, and is removed later.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import type { Random } from '../../../lib/random.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
-import { sameJson } from './object-bytes.ts';
 
 export const foregroundFinalizer = 'foregroundDeletion';
 export const orphanFinalizer = 'orphan';
@@ -46,7 +46,7 @@ export function startObject(kind: AnyKind, draft: AnyObject): void {
     'managedFields',
     'selfLink',
   ]) {
-    delete (metadata as unknown as Record<string, unknown>)[field];
+    if (field in metadata) delete (metadata as unknown as Record<string, unknown>)[field];
   }
   if (kind.statusSubresource) delete draft.status;
 }

@@ -7,6 +7,7 @@
  * CRD's kinds on this server immediately.
  */
 
+import { sameJson } from '../../../lib/json.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
 import { customKinds, storedKind } from '../../kinds/custom/custom-kind.ts';
@@ -17,7 +18,6 @@ import { hasReason } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import type { KindCache, KindEvent } from '../watch/kind-cache.ts';

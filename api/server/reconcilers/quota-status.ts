@@ -4,6 +4,7 @@
  */
 
 import type { Timer } from '../../../lib/clock.ts';
+import { sameJson } from '../../../lib/json.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
 import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
@@ -11,7 +12,6 @@ import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import { hasReason } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 import type { KindCache } from '../watch/kind-cache.ts';
 import type { Change } from '../writes/proposal.ts';
 

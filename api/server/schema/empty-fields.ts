@@ -18,9 +18,11 @@ export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown)
     const { items } = schema;
     if (items?.properties) for (const [at, item] of next.entries()) keepEmptyFields(items, item, old[at]);
   } else if (isJsonObject(next) && isJsonObject(old)) {
-    for (const [name, member] of Object.entries(schema.properties ?? {})) {
+    const { properties = {} } = schema;
+    for (const name in old) {
       const before = old[name];
-      if (before === undefined) continue;
+      if (before === undefined || !Object.hasOwn(properties, name)) continue;
+      const member = properties[name]!;
       if ((next[name] ?? undefined) !== undefined) keepEmptyFields(member, next[name], before);
       else if (isAbsentWhenEmpty(member, before)) next[name] = before;
     }

@@ -8,7 +8,7 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
-import type { JsonSchema } from './json-schema.ts';
+import { type JsonSchema, oncePerSchema } from './json-schema.ts';
 
 /**
  * A special value that `MergeKeys` can hold instead of a merge key. It marks an object field that a strategic
@@ -22,14 +22,18 @@ export const replaced = '$replace';
  */
 export type MergeKeys = Readonly<Record<string, string>>;
 
+const builtInKinds = Object.values<KindNames>(names);
+
 /** Returns whether the kind supports strategic merge patch. As in Kubernetes, custom kinds do not. */
 export function takesStrategicPatch({ group, kind }: Pick<KindNames, 'group' | 'kind'>): boolean {
-  return Object.values<KindNames>(names).some((each) => each.group === group && each.kind === kind);
+  return builtInKinds.some((each) => each.group === group && each.kind === kind);
 }
 
 export function mergeKeysOf({ schema }: Pick<AnyKind, 'schema'>): MergeKeys {
-  return Object.fromEntries(mergedLists(schema as JsonSchema, ''));
+  return mergeKeysBySchema(schema as JsonSchema);
 }
+
+const mergeKeysBySchema = oncePerSchema((schema) => Object.fromEntries(mergedLists(schema, '')));
 
 function* mergedLists(schema: JsonSchema, path: string): Generator<[path: string, key: string]> {
   const { items, properties = {} } = schema;

@@ -44,7 +44,10 @@ function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: E
   if (reading === 'typed' && items.type && array.includes(null))
     for (let at = 0; at < array.length; at++) array[at] ??= copyJson(emptyByType[items.type]) ?? null;
   if (isPlainScalar(items)) return;
-  for (let at = 0; at < array.length; at++) array[at] = withDefaults(items, array[at], reading);
+  for (let at = 0; at < array.length; at++) {
+    const item = withDefaults(items, array[at], reading);
+    if (item !== array[at]) array[at] = item;
+  }
 }
 
 /**
@@ -60,8 +63,10 @@ function fillMembers(schema: JsonSchema, object: JsonObject, reading: EmptyValue
     if (value === null && !member.acceptsNull) {
       if (member === others && others.initial !== undefined) object[name] = copyJson(others.initial);
       else delete object[name];
-    } else if (member.inner) object[name] = withDefaults(member.inner, value, reading);
-    else if (reading === 'typed' && value === member.absentAs) delete object[name];
+    } else if (member.inner) {
+      const filled = withDefaults(member.inner, value, reading);
+      if (filled !== value) object[name] = filled;
+    } else if (reading === 'typed' && value === member.absentAs) delete object[name];
   }
   for (const [name, member] of defaults)
     if (object[name] === undefined) object[name] = withDefaults(member, copyJson(member.default), reading);

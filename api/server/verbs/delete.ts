@@ -124,7 +124,7 @@ function deletedResponse({ served: { kind } }: Call, object: CachedObject): ApiR
       name: splitKey(object.key).name,
       ...(kind.group === '' ? {} : { group: kind.group }),
       kind: kind.plural,
-      uid: object.parse().metadata.uid,
+      uid: object.read().metadata.uid,
     },
     code: 200,
   });

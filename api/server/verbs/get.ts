@@ -58,14 +58,14 @@ export async function readObject(call: Call): Promise<CachedObject> {
   const object =
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
-      : found?.inVersion(kind);
+      : found?.keptInVersion(kind);
   const mayDisclose = !undisclosedKinds.includes(`${kind.group}/${kind.plural}`);
   if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;
     const refusal = nodeDenialReason(user, kind, {
       verb: 'get',
-      ...(object ? { old: object.parse() } : {}),
+      ...(object ? { old: object.read() } : {}),
       isReferenced: (node) =>
         isReferencedFrom(call.backend, node, { plural: kind.plural, namespace, name, asOf }),
     });

@@ -372,9 +372,11 @@ export class WatchCache {
     }
     if (parsed.type !== 'object') return;
     const cache = this.#kindById(parsed.kindId);
+    const previous = cache.get(parsed.key);
     if (event.type === 'put')
       cache.put(this.#takeWritten(event.kv) ?? CachedObject.fromStore(parsed.key, event.kv));
     else cache.remove(parsed.key, revision);
+    previous?.release();
   }
 
   #takeWritten({ key, modRevision }: KeyValue): CachedObject | undefined {

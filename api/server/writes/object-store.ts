@@ -10,9 +10,9 @@ import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey } from '../../meta/object-meta.ts';
 import type { Operation } from '../../store/store.ts';
 import { refuseUnreadable } from '../encryption/unreadable.ts';
-import { CachedObject, describeValue } from '../objects/cached-object.ts';
+import { CachedObject, encodeWrite } from '../objects/cached-object.ts';
 import { allocationKey, storeKey } from '../objects/keys.ts';
-import { encodeObject, withRevision } from '../objects/object-bytes.ts';
+import { withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
 import type { VersionConverter } from '../objects/version-converter.ts';
 import type { Expiry } from '../transactions/expiry.ts';
@@ -192,10 +192,9 @@ export class ObjectStore {
     { dryRun, guard, place, author, user }: CreateOptions,
   ): Promise<CachedObject> {
     const key = keyOf(object);
-    const value = encodeObject(kind, object);
+    const value = encodeWrite(kind, object);
     const sized = user && { user, kind, key, bytes: value.length };
     if (sized) this.#checkCreation(sized);
-    describeValue(value, object, [kind]);
     const claims = claimChange(kind, undefined, object);
     const past = dryRun ? [] : await this.#historyOperations(kind, { next: object }, author);
     let namespace = this.#cachedNamespace(object);
@@ -338,7 +337,6 @@ export class ObjectStore {
     const operation: Operation = value
       ? await this.#put(kind, key, value)
       : { type: 'delete', key: storeKey(kind, key) };
-    if (value && object && !kind.view) describeValue(value, object, current.kinds);
     const edit =
       allocationEdit(kind, current, object) ?? volumeResizeEdit(kind, { current, next: object }, this.#cache);
     const claims = claimChange(kind, current, object);
@@ -504,7 +502,7 @@ export class ObjectStore {
       node === '' ? undefined : this.#fetchNode(node),
     ]);
     const decided = decide(current.inVersion(kind), { allocation: readAllocation(record), node: host });
-    const value = encodeObject(kind, decided.object, () => current.parse());
+    const value = encodeWrite(kind, decided.object, current);
     if (isNoOp({ current, value })) return { type: 'unchanged', object: current };
     if (dryRun) return outcome(current, value, current.revision);
     const write = allocationWrite(node, record, decided.allocation);

@@ -2,10 +2,11 @@
  * Computes the result of a change to one object, without writing it. object-store.ts uses this file to apply
  * the change to the cached object, and then commits the result to the store.
  */
+import { sameJson } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import type { CachedObject } from '../objects/cached-object.ts';
-import { encodeObject, sameJson, withRevision } from '../objects/object-bytes.ts';
+import { type CachedObject, encodeWrite } from '../objects/cached-object.ts';
+import { lengthWithRevision, withRevision } from '../objects/object-bytes.ts';
 
 /**
  * A change to one object: either store a new version of it, or remove it. `old` is the current object,
@@ -35,7 +36,7 @@ export function propose(kind: AnyKind, current: CachedObject, decide: Decision):
   const change = decide(current.inVersion(kind));
   if (change.type === 'remove') return { current };
   const { object, old } = change;
-  return { current, object, old, value: encodeObject(kind, object, () => current.parse()) };
+  return { current, object, old, value: encodeWrite(kind, object, current) };
 }
 
 /**
@@ -58,10 +59,10 @@ export function proposeOnCached(...details: Parameters<typeof propose>): Proposa
  */
 export function isNoOp({ current, value }: Proposal): boolean {
   if (!value) return false;
-  const wire = withRevision(value, current.revision);
   // Compare lengths and byte sums first, which detects most changes without parsing. Two JSON texts that
   // differ only in key order have the same length and the same sum of byte values.
-  if (wire.length !== current.bytes.length) return false;
+  if (lengthWithRevision(value, current.revision) !== current.bytes.length) return false;
+  const wire = withRevision(value, current.revision);
   if (wire.equals(current.bytes)) return true;
   if (sumOf(wire) !== sumOf(current.bytes)) return false;
   return sameJson(current.parse(), JSON.parse(wire.toString()));

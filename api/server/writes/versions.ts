@@ -2,7 +2,9 @@
  * Records each object's state before a change, and the change's author, for `gantry history` and `gantry
  * undo`. These records outlive store compaction. Each is written once, in the same transaction as the change.
  */
+
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { sameJson } from '../../../lib/json.ts';
 import { bootstrapSecretType } from '../../kinds/access/bootstrap-secret.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -11,7 +13,6 @@ import type { KeyValue, Operation } from '../../store/store.ts';
 import { whyUnreadable } from '../encryption/unreadable.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId, versionsKey } from '../objects/keys.ts';
-import { sameJson } from '../objects/object-bytes.ts';
 
 /** How long object history is retained. */
 export const historyRetentionSeconds = 30 * 86_400;

@@ -5,7 +5,7 @@
  */
 
 import { messageOf } from '../../../../lib/errors.ts';
-import { copyJson } from '../../../../lib/json.ts';
+import { copyJson, sameJson } from '../../../../lib/json.ts';
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
@@ -16,7 +16,6 @@ import { ApiError } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { forbidden } from '../../access/authorize.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
-import { sameJson } from '../../objects/object-bytes.ts';
 import { applyOperations } from '../../patch/json-patch.ts';
 import { type AdmissionRequest, admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';

@@ -6,7 +6,7 @@ import { changedFields, fieldsOf, fieldsWithin } from '../../../../api/server/ap
 import { difference, intersection, pathsOf } from '../../../../api/server/apply/field-set.ts';
 import { decodeOwnerships, encodeOwnerships } from '../../../../api/server/apply/managed-fields.ts';
 import { wholeView } from '../../../../api/server/apply/tracked-view.ts';
-import { sameJson } from '../../../../api/server/objects/object-bytes.ts';
+import { sameJson } from '../../../../lib/json.ts';
 import { schema } from './schema.ts';
 
 type Configuration = Record<string, unknown>;
