@@ -27,7 +27,8 @@ interface AddressRequest extends Destination {
 
 /** Without a health check, a task is ready before its program listens. */
 const listenTimeoutMs = 30_000;
-const connectTimeoutMs = 500;
+/** A packet that is sent before the node has the Service's rules gets no answer, so the first attempts are short. */
+const connectTimeoutMs = { first: 100, most: 500 };
 
 /** Mail, SSH, DNS, databases and brokers. Other TCP ports are taken for HTTP. */
 const otherProtocols = [
@@ -44,8 +45,9 @@ export async function publishedPorts(
     .filter(({ object }) => object.kind === Service.kind && (object as Service).spec.clusterIP !== 'None')
     .map(({ object }) => object.metadata.name);
   const deadlineMs = clock.monotonicMs() + listenTimeoutMs;
-  for (;;) {
-    const ports = (await Promise.all(names.map((name) => portsOf(name, request)))).flat();
+  for (let attempt = 1; ; attempt++) {
+    const timeoutMs = Math.min(connectTimeoutMs.most, attempt * connectTimeoutMs.first);
+    const ports = (await Promise.all(names.map((name) => portsOf(name, request, timeoutMs)))).flat();
     const answering = new Set(ports.filter(({ answers }) => answers).map(({ job }) => job));
     const isDone = ports.every(({ job, answers }) => answers !== false || answering.has(job));
     if (isDone || signal.aborted || clock.monotonicMs() > deadlineMs) return ports;
@@ -56,6 +58,7 @@ export async function publishedPorts(
 async function portsOf(
   name: string,
   { client, namespace, isLocal }: AddressRequest,
+  timeoutMs: number,
 ): Promise<PublishedPort[]> {
   const service = await client.get(Service, { namespace, name });
   const job = serviceOf(service);
@@ -74,7 +77,7 @@ async function portsOf(
       return {
         ...found,
         url,
-        ...(isLocal && entry.protocol === 'TCP' && { answers: await accepts(host, port) }),
+        ...(isLocal && entry.protocol === 'TCP' && { answers: await accepts(host, port, timeoutMs) }),
       };
     }),
   );
@@ -91,8 +94,8 @@ function schemeOf({
   return Number(targetPort) % 1000 === 443 ? 'https' : 'http';
 }
 
-function accepts(host: string, port: number): Promise<boolean> {
-  const socket = connect({ host, port, timeout: connectTimeoutMs });
+function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {
+  const socket = connect({ host, port, timeout: timeoutMs });
   return new Promise<boolean>((resolve) => {
     socket.once('connect', () => resolve(true));
     socket.once('timeout', () => resolve(false));
