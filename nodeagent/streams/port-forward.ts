@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, portChannel } from '../../api/meta/streams/stream-channels.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { ignoreWriteResets } from '../../lib/write-resets.ts';
 import { writable } from './exec-session.ts';
 
 const portBytes = 2;
@@ -14,6 +15,7 @@ const portBytes = 2;
  */
 export async function connectPort(port: number, host = '127.0.0.1'): Promise<Socket> {
   const socket = connect({ host, port, allowHalfOpen: true, noDelay: true });
+  ignoreWriteResets(socket);
   try {
     await once(socket, 'connect');
     return socket;

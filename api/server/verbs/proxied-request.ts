@@ -10,6 +10,7 @@ import {
 } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
+import { ignoreWriteResets } from '../../../lib/write-resets.ts';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import { locationBelow, withLinksBelow } from './proxied-links.ts';
@@ -59,19 +60,6 @@ export async function forwardRequest(request: ApiRequest, target: ProxyTarget): 
     headers,
     body: isPage ? withLinksBelow(target.prefix, response) : response,
   };
-}
-
-/**
- * Ignores EPIPE and ECONNRESET errors on writes. A backend may send its response and close the connection
- * before it has read the whole request. The next write then fails. By default, Node.js would destroy the
- * socket, and the unread response would be lost.
- */
-function ignoreWriteResets(socket: Duplex): void {
-  const unlessHungUp = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) =>
-    done(error?.code === 'EPIPE' || error?.code === 'ECONNRESET' ? null : error);
-  const { _write: write, _writev: writeMany } = socket;
-  socket._write = (chunk, encoding, done) => write.call(socket, chunk, encoding, unlessHungUp(done));
-  if (writeMany) socket._writev = (chunks, done) => writeMany.call(socket, chunks, unlessHungUp(done));
 }
 
 function headersOf(
