@@ -192,6 +192,7 @@ export class LeaderElection {
   }
 
   async #acquireOrRenew(signal: AbortSignal): Promise<void> {
+    if (await this.#renewUnchanged(signal)) return;
     const lease = await this.#read(signal);
     this.#observe(lease);
     if (lease && ![this.identity, unknownHolder].includes(lease.spec.holderIdentity ?? ''))
@@ -202,6 +203,22 @@ export class LeaderElection {
     }
     if (!this.#mayTake()) return;
     await this.#endingWork;
+    await this.#write(lease, signal);
+  }
+
+  /** Renews the Lease that the leader wrote last, without reading it. Returns false if it must be read. */
+  async #renewUnchanged(signal: AbortSignal): Promise<boolean> {
+    if (!this.isLeader) return false;
+    try {
+      await this.#write(this.#observed, signal);
+      return true;
+    } catch (error) {
+      if (hasReason(error, 'Conflict', 'NotFound')) return false;
+      throw error;
+    }
+  }
+
+  async #write(lease: Lease | undefined, signal: AbortSignal): Promise<void> {
     const sentMs = this.#clock.monotonicMs();
     const annotations = { ...lease?.metadata.annotations, ...this.#options.annotations };
     const metadata = { ...(lease?.metadata ?? this.#options.lease), annotations };

@@ -2,7 +2,7 @@
  * Cache indexes that match selectors to labels without scanning a namespace. Both lookups return candidates,
  * which the caller must still check against the whole selector.
  */
-import type { Labels } from '../api/meta/label-selector.ts';
+import type { Labels, Requirement } from '../api/meta/label-selector.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { ObjectReader } from '../client/object-cache.ts';
 
@@ -39,6 +39,15 @@ export function possiblySelecting<T extends KubeObject>(cache: ObjectReader<T>, 
   if (cache.size === 0) return [];
   const found = cache.by(selectorIndex, object.metadata.namespace ?? '');
   return found.concat(...labelKeysOf(object).map((key) => cache.by(selectorIndex, key)));
+}
+
+/** Returns the labels that every object has if it meets the requirements. */
+export function requiredLabels(requirements: readonly Requirement[]): Labels {
+  return Object.fromEntries(
+    requirements.flatMap(({ key, operator, values = [] }) =>
+      operator === 'In' && values.length === 1 ? [[key, values[0]!]] : [],
+    ),
+  );
 }
 
 function keysOf(namespace = '', labels: Labels = {}): string[] {

@@ -72,6 +72,7 @@ const slow = [
   'test/controllers/volumes/move/reconcile.test.ts',
   'test/controllers/volumes/move/scripts.test.ts',
   'test/controllers/volumes/populate/snapshots.test.ts',
+  'test/controllers/workloads/requests.test.ts',
   'test/controllers/workflow/crashes.test.ts',
   'test/controllers/workflow/data.test.ts',
   'test/dashboard/server/live.test.ts',

@@ -19,8 +19,16 @@ import {
 } from '../../client/controller.ts';
 import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
+import { selectorIndex } from '../label-index.ts';
 import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';
-import { adoptersOf, claim, claimableBy, ownerlessIn, ownerlessIndex } from '../workloads/adoption.ts';
+import {
+  adoptersOf,
+  claim,
+  claimableBy,
+  ownerlessIn,
+  ownerlessIndex,
+  workloadSelectorKeys,
+} from '../workloads/adoption.ts';
 import { selectorOf } from '../workloads/pod-ownership.ts';
 import { ProgressLimiter, sameConditionsHold } from '../workloads/progress-limiter.ts';
 import { withReplicaFailure } from '../workloads/replica-failure.ts';
@@ -63,6 +71,7 @@ export function deploymentController(): ControllerDefinition {
     .owns(Job, ({ object }) => object.spec.queue !== undefined)
     .watches(ReplicaSet, adoptersOf(Deployment))
     .index(ReplicaSet, ownerlessIndex, ownerlessIn)
+    .index(Deployment, selectorIndex, workloadSelectorKeys)
     .index(Task, workloadIndex, workloadOfTask)
     .watches(Task, recreatingDeployment, hasTerminated)
     .options({ ...workloadOptions, name: 'deployment' })

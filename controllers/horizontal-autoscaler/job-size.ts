@@ -9,6 +9,7 @@ import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts'
 import { CustomResourceDefinition, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { ControllerDefinition, Predicate, ReconcileContext, Result } from '../../client/controller.ts';
 import { controller, generationChanged } from '../../client/controller.ts';
+import { labelIndex, labelKeysOf } from '../label-index.ts';
 import { withConditions } from './autoscaler-status.ts';
 import { decideSize, idleAfterMs, metricsOf, type Size } from './decide-size.ts';
 import { Histories } from './histories.ts';
@@ -60,7 +61,7 @@ export function jobSizeController(): ControllerDefinition {
   const memory = new AutoscalingState();
   return controller(Job)
     .when((change) => usesScale(change) && (generationChanged(change) || isDemanded(change)))
-    .reads(Task)
+    .index(Task, labelIndex, labelKeysOf)
     .reads(Service)
     .reads(CustomResourceDefinition)
     .options({ name: 'job-size' })

@@ -17,6 +17,7 @@ import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../ap
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { possiblySelected, requiredLabels } from '../label-index.ts';
 import { isWithin, type MeasuredPod, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
 import type { MetricFailure, Proposal } from './recommend.ts';
 import { kindOf, type Scale } from './target.ts';
@@ -287,7 +288,7 @@ class MetricEvaluator {
 
   #tasks(): Task[] {
     const requirements = parseLabelSelector(this.#selector);
-    const all = this.#context.cache(Task).list(this.#namespace);
+    const all = possiblySelected(this.#context.cache(Task), this.#namespace, requiredLabels(requirements));
     return all.filter(({ metadata }) => matchesLabels(requirements, metadata.labels));
   }
 

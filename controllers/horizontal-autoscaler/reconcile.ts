@@ -22,6 +22,7 @@ import {
 } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { labelIndex, labelKeysOf } from '../label-index.ts';
 import { autoscalerStatus, withConditions } from './autoscaler-status.ts';
 import { ConflictDetector } from './conflicts.ts';
 import { Histories } from './histories.ts';
@@ -42,7 +43,7 @@ export function autoscalerController(): ControllerDefinition {
   const [histories, conflictDetector] = [new Histories(), new ConflictDetector()];
   return controller(HorizontalPodAutoscaler)
     .when(generationChanged)
-    .reads(Task)
+    .index(Task, labelIndex, labelKeysOf)
     .reads(Job)
     .reads(CustomResourceDefinition)
     .options({ name: 'autoscaler' })

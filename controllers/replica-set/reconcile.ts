@@ -28,7 +28,8 @@ import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { adoptersOf } from '../workloads/adoption.ts';
+import { selectorIndex } from '../label-index.ts';
+import { adoptersOf, workloadSelectorKeys } from '../workloads/adoption.ts';
 import {
   madeFor,
   madeForIndex,
@@ -62,6 +63,7 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
     .reads(Deployment)
     .reads(ReplicaSet)
     .index(Job, workloadIndex, workloadsOfJob)
+    .index(resource, selectorIndex, workloadSelectorKeys)
     .index(Task, workloadIndex, workloadOfTask)
     .index(Task, madeForIndex, madeFor)
     .index(Task, orphansIndex, orphansOf)

@@ -12,7 +12,8 @@ import type { Client } from '../../client/client.ts';
 import type { KeyMapping, ReconcileContext } from '../../client/controller.ts';
 import type { ObjectReader } from '../../client/object-cache.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { selectorOf } from './pod-ownership.ts';
+import { possiblySelecting, selectorKeysOf } from '../label-index.ts';
+import { labelSelectorOf, selectorOf } from './pod-ownership.ts';
 
 /** The name of a cache index that groups the objects without a controller by namespace. */
 export const ownerlessIndex = 'ownerless';
@@ -70,13 +71,17 @@ export async function claim<T extends KubeObject>(
   return true;
 }
 
+/** The index function of `selectorIndex` for workloads, which `adoptersOf` needs. */
+export function workloadSelectorKeys(workload: KubeObject): string[] {
+  return selectorKeysOf(workload, labelSelectorOf(workload)?.matchLabels);
+}
+
 /** Returns a function that maps an ownerless object to the keys of the workloads that would adopt it. */
 export function adoptersOf<T extends KubeObject>(resource: Resource<T>): KeyMapping<KubeObject> {
   return (object, { cache }) =>
     controllerOf(object)
       ? []
-      : cache(resource)
-          .list(object.metadata.namespace)
+      : possiblySelecting(cache(resource), object)
           .filter((workload) => selectorOf(workload)?.(object.metadata.labels))
           .map(keyOf);
 }

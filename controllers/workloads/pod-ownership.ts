@@ -86,13 +86,15 @@ export async function syncPodOwnership(
  * Returns a label matcher for the workload's selector. Also accepts the plain label map that
  * ReplicationControllers use.
  */
-export function selectorOf({
-  spec,
-}: KubeObject & { spec?: unknown }): ((labels?: Labels) => boolean) | undefined {
+export function selectorOf(workload: KubeObject): ((labels?: Labels) => boolean) | undefined {
+  const selector = labelSelectorOf(workload);
+  const requirements = selector && requirementsOf(selector);
+  return requirements && ((labels) => matchesLabels(requirements, labels));
+}
+
+export function labelSelectorOf({ spec }: KubeObject & { spec?: unknown }): LabelSelector | undefined {
   const { selector } = (spec ?? {}) as { selector?: LabelSelector | Labels };
   if (!selector || Object.keys(selector).length === 0) return undefined;
   const isPlain = Object.values(selector).every((value) => typeof value === 'string');
-  const full = (isPlain ? { matchLabels: selector } : selector) as LabelSelector;
-  const requirements = requirementsOf(full);
-  return (labels) => matchesLabels(requirements, labels);
+  return (isPlain ? { matchLabels: selector } : selector) as LabelSelector;
 }

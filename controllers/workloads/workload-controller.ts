@@ -20,8 +20,17 @@ import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
+import { selectorIndex } from '../label-index.ts';
 import { statusBody } from '../writes.ts';
-import { adoptersOf, claim, claimableBy, mayAdopt, ownerlessIn, ownerlessIndex } from './adoption.ts';
+import {
+  adoptersOf,
+  claim,
+  claimableBy,
+  mayAdopt,
+  ownerlessIn,
+  ownerlessIndex,
+  workloadSelectorKeys,
+} from './adoption.ts';
 import { syncJob } from './owned.ts';
 import { madeFor, madeForIndex, syncPodOwnership } from './pod-ownership.ts';
 import { allNodesSupportNetworks, networksIndex, networksOf, ownersOfJob } from './related-objects.ts';
@@ -76,6 +85,7 @@ export function workloadController<T extends Workload>(
     .index(Node, networksIndex, networksOf)
     .watches(Task, ownersOfJob(resource))
     .index(ControllerRevision, ownerlessIndex, ownerlessIn)
+    .index(resource, selectorIndex, workloadSelectorKeys)
     .index(Task, madeForIndex, madeFor)
     .owns(ControllerRevision)
     .watches(ControllerRevision, adoptersOf(resource))

@@ -9,6 +9,7 @@ import { ConfigMap, CustomResourceDefinition, Namespace } from '../../../api/kin
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
+import { FaultyClient } from '../../../client/testing/index.ts';
 import { CronTab } from '../../../docs/examples/crontab-controller.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -80,6 +81,21 @@ test('foreground deletion of a custom object waits for its dependents', async ()
     { type: 'merge', body: { metadata: { finalizers: null } } },
   );
   await vi.waitFor(() => expectGone(plane.client.get(CronTab, key)), patience);
+});
+
+test('a new CustomResourceDefinition costs one list, and restarts no controller', async () => {
+  await plane.stopControllers();
+  const recorder = new FaultyClient(plane.controllersClient());
+  plane.startControllers(() => recorder.client);
+  const lists = (kind: string): number =>
+    recorder.calls.filter(({ verb, resource }) => verb === 'list' && resource?.kind === kind).length;
+  await vi.waitFor(() => expect(lists('CronTab')).toBe(1), patience);
+  await plane.client.create(CustomResourceDefinition, {
+    metadata: { name: `widgets.${definition.spec.group}` },
+    spec: { ...definition.spec, names: { kind: 'Widget', plural: 'widgets' } },
+  });
+  await vi.waitFor(() => expect(lists('Widget')).toBe(1), patience);
+  expect(['CronTab', 'CustomResourceDefinition', 'Deployment'].map(lists)).toEqual([1, 1, 1]);
 });
 
 test('deleting a namespace deletes its custom objects', async () => {

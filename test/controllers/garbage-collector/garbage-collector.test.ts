@@ -57,6 +57,23 @@ describe('background deletion', () => {
     await expectConfigMaps();
   });
 
+  test('a reference from another namespace does not make an owner count as deleted', async () => {
+    plane.startControllers();
+    const [top, other] = [await createConfigMap('top'), await createConfigMap('other')];
+    await createConfigMap('child', referenceTo(top), referenceTo(other));
+    const foreign = { namespace: 'kube-public', name: 'foreign' };
+    await plane.client.create(ConfigMap, { metadata: { ...foreign, ownerReferences: [referenceTo(top)] } });
+    await vi.waitFor(
+      () => expect(plane.client.get(ConfigMap, foreign)).rejects.toThrow('not found'),
+      patience,
+    );
+    await plane.client.delete(ConfigMap, other.metadata);
+    await vi.waitFor(async () => {
+      const child = await plane.client.get(ConfigMap, { namespace: 'default', name: 'child' });
+      expect(child.metadata.ownerReferences).toEqual([referenceTo(top)]);
+    }, patience);
+  });
+
   test('does not treat an object with the same name but another UID as the owner', async () => {
     const top = await createConfigMap('top');
     await createConfigMap('child', referenceTo(top));

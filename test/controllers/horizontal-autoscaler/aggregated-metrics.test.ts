@@ -159,7 +159,7 @@ it.each<[string, MetricSpec, number, object]>([
 ])('a metric of %s determines the replica count', async (_what, spec, replicas, current) => {
   const question = { namespace: 'default', metrics: [spec], scale };
   const context = {
-    cache: () => ({ list: (namespace?: string) => (namespace === undefined ? [] : tasks) }),
+    cache: () => ({ list: (namespace?: string) => (namespace === undefined ? [] : tasks), by: () => tasks }),
     client: ControlPlane.around(front.server).controllersClient(),
     clock: systemClock,
     signal: new AbortController().signal,
