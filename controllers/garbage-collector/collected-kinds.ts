@@ -100,8 +100,8 @@ function idOf({ apiVersion, kind }: KindReference): string {
 }
 
 /**
- * Identifies the owner that a reference leads to. The UID is not enough: a reference to an object in another
- * namespace leads nowhere, although that object exists.
+ * Identifies the owner that a reference leads to. The UID is not enough: a reference with a wrong name
+ * leads nowhere, although an object with that UID exists.
  */
 export function referenceId(owner: OwnerReference, child: KubeObject): string {
   return JSON.stringify([child.metadata.namespace, idOf(owner), owner.name, owner.uid]);

@@ -12,6 +12,8 @@ import { type Action, taskName } from './plan.ts';
 /** More tasks than this are created in growing batches, so that a refused template fails cheaply. */
 const maxFirstTasks = 10;
 const maxRemembered = 10_000;
+/** The cache may never show the expected tasks, because others delete tasks too. */
+const maxWaitMs = 500;
 
 export interface JobAndTasks {
   job: Job;
@@ -41,23 +43,38 @@ export function isFirstStep({ job, tasks }: JobAndTasks, actions: readonly Actio
   );
 }
 
+interface Expectation {
+  generation: number;
+  /** A hash of the names of the tasks that are not terminating. */
+  digest: string;
+  /** The monotonic time until which the controller waits for the cache. */
+  untilMs: number;
+}
+
 /**
- * Remembers which tasks each ReplicaSet job should have after the controller's last actions. Once the cache shows
- * exactly these, it is safe to scale from the cache, as with the expectations of Kubernetes' controllers.
+ * Remembers which tasks each job should have after the controller's last actions. Once the cache shows
+ * exactly these, it is safe to resize a ReplicaSet from the cache, as with the expectations of Kubernetes' controllers.
  */
 export class ExpectedTasks {
-  readonly #jobs = new RecentMap<string | undefined, { generation: number; digest: string }>(maxRemembered);
+  readonly #jobs = new RecentMap<string | undefined, Expectation>(maxRemembered);
 
   /** Call this after all `actions` have succeeded. */
-  expect({ job, tasks }: JobAndTasks, actions: readonly Action[]): void {
-    const { metadata, spec } = job;
-    if (!spec.update.replicaSets) return;
+  expect({ job, tasks }: JobAndTasks, actions: readonly Action[], nowMs: number): void {
+    const { uid, generation = 0 } = job.metadata;
     const names = remainingNames(tasks);
     for (const action of actions) {
       if (action.type === 'create') names.add(taskName(job, action.index, action.attempt));
       if (action.type === 'delete') names.delete(action.task.metadata.name);
     }
-    this.#jobs.set(metadata.uid, { generation: metadata.generation ?? 0, digest: digestOf(names) });
+    this.#jobs.set(uid, { generation, digest: digestOf(names), untilMs: nowMs + maxWaitMs });
+  }
+
+  /** Returns how long to wait for the watch events of the last actions, or 0 once they have arrived. */
+  waitMs({ job, tasks }: JobAndTasks, nowMs: number): number {
+    const expected = this.#jobs.get(job.metadata.uid);
+    if (!expected || expected.untilMs <= nowMs) return 0;
+    if (digestOf(remainingNames(tasks)) === expected.digest) expected.untilMs = nowMs;
+    return expected.untilMs - nowMs;
   }
 
   /** Call this before acting, because an action that fails may still have taken effect. */
@@ -66,9 +83,10 @@ export class ExpectedTasks {
   }
 
   /** Returns whether `actions` only carry out a newer spec, and the cached tasks are the expected ones. */
-  allows({ job: { metadata }, tasks }: JobAndTasks, actions: readonly Action[]): boolean {
+  allows({ job: { metadata, spec }, tasks }: JobAndTasks, actions: readonly Action[]): boolean {
     const expected = this.#jobs.get(metadata.uid);
     return (
+      spec.update.replicaSets !== undefined &&
       expected !== undefined &&
       (metadata.generation ?? 0) > expected.generation &&
       actions.every(

@@ -115,11 +115,14 @@ export async function reconcileJob(
   const pauseMs = pacer.pauseMs(key, clock.monotonicMs(), job.metadata.resourceVersion);
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
   const tasks = cache(Task).ownedBy(job);
+  const labeled = isPlainWorkload(job) ? { job, tasks: labeledTasks(job, context) } : undefined;
+  const waitMs = labeled ? memory.expectedTasks.waitMs(labeled, clock.monotonicMs()) : 0;
+  if (waitMs > 0) return { requeueAfterMs: waitMs };
   const expected = decideJob(job, { tasks, nodes: nodesFor(job, context) }, clock.now());
   const isQuiet = isSafeFromCache(job, expected);
   const decided: Decided | undefined = isQuiet
     ? { job, decision: expected }
-    : ((await actOnCached({ job, decision: expected }, context, memory)) ??
+    : ((labeled && (await actOnCached({ ...labeled, decision: expected }, context, memory))) ??
       (await actOnLive(job, context, memory)));
   if (!decided) return undefined;
   if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
@@ -162,6 +165,10 @@ function restartsOf({ distributed }: Job['status']): number {
   return distributed?.restarts ?? 0;
 }
 
+function labeledTasks({ metadata: { namespace, name } }: Job, { cache }: ReconcileContext): Task[] {
+  return possiblySelected(cache(Task), namespace, { [jobNameLabel]: name });
+}
+
 function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
   return spec.type === 'PerNode' ? context.cache(Node).list() : [];
 }
@@ -178,24 +185,22 @@ interface Decided {
 
 /** Executes a decision that was made from the cache. Returns undefined if the API server must be read first. */
 async function actOnCached(
-  { job, decision }: Decided,
+  cached: JobAndTasks & Decided,
   context: ReconcileContext,
   memory: JobMemory,
 ): Promise<Decided | undefined> {
-  if (!isPlainWorkload(job)) return undefined;
-  const { namespace, name, uid, resourceVersion = '' } = job.metadata;
-  const cached = { job, tasks: possiblySelected(context.cache(Task), namespace, { [jobNameLabel]: name }) };
+  const { job, decision } = cached;
+  const { uid, resourceVersion = '' } = job.metadata;
   // The decision did not consider the names that released pods and those of an earlier job still use.
   if (cached.tasks.some((task) => controllerOf(task)?.uid !== uid)) return undefined;
-  if (memory.expectedTasks.allows(cached, decision.actions))
-    return execute({ ...cached, decision }, context, memory);
+  if (memory.expectedTasks.allows(cached, decision.actions)) return execute(cached, context, memory);
   if (!isFirstStep(cached, decision.actions)) return undefined;
   // If the cause of a failure lasts, `actOnLive` meets it again and reports it.
   const started = await startJob(job, await withIndexVariables(job, decision, context), context).catch(
     () => undefined,
   );
   if (!started) return undefined;
-  memory.expectedTasks.expect(cached, decision.actions);
+  memory.expectedTasks.expect(cached, decision.actions, context.clock.monotonicMs());
   memory.pacer.noteWrite(context.key, resourceVersion, context.clock.monotonicMs());
   return { job: started, decision: { ...decision, status: started.status } };
 }
@@ -226,7 +231,8 @@ async function execute(
     requirePreviousRunEnded({ job, tasks }, decision.actions);
     expectedTasks.forget(job);
     const written = await act(job, await withIndexVariables(job, decision, context), context);
-    expectedTasks.expect({ job, tasks }, decision.actions);
+    if (job.spec.update.replicaSets)
+      expectedTasks.expect({ job, tasks }, decision.actions, context.clock.monotonicMs());
     return { job: written, decision: written === job ? decision : { ...decision, status: written.status } };
   } catch (thrown) {
     const error = asApiError(thrown);

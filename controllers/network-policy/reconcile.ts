@@ -25,6 +25,7 @@ import { sameJson } from '../../lib/json.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { decideEndpoints } from '../endpoints/decide.ts';
 import { writeSlices } from '../endpoints/slice-writes.ts';
+import { labelIndex, labelKeysOf, possiblySelected } from '../label-index.ts';
 import { peerAddresses } from './decide.ts';
 
 const peersManager = 'network-policy-controller.gantry.dev';
@@ -65,6 +66,7 @@ export const networkPeersController = controller(NetworkPolicy)
   .index(NetworkPolicy, byPeerNamespace, (policy) => [
     ...new Set([...peersOf(policy).values()].map(({ namespace = anywhere }) => namespace)),
   ])
+  .index(Task, labelIndex, labelKeysOf)
   .index(EndpointSlice, byGroup, groupOfSlice)
   .watches(NetworkPolicy, (policy) => peersOf(policy).keys(), generationChanged)
   .watches(EndpointSlice, groupOfSlice)
@@ -118,7 +120,7 @@ async function reconcilePeers(id: string, { cache, client }: ReconcileContext): 
   const wanted = group
     ? peerAddresses(group, {
         namespaces: cache(Namespace).list(),
-        tasksIn: (namespace) => cache(Task).list(namespace),
+        tasksIn: (namespace) => possiblySelected(cache(Task), namespace, group.podSelector.matchLabels),
       })
     : [];
   const labels = { [peersLabel]: id, [managedByLabel]: peersManager };

@@ -57,16 +57,12 @@ describe('background deletion', () => {
     await expectConfigMaps();
   });
 
-  test('a reference from another namespace does not make an owner count as deleted', async () => {
+  test("a reference with an owner's UID and a wrong name does not make that owner count as deleted", async () => {
     plane.startControllers();
     const [top, other] = [await createConfigMap('top'), await createConfigMap('other')];
     await createConfigMap('child', referenceTo(top), referenceTo(other));
-    const foreign = { namespace: 'kube-public', name: 'foreign' };
-    await plane.client.create(ConfigMap, { metadata: { ...foreign, ownerReferences: [referenceTo(top)] } });
-    await vi.waitFor(
-      () => expect(plane.client.get(ConfigMap, foreign)).rejects.toThrow('not found'),
-      patience,
-    );
+    await createConfigMap('stray', { ...referenceTo(top), name: 'wrong' });
+    await expectConfigMaps('child', 'other', 'top');
     await plane.client.delete(ConfigMap, other.metadata);
     await vi.waitFor(async () => {
       const child = await plane.client.get(ConfigMap, { namespace: 'default', name: 'child' });
