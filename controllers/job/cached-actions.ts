@@ -35,7 +35,7 @@ export function isPlainWorkload(job: Job): boolean {
  */
 export function isFirstStep({ job, tasks }: JobAndTasks, actions: readonly Action[]): boolean {
   return (
-    job.status.observedGeneration === undefined &&
+    !job.status.observedGeneration &&
     tasks.length === 0 &&
     (job.spec.update.replicaSets?.length ?? 0) <= 1 &&
     actions.length <= maxFirstTasks &&

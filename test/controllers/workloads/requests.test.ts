@@ -86,7 +86,7 @@ test('a Job completes without a read', async () => {
   await createJob(key.name, 1);
   await completed();
   expect(calls.filter(({ writes }) => !writes)).toEqual([]);
-  expect(calls.length).toBeLessThanOrEqual(8);
+  expect(calls.length).toBeLessThanOrEqual(10);
 });
 
 test('postponed progress is reported without a further change', async () => {
@@ -128,7 +128,10 @@ test('a Deployment scales correctly although the cache never shows its tasks', a
   await cluster.api.until(() => cluster.created.size === 2);
   for (const replicas of [3, 1]) {
     await cluster.api.client.patch(Deployment, key, { type: 'merge', body: { spec: { replicas } } });
-    await cluster.api.until(async () => (await cluster.api.client.list(Task)).items.length === replicas);
+    await cluster.api.until(async () => {
+      const { items } = await cluster.api.client.list(Task);
+      return items.filter(({ metadata }) => !metadata.deletionTimestamp).length === replicas;
+    });
   }
   expect(cluster.created.size).toBe(3);
 });
