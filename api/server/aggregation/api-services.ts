@@ -78,10 +78,13 @@ export class ApiServices {
     const services = [...this.#backend.cache.kind(names.APIService).list()].map((object) =>
       object.fact(readService),
     );
-    await Promise.all(services.map((service) => this.#check(service, signal)));
-    const known = new Set(services.map(({ metadata }) => metadata.name));
+    const own = this.#documents.ownVersions();
+    const unsettled = services.filter(
+      (service) => !own.has(service.metadata.name) || !reports(service, localCondition),
+    );
+    await Promise.all(unsettled.map((service) => this.#check(service, signal)));
     for (const name of this.#foreign.keys()) {
-      if (known.has(name)) continue;
+      if (this.#backend.cache.kind(names.APIService).get(name)) continue;
       this.#foreign.delete(name);
       this.#openApi.delete(name);
     }
@@ -90,10 +93,12 @@ export class ApiServices {
   }
 
   async #ensureLocal(): Promise<void> {
-    for (const { group, version, isCustom } of this.#documents.ownVersions())
+    const services = this.#backend.cache.kind(names.APIService);
+    for (const [name, { group, version, isCustom }] of this.#documents.ownVersions()) {
+      if (services.get(name)) continue;
       await ensureObject(this.#backend, names.APIService, {
         metadata: {
-          name: `${version}.${group}`,
+          name,
           labels: { [automanaged]: isCustom ? ofCustomKinds : 'onstart' },
         },
         spec: {
@@ -103,6 +108,7 @@ export class ApiServices {
           versionPriority: isCustom ? 100 : 15,
         },
       });
+    }
   }
 
   async #check(service: APIService, signal: AbortSignal): Promise<void> {
@@ -131,12 +137,10 @@ export class ApiServices {
     await this.#report(service, condition);
   }
 
-  async #report({ metadata: { name }, status }: APIService, next: NewCondition): Promise<void> {
-    const known = conditionOf(status.conditions, available);
-    if (known?.status === next.status && known.reason === next.reason && known.message === next.message)
-      return;
+  async #report(service: APIService, next: NewCondition): Promise<void> {
+    if (reports(service, next)) return;
     const nowMs = this.#backend.clock.now();
-    await this.#change(name, (current) => ({
+    await this.#change(service.metadata.name, (current) => ({
       type: 'put',
       object: {
         ...current,
@@ -151,4 +155,13 @@ export class ApiServices {
     const { kind } = kinds.byPlural(group, version, plural)!;
     await objects.change(kind, name, (current) => decide(readService(current.parse())), { dryRun: false });
   }
+}
+
+function reports({ status }: APIService, condition: NewCondition): boolean {
+  const known = conditionOf(status.conditions, available);
+  return (
+    known?.status === condition.status &&
+    known.reason === condition.reason &&
+    known.message === condition.message
+  );
 }

@@ -76,7 +76,7 @@ export class ApiDocuments {
   }
 
   isOwn(group: string, version: string): boolean {
-    return this.ownVersions().some((own) => own.group === group && own.version === version);
+    return this.ownVersions().has(`${version}.${group}`);
   }
 
   #kinds(): AnyKind[] {

@@ -52,10 +52,15 @@ export type Discovered = AnyKind | DiscoveredResource;
  * only `create`, such as bindings and token reviews.
  */
 export function resourcesOf(kinds: readonly Discovered[]): DiscoveredResource[] {
-  const stored = kinds.map((kind) =>
-    'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) },
-  );
-  return [...stored, ...bulkVerbs, ...reviewKinds.map(verbResource)];
+  return withVerbResources(kinds).map(resourceOf);
+}
+
+function withVerbResources(kinds: readonly Discovered[]): Discovered[] {
+  return [...kinds, ...bulkVerbs, ...reviewKinds.map(verbResource)];
+}
+
+function resourceOf(kind: Discovered): DiscoveredResource {
+  return 'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) };
 }
 
 function verbResource(given: {
@@ -146,10 +151,9 @@ const otherPaths = [
 
 /** Returns the response to `GET /`: the list of API paths. */
 export function rootPaths(kinds: readonly Discovered[]): object {
-  const groups = groupNamesOf(kinds).filter((name) => name !== '');
-  const ofGroups = groups.flatMap((name) => [
+  const ofGroups = namedGroups(kinds).flatMap(([name, versions]) => [
     `/apis/${name}`,
-    ...versionsOf(kinds, name).map((version) => `/apis/${name}/${version}`),
+    ...[...versions.keys()].map((version) => `/apis/${name}/${version}`),
   ]);
   return { paths: ['/api', '/api/v1', '/apis', ...ofGroups, ...otherPaths].sort() };
 }
@@ -165,18 +169,19 @@ export function apiVersions(): object {
 
 /** Returns the response to `GET /apis`: the list of named API groups. */
 export function apiGroupList(kinds: readonly Discovered[]): object {
-  const groups = groupNamesOf(kinds).filter((name) => name !== '');
-  return { kind: 'APIGroupList', apiVersion: 'v1', groups: groups.map((name) => groupEntry(kinds, name)) };
+  const groups = namedGroups(kinds).map(([name, versions]) => groupEntry(name, versions));
+  return { kind: 'APIGroupList', apiVersion: 'v1', groups };
 }
 
 /** Returns the response to `GET /apis/<group>`, or undefined if the group does not exist. */
 export function apiGroup(kinds: readonly Discovered[], name: string): object | undefined {
-  if (name === '' || !groupNamesOf(kinds).includes(name)) return undefined;
-  return { kind: 'APIGroup', apiVersion: 'v1', ...groupEntry(kinds, name) };
+  const versions = groupsOf(kinds).get(name);
+  if (name === '' || !versions) return undefined;
+  return { kind: 'APIGroup', apiVersion: 'v1', ...groupEntry(name, versions) };
 }
 
-function groupEntry(kinds: readonly Discovered[], name: string): object {
-  const versions = versionsOf(kinds, name).map((each) => ({
+function groupEntry(name: string, served: Versions): object {
+  const versions = [...served.keys()].map((each) => ({
     groupVersion: `${name}/${each}`,
     version: each,
   }));
@@ -192,10 +197,8 @@ export function apiResourceList(
   groupName: string,
   versionName: string,
 ): object | undefined {
-  const resources = resourcesOf(kinds).filter(
-    (resource) => resource.group === groupName && resource.version === versionName,
-  );
-  if (resources.length === 0) return undefined;
+  const resources = groupsOf(kinds).get(groupName)?.get(versionName)?.map(resourceOf);
+  if (!resources) return undefined;
   return {
     kind: 'APIResourceList',
     apiVersion: 'v1',
@@ -240,19 +243,17 @@ export function aggregatedDiscovery(
   root: 'api' | 'apis',
   version: 'v2' | 'v2beta1',
 ): object {
-  const groups = groupNamesOf(kinds).filter((name) => (name === '') === (root === 'api'));
+  const groups = [...groupsOf(kinds)].filter(([name]) => (name === '') === (root === 'api'));
   return {
     kind: 'APIGroupDiscoveryList',
     apiVersion: `apidiscovery.k8s.io/${version}`,
     metadata: {},
-    items: groups.map((name) => ({
+    items: groups.map(([name, versions]) => ({
       metadata: { name, creationTimestamp: null },
-      versions: versionsOf(kinds, name).map((each) => ({
+      versions: [...versions].map(([each, resources]) => ({
         version: each,
         freshness: 'Current',
-        resources: resourcesOf(kinds)
-          .filter((resource) => resource.group === name && resource.version === each)
-          .map(aggregatedEntry),
+        resources: resources.map(resourceOf).map(aggregatedEntry),
       })),
     })),
   };
@@ -283,32 +284,40 @@ function responseKind({ group, version, kind }: GroupVersionKind): GroupVersionK
   return { group, version, kind };
 }
 
-function groupNamesOf(kinds: readonly Discovered[]): string[] {
-  return [...new Set(resourcesOf(kinds).map((resource) => resource.group))];
+/** The resources of an API group by version. The first version is the newest, and is preferred. */
+type Versions = Map<string, Discovered[]>;
+
+/** Sorts resources by API group and version, both in registration order. */
+function groupsOf(kinds: readonly Discovered[]): Map<string, Versions> {
+  const groups = new Map<string, Versions>();
+  for (const resource of withVerbResources(kinds)) {
+    let versions = groups.get(resource.group);
+    if (!versions) groups.set(resource.group, (versions = new Map()));
+    const known = versions.get(resource.version);
+    if (known) known.push(resource);
+    else versions.set(resource.version, [resource]);
+  }
+  return groups;
 }
 
-/**
- * Returns the versions of an API group in registration order, which is newest first. The first is the
- * preferred version.
- */
-function versionsOf(kinds: readonly Discovered[], name: string): string[] {
-  return [
-    ...new Set(
-      resourcesOf(kinds)
-        .filter((resource) => resource.group === name)
-        .map((resource) => resource.version),
-    ),
-  ];
+function namedGroups(kinds: readonly Discovered[]): [string, Versions][] {
+  return [...groupsOf(kinds)].filter(([name]) => name !== '');
 }
 
-/** Returns every served group and version, and whether the group contains custom resources. */
-export function versionsIn(
-  kinds: readonly AnyKind[],
-): { group: string; version: string; isCustom: boolean }[] {
+export interface ServedVersion {
+  group: string;
+  version: string;
+  /** Whether the group contains custom resources. */
+  isCustom: boolean;
+}
+
+/** Returns every served group and version, by the name of its APIService. */
+export function versionsIn(kinds: readonly AnyKind[]): Map<string, ServedVersion> {
   const custom = new Set(
     kinds.filter(({ storageVersion }) => storageVersion !== undefined).map(({ group }) => group),
   );
-  return groupNamesOf(kinds).flatMap((group) =>
-    versionsOf(kinds, group).map((version) => ({ group, version, isCustom: custom.has(group) })),
-  );
+  const versions = new Map<string, ServedVersion>();
+  for (const { group, version } of withVerbResources(kinds))
+    versions.set(`${version}.${group}`, { group, version, isCustom: custom.has(group) });
+  return versions;
 }

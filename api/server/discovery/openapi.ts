@@ -33,16 +33,38 @@ export function openApiV3Index(
   kinds: readonly AnyKind[],
   foreign: readonly Pick<AnyKind, 'group' | 'version'>[],
 ): object {
-  const paths = [...new Set(kinds.map(groupVersionPath))].map((path) => {
-    const hash = createHash('sha256')
-      .update(JSON.stringify(openApiV3Document(kinds, path)))
-      .digest('hex');
-    return [path, { serverRelativeURL: `/openapi/v3/${path}?hash=${hash.toUpperCase()}` }];
+  const byPath = new Map<string, AnyKind[]>();
+  for (const kind of kinds) {
+    const path = groupVersionPath(kind);
+    if (!byPath.has(path)) byPath.set(path, []);
+    byPath.get(path)!.push(kind);
+  }
+  const paths = [...byPath].map(([path, served]) => {
+    const hash = hashOf(served, path);
+    return [path, { serverRelativeURL: `/openapi/v3/${path}?hash=${hash}` }];
   });
   const others = foreign
     .map(groupVersionPath)
     .map((path) => [path, { serverRelativeURL: `/openapi/v3/${path}` }]);
   return { paths: Object.fromEntries([...paths, ...others]) };
+}
+
+/**
+ * The hash of each document, by its first kind. kubectl reads the index before each apply, so a new CRD must
+ * not cause the documents of other API groups to be generated again.
+ */
+const hashes = new WeakMap<AnyKind, { kinds: readonly AnyKind[]; hash: string }>();
+
+function hashOf(kinds: readonly AnyKind[], path: string): string {
+  const known = hashes.get(kinds[0]!);
+  if (known?.kinds.length === kinds.length && known.kinds.every((kind, at) => kind === kinds[at]))
+    return known.hash;
+  const hash = createHash('sha256')
+    .update(JSON.stringify(openApiV3Document(kinds, path)))
+    .digest('hex')
+    .toUpperCase();
+  hashes.set(kinds[0]!, { kinds, hash });
+  return hash;
 }
 
 /** Returns the response to `GET /openapi/v3/<path>`, or undefined if no kind is served under that path. */

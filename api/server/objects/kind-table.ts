@@ -13,6 +13,7 @@ export interface ServedKind {
 
 export class KindTable {
   readonly #byPath = new Map<string, ServedKind>();
+  readonly #byKind = new Map<string, ServedKind>();
   readonly #listeners = new Set<() => void>();
 
   constructor(kinds: readonly AnyKind[]) {
@@ -24,9 +25,7 @@ export class KindTable {
   }
 
   byKind(group: string, version: string, kindName: string): ServedKind | undefined {
-    return this.all().find(
-      ({ kind }) => kind.group === group && kind.version === version && kind.kind === kindName,
-    );
+    return this.#byKind.get(pathKey(group, version, kindName));
   }
 
   /** Returns all served kinds in the order they were added. */
@@ -42,6 +41,7 @@ export class KindTable {
 
   /** Stops serving a kind. */
   remove(kind: Pick<AnyKind, 'group' | 'version' | 'plural'>): void {
+    this.#forgetKindName(kind);
     this.#byPath.delete(pathKey(kind.group, kind.version, kind.plural));
     for (const listener of this.#listeners) listener();
   }
@@ -57,10 +57,16 @@ export class KindTable {
 
   #put(kind: AnyKind): void {
     const isCustom = kind.storageVersion !== undefined;
-    this.#byPath.set(pathKey(kind.group, kind.version, kind.plural), {
-      kind,
-      schema: compileSchema(kind.schema, isCustom ? 'exact' : 'typed'),
-    });
+    const served = { kind, schema: compileSchema(kind.schema, isCustom ? 'exact' : 'typed') };
+    this.#forgetKindName(kind);
+    this.#byPath.set(pathKey(kind.group, kind.version, kind.plural), served);
+    this.#byKind.set(pathKey(kind.group, kind.version, kind.kind), served);
+  }
+
+  #forgetKindName({ group, version, plural }: Pick<AnyKind, 'group' | 'version' | 'plural'>): void {
+    const served = this.byPlural(group, version, plural);
+    if (served && this.byKind(group, version, served.kind.kind) === served)
+      this.#byKind.delete(pathKey(group, version, served.kind.kind));
   }
 }
 
@@ -77,6 +83,6 @@ function allVersions(kind: AnyKind): AnyKind[] {
   ];
 }
 
-function pathKey(group: string, version: string, plural: string): string {
-  return `${group}/${version}/${plural}`;
+function pathKey(group: string, version: string, name: string): string {
+  return `${group}/${version}/${name}`;
 }

@@ -23,6 +23,7 @@ import { mapConcurrently } from '../transactions/concurrency.ts';
 import type { KindCache, KindEvent } from '../watch/kind-cache.ts';
 import type { Change } from '../writes/proposal.ts';
 import { decideDefinitions, isEstablished, type SeenDefinition } from './decide-definitions.ts';
+import { DefinitionNames } from './definition-names.ts';
 
 const idleMs = 60_000;
 /** How often to recheck a terminating CRD whose objects are blocked by finalizers. */
@@ -39,6 +40,9 @@ export class CustomKinds {
   readonly #builtin: readonly AnyKind[];
   readonly #definitionKind: AnyKind | undefined;
   readonly #served = new Map<string, Served>();
+  readonly #names = new DefinitionNames();
+  /** The CRDs that the next reconcile must examine. */
+  readonly #pending = new Set<string>();
   readonly #loop: Loop;
   #unsubscribe: () => void = () => {};
 
@@ -79,14 +83,19 @@ export class CustomKinds {
   }
 
   #onEvent({ type, object }: KindEvent): void {
-    if (type === 'DELETED') this.#serve(object.key, undefined);
-    else this.#serve(object.key, definitionOf(object));
-    this.#loop.wake();
+    this.#observe(object.key, type === 'DELETED' ? undefined : definitionOf(object));
   }
 
   #serveAll(): void {
-    for (const name of this.#served.keys()) if (!this.#cache.get(name)) this.#serve(name, undefined);
-    for (const object of this.#cache.list()) this.#serve(object.key, definitionOf(object));
+    for (const name of this.#names.keys) if (!this.#cache.get(name)) this.#observe(name, undefined);
+    for (const object of this.#cache.list()) this.#observe(object.key, definitionOf(object));
+  }
+
+  #observe(name: string, definition: CustomResourceDefinition | undefined): void {
+    // The former competitors may now get a name that this CRD has released.
+    for (const key of this.#names.withCompetitors([name])) this.#pending.add(key);
+    this.#names.set(name, definition);
+    this.#serve(name, definition);
     this.#loop.wake();
   }
 
@@ -107,24 +116,36 @@ export class CustomKinds {
     for (const kind of served.kinds) kinds.put(kind);
   }
 
-  /** Runs one reconcile: updates the status of every CRD and continues the cleanup of terminating CRDs. */
   async #settle(signal: AbortSignal): Promise<number | undefined> {
-    const { cache, clock } = this.#backend;
-    await cache.waitUntilCurrent();
-    const seen: SeenDefinition[] = [...this.#cache.list()].map((object) => ({
-      definition: definitionOf(object),
-      revision: object.revision,
-    }));
-    const statuses = decideDefinitions(seen, this.#builtin, clock.now());
-    let isEmptying = false;
+    if (this.#pending.size === 0) return undefined;
+    await this.#backend.cache.waitUntilCurrent();
+    const keys = [...this.#names.withCompetitors(this.#pending)].sort();
+    this.#pending.clear();
+    try {
+      await this.#reconcile(keys, signal);
+    } catch (error) {
+      for (const key of keys) this.#pending.add(key);
+      throw error;
+    }
+    return this.#pending.size > 0 ? emptyingMs : undefined;
+  }
+
+  /** Updates the status of the given CRDs, and continues the cleanup of those that are terminating. */
+  async #reconcile(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    const seen: SeenDefinition[] = keys
+      .flatMap((key) => this.#cache.get(key) ?? [])
+      .map((object) => ({ definition: definitionOf(object), revision: object.revision }));
+    const groups = new Set(seen.map(({ definition }) => definition.spec.group));
+    const builtin = this.#builtin.filter(({ group }) => groups.has(group));
+    const statuses = decideDefinitions(seen, builtin, this.#backend.clock.now());
     for (const { definition } of seen) {
-      if (signal.aborted) return undefined;
-      const status = statuses.get(definition.metadata.name);
+      if (signal.aborted) return;
+      const { name } = definition.metadata;
+      const status = statuses.get(name);
       if (!sameJson(definition.status, status))
         await this.#change(definition, (current) => ({ ...current, status: status ?? {} }));
-      else if (isHeld(definition)) isEmptying = !(await this.#empty(definition)) || isEmptying;
+      else if (isHeld(definition) && !(await this.#empty(definition))) this.#pending.add(name);
     }
-    return isEmptying ? emptyingMs : undefined;
   }
 
   /**
