@@ -40,14 +40,15 @@ const routineReasons = new Set([
 ]);
 
 export function journalEntry(
-  { kind, current, next, author }: Write,
+  { kind, current, old, next, author }: Write,
   nowMs: number,
 ): JournalEntry | undefined {
   const id = kindId(kind);
-  if (id === eventKind) return next && !current ? ofEvent(toCoreEvent(next), nowMs) : undefined;
-  if (id === taskKind) return current && ofTask(kind, current, next, nowMs);
-  if (author) return ofChange(kind, { current, next }, author);
-  return current && next && healthKinds.has(id) ? healthEntry(current.parse(), next, nowMs) : undefined;
+  if (id === eventKind)
+    return next && !current ? ofEvent(kind.view ? toCoreEvent(next) : (next as Event), nowMs) : undefined;
+  if (id === taskKind) return current && ofTask(kind, { current, old, next }, nowMs);
+  if (author) return ofChange(kind, { current, old, next }, author);
+  return current && next && healthKinds.has(id) ? healthEntry(old ?? current.read(), next, nowMs) : undefined;
 }
 
 /** Converts an events.k8s.io Event to the field names of a core/v1 Event. */
@@ -82,8 +83,7 @@ function ofEvent(
  */
 function ofTask(
   kind: AnyKind,
-  current: CachedObject,
-  next: AnyObject | undefined,
+  { current, old, next }: ObjectChange & { current: CachedObject },
   nowMs: number,
 ): JournalEntry | undefined {
   const phase = next && String(next.status?.['phase']);
@@ -91,11 +91,11 @@ function ofTask(
   if (phase === 'Pending') return undefined;
   const phaseBefore = current.field(kind, 'status.phase') as Task['status']['phase'];
   if (isTerminal(phaseBefore)) return undefined;
-  if (!isOver)
-    return phaseBefore === 'Pending' ? undefined : readinessEntry(current.parse<Task>(), next as Task, nowMs);
+  const stored = (): Task => (old && !kind.view ? (old as Task) : current.read<Task>());
+  if (!isOver) return phaseBefore === 'Pending' ? undefined : readinessEntry(stored(), next as Task, nowMs);
   // Pods are stored as Tasks. If the request was for a Pod, read the stored Task, because the journal entry
   // needs `spec.job` and a Pod has no such field.
-  const task = (kind.view || !next ? current.parse() : next) as Task;
+  const task = kind.view || !next ? stored() : (next as Task);
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];
   const { nodeName, job } = task.spec;
@@ -144,8 +144,12 @@ function hasRun({ state, lastState, restartCount }: ContainerStatus): boolean {
   return running !== undefined || isOver || lastState?.terminated !== undefined || restartCount > 0;
 }
 
-function ofChange(kind: AnyKind, { current, next }: ObjectChange, author: Author): JournalEntry | undefined {
-  const { metadata } = next ?? current?.parse() ?? {};
+function ofChange(
+  kind: AnyKind,
+  { current, old, next }: ObjectChange,
+  author: Author,
+): JournalEntry | undefined {
+  const { metadata } = next ?? old ?? current?.read() ?? {};
   if (!metadata) return undefined;
   const { namespace, name, uid } = metadata;
   const what = !current ? 'Created' : next ? 'Changed' : 'Deleted';

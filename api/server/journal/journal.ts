@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
-import { deflateRawSync, inflateRaw } from 'node:zlib';
+import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -37,7 +37,7 @@ const writeEveryMs = 5_000;
 const maxBufferedEntries = 100_000;
 /**
  * The maximum number of journal entries that are compressed together into one store value (a bundle).
- * Compressing this many takes a few milliseconds.
+ * Serializing this many blocks requests for a few milliseconds.
  */
 const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
@@ -107,7 +107,7 @@ export class Journal implements WriteObserver {
     this.#waiting = this.#waiting.slice(-maxBufferedEntries);
     while (this.#waiting.length > 0) {
       const entries = this.#waiting.slice(0, entriesAtOnce);
-      const value = bundleOf(entries);
+      const value = await bundleOf(entries);
       const key = `${journalPrefix}${keyTime(Date.parse(entries[0]!.time))}-${randomUUID()}`;
       const leaseId = await expiry.lease(historyRetentionSeconds);
       await writes.transact({
@@ -128,8 +128,8 @@ export class Journal implements WriteObserver {
   }
 }
 
-function bundleOf(entries: readonly JournalEntry[]): Buffer {
-  return deflateRawSync(JSON.stringify(entries));
+function bundleOf(entries: readonly JournalEntry[]): Promise<Buffer> {
+  return promisify(deflateRaw)(JSON.stringify(entries));
 }
 
 async function entriesOf(bundle: Buffer): Promise<JournalEntry[]> {
@@ -230,7 +230,7 @@ async function replaceBundle(
     operations: [
       entries.length === 0
         ? { type: 'delete', key }
-        : { type: 'put', key, value: bundleOf(entries), leaseId },
+        : { type: 'put', key, value: await bundleOf(entries), leaseId },
       { type: 'put', key: progressKey, value: Buffer.alloc(0) },
     ],
   });

@@ -3,6 +3,8 @@
  * running tasks.
  */
 
+import { setImmediate } from 'node:timers/promises';
+import { Memo } from '../../../lib/memo.ts';
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
@@ -25,26 +27,33 @@ import { type Measured, rounded, type Sample } from './measured-block.ts';
  */
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
+/** The number of tasks that are sampled before requests get a turn. */
+const tasksAtOnce = 1_000;
 /**
  * The maximum number of tasks whose metrics are recorded individually. Tasks beyond this limit are still
  * included in totals, such as the total for their job.
  */
 const maxTaskSeries = 20_000;
 
-/** The task fields that are needed to take a metrics sample. They are cached until the task changes. */
+/** The task fields that a sample needs. They are cached until the task changes, so they must be small. */
 interface TaskFacts {
-  uid: string;
   node: string | undefined;
-  /**
-   * The task's namespace, and its queue and job if it has them. The task's metrics are added to the totals of
-   * each. Example: `[['namespace', 'prod'], ['job', 'prod/web']]`.
-   */
+  /** Set only while the task runs. */
+  runningUid: string | undefined;
+  share: Share;
+}
+
+/** What a task adds to which totals. The tasks of a job mostly have equal shares, and use one object. */
+interface Share {
+  /** The task's namespace, queue and job. Example: `[['namespace', 'prod'], ['job', 'prod/web']]`. */
   groups: [MeasurementScope, string][];
-  state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';
-  ready: 0 | 1;
   /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
   held: Measured;
+  /** The same, with a count of one for the task's phase and readiness. */
+  counted: Measured;
 }
+
+const shares = new Memo<string, Share>(1_000);
 
 export async function takeSample(
   backend: Pick<Backend, 'cache' | 'summaries'>,
@@ -63,16 +72,19 @@ export async function takeSample(
     if (isConditionTrue(node.status.conditions, 'Ready')) sums.add('cluster', clusterKey, measured);
   }
   let tasks = 0;
-  for (const object of cache.kind(names.Task).list()) {
-    const { uid, node, groups, state, ready, held } = object.fact(readTask);
-    const used = state === 'running' ? usedOf(usage.get(uid)) : {};
-    const measured = { ...held, ...used, [state]: 1, ready };
-    for (const [thing, key] of groups) sums.add(thing, key, measured);
+  for (const [at, object] of [...cache.kind(names.Task).list()].entries()) {
+    if ((at + 1) % tasksAtOnce === 0) await setImmediate();
+    const { node, runningUid, share } = object.fact(readTask);
+    const { groups, held, counted } = share;
+    for (const [thing, key] of groups) sums.add(thing, key, counted);
+    sums.add('cluster', clusterKey, counted);
+    if (node !== undefined) sums.add('node', node, counted);
+    if (runningUid === undefined) continue;
     // Do not add the task's measured usage to the cluster and node totals, because the usage that the node
     // reports already includes it.
-    sums.add('cluster', clusterKey, { ...held, [state]: 1, ready });
-    if (node !== undefined) sums.add('node', node, { ...held, [state]: 1, ready });
-    if (state === 'running' && tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
+    const used = usedOf(usage.get(runningUid));
+    for (const [thing, key] of groups) sums.add(thing, key, used);
+    if (tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
   }
   return sums.samples();
 }
@@ -82,12 +94,12 @@ class Sums {
   readonly #objects = new Map<MeasurementScope, Map<string, Measured>>();
 
   add(thing: MeasurementScope, key: string, measured: Measured): void {
-    const keys = this.#objects.get(thing) ?? new Map<string, Measured>();
-    this.#objects.set(thing, keys);
-    const sum = keys.get(key) ?? {};
-    keys.set(key, sum);
-    for (const [name, value] of Object.entries(measured) as [keyof Measured, number][])
-      sum[name] = (sum[name] ?? 0) + value;
+    let keys = this.#objects.get(thing);
+    if (!keys) this.#objects.set(thing, (keys = new Map()));
+    let sum = keys.get(key);
+    if (!sum) keys.set(key, (sum = {}));
+    for (const name of Object.keys(measured) as (keyof Measured)[])
+      sum[name] = (sum[name] ?? 0) + measured[name]!;
   }
 
   samples(): Map<MeasurementScope, Sample> {
@@ -112,20 +124,17 @@ function readTask(object: AnyObject): TaskFacts {
   const { namespace = '', uid = '', labels = {} } = metadata;
   const queue = labels[queueLabel];
   const holdsResources = spec.nodeName !== undefined && !isTerminal(status.phase);
-  return {
-    uid,
-    node: spec.nodeName,
-    groups: [
-      ['namespace', namespace],
-      ...(queue === undefined ? [] : ([['queue', queue]] as [MeasurementScope, string][])),
-      ...(spec.job === undefined
-        ? []
-        : ([['job', `${namespace}/${spec.job}`]] as [MeasurementScope, string][])),
-    ],
-    state: status.phase.toLowerCase() as TaskFacts['state'],
-    ready: isServing({ metadata, status }) ? 1 : 0,
-    held: holdsResources ? heldBy(spec) : {},
-  };
+  const groups: Share['groups'] = [['namespace', namespace]];
+  if (queue !== undefined) groups.push(['queue', queue]);
+  if (spec.job !== undefined) groups.push(['job', `${namespace}/${spec.job}`]);
+  const held = holdsResources ? heldBy(spec) : {};
+  const ready = isServing({ metadata, status }) ? 1 : 0;
+  const share = shares.get(`${groups} ${status.phase} ${ready} ${Object.values(held)}`, () => ({
+    groups,
+    held,
+    counted: { ...held, [status.phase.toLowerCase()]: 1, ready },
+  }));
+  return { node: spec.nodeName, runningUid: status.phase === 'Running' ? uid : undefined, share };
 }
 
 function heldBy(spec: Task['spec']): Measured {
