@@ -60,7 +60,8 @@ interface Entry {
    */
   id: string;
   key: ObjectKey & { namespace: string };
-  object: KubeObject;
+  /** Only a reference, because an entry often outlives its object. */
+  involvedObject: Event['involvedObject'];
   details: Happening;
   firstMs: number;
   lastMs: number;
@@ -317,22 +318,14 @@ export class EventRecorder {
   #newEntry(object: KubeObject, details: Happening, id: string): Entry {
     const nowMs = this.#clock.now();
     const key = eventKey(object, id);
-    return { id, key, object, details, firstMs: nowMs, lastMs: nowMs, count: 0, written: 0 };
+    const involvedObject = referenceTo(object);
+    return { id, key, involvedObject, details, firstMs: nowMs, lastMs: nowMs, count: 0, written: 0 };
   }
 
-  #draftOf({ key, object, details, count, firstMs, lastMs }: Entry) {
-    const { apiVersion, kind, metadata } = object;
-    const { name, namespace, uid, resourceVersion } = metadata;
+  #draftOf({ key, involvedObject, details, count, firstMs, lastMs }: Entry) {
     return {
       metadata: { ...key },
-      involvedObject: {
-        apiVersion,
-        kind,
-        name,
-        ...(namespace ? { namespace } : {}),
-        ...(uid ? { uid } : {}),
-        ...(resourceVersion ? { resourceVersion } : {}),
-      },
+      involvedObject,
       ...details,
       source: { component: this.#component, ...(this.#host ? { host: this.#host } : {}) },
       reportingComponent: this.#component,
@@ -342,6 +335,18 @@ export class EventRecorder {
       lastTimestamp: timestamp(lastMs),
     };
   }
+}
+
+function referenceTo({ apiVersion, kind, metadata }: KubeObject): Event['involvedObject'] {
+  const { name, namespace, uid, resourceVersion } = metadata;
+  return {
+    apiVersion,
+    kind,
+    name,
+    ...(namespace ? { namespace } : {}),
+    ...(uid ? { uid } : {}),
+    ...(resourceVersion ? { resourceVersion } : {}),
+  };
 }
 
 function identityOf({ kind, metadata }: KubeObject): string[] {

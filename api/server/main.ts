@@ -29,6 +29,7 @@ import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { KeyRing } from './encryption/key-ring.ts';
 import { type ApiServerFlags, apiServerCommand } from './flags.ts';
 import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
+import { diskOnlyPrefixes } from './objects/keys.ts';
 import { createApiServer } from './server.ts';
 
 const command = apiServerCommand();
@@ -50,6 +51,7 @@ async function main(): Promise<void> {
   const store = await openStore(flags.store, {
     ...parts,
     onBroken: exitOnBrokenStore,
+    diskOnlyPrefixes,
     dataDirectory,
     outageAdvice: outageAdvice(),
   });

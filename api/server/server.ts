@@ -52,6 +52,7 @@ import { VersionConverter } from './objects/version-converter.ts';
 import { createInitialObjects } from './reconcilers/bootstrap.ts';
 import { certificateExpiryWarnings } from './reconcilers/certificate-events.ts';
 import { CustomKinds } from './reconcilers/custom-kinds.ts';
+import { eventTrimmer } from './reconcilers/event-trimmer.ts';
 import { HistoryTrimmer } from './reconcilers/history-trimmer.ts';
 import { type ApiServerAddress, KubernetesService } from './reconcilers/kubernetes-service.ts';
 import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
@@ -146,6 +147,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const announcements = certificateExpiryWarnings(backend);
   const quotaStatus = new QuotaStatus(backend);
   const unusedUploads = new UnusedUploads(backend);
+  const orphanedEvents = eventTrimmer(backend);
   const measurements = new MeasurementRecorder(backend);
   let closing = false;
   const pipeline: Pipeline = {
@@ -187,6 +189,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       announcements.start();
       quotaStatus.start();
       unusedUploads.start();
+      orphanedEvents.start();
       backend.history.start();
       backend.journal.start();
       measurements.start();
@@ -218,6 +221,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           announcements,
           quotaStatus,
           unusedUploads,
+          orphanedEvents,
           backend.history,
           backend.secretKeys,
           backend.journal,

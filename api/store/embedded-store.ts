@@ -8,7 +8,7 @@
 import { chmod } from 'node:fs/promises';
 import { ClassicLevel } from 'classic-level';
 import { ApiError } from '../meta/api-error.ts';
-import { KeyIndex } from './key-index.ts';
+import { KeyIndex, valueInLog } from './key-index.ts';
 import { type Database, LevelLog, readAheadBytes } from './level-log.ts';
 import {
   compactRevisionKey,
@@ -20,6 +20,7 @@ import {
 } from './log-record.ts';
 import { type MvccOptions, MvccStore, type Recovered } from './mvcc-store.ts';
 import { defaultCompactEverySeconds, startCompaction } from './periodic-compaction.ts';
+import type { KeyValue } from './store.ts';
 import { eventKey } from './store-event.ts';
 
 export interface EmbeddedOptions extends MvccOptions {
@@ -35,6 +36,8 @@ export interface EmbeddedOptions extends MvccOptions {
    * caller to reopen the store. It is called only when there is enough disk space for reopening.
    */
   onBroken?: () => void;
+  /** Values under these key prefixes are not held in memory, so every read of them goes to the disk. */
+  diskOnlyPrefixes?: readonly string[];
 }
 
 const defaultReserveBytes = 32 << 20;
@@ -47,6 +50,10 @@ export async function openEmbeddedStore(directory: string, options: EmbeddedOpti
   const database: Database = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
+    // LevelDB maps its open files into memory, so a scan would make the whole store resident. These are the
+    // lowest values that it accepts, and allow 64 open tables.
+    maxOpenFiles: 74,
+    maxFileSize: 1 << 20,
   });
   try {
     await database.open();
@@ -56,7 +63,7 @@ export async function openEmbeddedStore(directory: string, options: EmbeddedOpti
   try {
     await makePrivate(directory, options);
     await assertFormat(database, directory);
-    const recovered = await recover(database);
+    const recovered = await recover(database, options);
     const { reserveBytes = defaultReserveBytes, onBroken = () => {} } = options;
     const log = new LevelLog(database, directory, { reserveBytes, onBroken });
     return new EmbeddedStore(log, recovered, options);
@@ -106,9 +113,19 @@ async function assertFormat(database: Database, directory: string): Promise<void
   await database.put(formatKey, Buffer.from(currentFormat), { sync: true });
 }
 
-async function recover(database: Database): Promise<Recovered> {
+/** Returns the form of a key's newest version that stays in memory. */
+function retainedForm(kv: KeyValue, diskOnlyPrefixes: readonly string[]): KeyValue {
+  if (diskOnlyPrefixes.some((prefix) => kv.key.startsWith(prefix))) return { ...kv, value: valueInLog };
+  if (kv.value.length * 2 >= kv.value.buffer.byteLength) return kv;
+  // A small value is usually a slice of Node's buffer pool, and would keep a whole 8 KiB block alive.
+  const value = Buffer.allocUnsafeSlow(kv.value.length);
+  kv.value.copy(value);
+  return { ...kv, value };
+}
+
+async function recover(database: Database, { diskOnlyPrefixes = [] }: EmbeddedOptions): Promise<Recovered> {
   const compactRevision = Number((await database.get(compactRevisionKey)) ?? 0);
-  const index = new KeyIndex();
+  const index = new KeyIndex((kv) => retainedForm(kv, diskOnlyPrefixes));
   // Recover the store's current revision from the log, but never go below the revision of the last
   // compaction. The log's newest entry may be older than the compaction. This happens if the last write was a
   // deletion and the compaction removed its entry.

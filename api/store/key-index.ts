@@ -24,6 +24,9 @@ export interface Version extends LogPosition {
   kv: KeyValue | undefined;
 }
 
+/** Takes the place of a current value that the index does not hold. Readers get that value from the log. */
+export const valueInLog: Buffer = Buffer.alloc(0);
+
 interface History {
   key: string;
   versions: Version[];
@@ -49,6 +52,13 @@ export class KeyIndex {
   /** The version history of each key that has old versions. Compaction removes those old versions. */
   readonly #superseded = new Set<History>();
 
+  readonly #retain: (kv: KeyValue) => KeyValue;
+
+  /** `retain` returns the form in which the index holds a key's newest version. */
+  constructor(retain = (kv: KeyValue): KeyValue => kv) {
+    this.#retain = retain;
+  }
+
   current(key: string): KeyValue | undefined {
     return this.#histories.get(byteOrder(key))?.versions.at(-1)?.kv;
   }
@@ -60,6 +70,7 @@ export class KeyIndex {
   }
 
   add(key: string, version: Version): void {
+    version.kv &&= this.#retain(version.kv);
     const order = byteOrder(key);
     const history = this.#histories.get(order);
     if (!history) {

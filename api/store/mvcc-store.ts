@@ -13,7 +13,7 @@ import { type Random, systemRandom } from '../../lib/random.ts';
 import { asApiError } from '../meta/api-error.ts';
 import { CommitBatch, type PublishedState } from './commit-batch.ts';
 import { CommitQueue } from './commit-queue.ts';
-import { KeyIndex, type Version } from './key-index.ts';
+import { KeyIndex, type Version, valueInLog } from './key-index.ts';
 import { LeaseTable, newLeaseId } from './lease-table.ts';
 import type { LeaseRecord, RevisionLog } from './revision-log.ts';
 import type {
@@ -117,7 +117,13 @@ export class MvccStore implements Store {
   async transact(transaction: Transaction): Promise<TransactionResult> {
     this.#assertOpen();
     const sizeBytes = checkTransaction(transaction);
-    return this.#commits.submit(sizeBytes, (batch) => batch.transact(transaction));
+    const result = await this.#commits.submit(sizeBytes, (batch) => batch.transact(transaction));
+    if (result.succeeded) return result;
+    const { revision } = result;
+    const current = result.current.map(async (kv) =>
+      kv?.value === valueInLog ? (await this.get(kv.key, { revision })).kv : kv,
+    );
+    return { succeeded: false, revision, current: await Promise.all(current) };
   }
 
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch {
@@ -184,12 +190,12 @@ export class MvccStore implements Store {
   }
 
   async #values(versions: readonly Version[], revision: Revision): Promise<KeyValue[]> {
-    const superseded = versions.filter(({ kv }) => kv === undefined);
-    if (superseded.length === 0) return versions.map(({ kv }) => kv!);
-    // Copy the in-memory values first, and only then read the older values from the on-disk log. That read is
+    // Copy the in-memory values first, and only then read the other values from the on-disk log. That read is
     // asynchronous, and a concurrent write could meanwhile replace the values in memory.
-    const inMemory = versions.map(({ kv }) => kv);
-    const fromLog = (await this.#log.read(superseded)).values();
+    const inMemory = versions.map(({ kv }) => (kv?.value === valueInLog ? undefined : kv));
+    const others = versions.filter((_, at) => inMemory[at] === undefined);
+    if (others.length === 0) return inMemory as KeyValue[];
+    const fromLog = (await this.#log.read(others)).values();
     if (revision < this.#compactRevision) throw expired(revision, this.#compactRevision);
     return inMemory.map((kv) => kv ?? fromLog.next().value!);
   }

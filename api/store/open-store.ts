@@ -23,6 +23,8 @@ export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'o
    * twice, so the API server handles this by exiting and being restarted.
    */
   onBroken?: () => void;
+  /** The key prefixes whose values the embedded store does not hold in memory. */
+  diskOnlyPrefixes?: readonly string[];
   /**
    * Whether the store is opened as the destination of a data migration. The migration may be a new one, or
    * one that was interrupted earlier.

@@ -195,9 +195,10 @@ export class TaskRunner {
    * enabled.
    */
   async forget(): Promise<void> {
-    const { keptLogs, podLogs, logDirectory } = this.#context.node;
+    const { keptLogs, podLogs, logDirectory, apiAccess } = this.#context.node;
     // The agent no longer lists the task, so retention starts at once. Otherwise a request for its log would fail.
     await allDone([keptLogs?.keep(this.record) ?? Promise.resolve(), this.halt()]);
+    apiAccess?.forget(this.record.uid);
     await podLogs?.withdraw(this.record);
     if (!keptLogs) await rm(join(logDirectory, this.record.uid), { recursive: true, force: true });
     await this.#context.records.remove(this.record.uid);

@@ -66,6 +66,7 @@ export interface TokenOptions {
 }
 
 interface CachedToken {
+  taskUid: string;
   token: Promise<string>;
   /** Requests a new service account token with the same audience and lifetime as the cached token. */
   requestToken: () => Promise<string>;
@@ -144,9 +145,19 @@ export class ApiAccess {
     if (known) return known.token;
     const requestToken = (): Promise<string> => this.#requestToken(task, tokenOptions);
     const token = requestToken();
-    this.#held.set(key, { token, requestToken, renewMs: nowMs + tokenOptions.expirationSeconds * 800 });
+    this.#held.set(key, {
+      taskUid: uid,
+      token,
+      requestToken,
+      renewMs: nowMs + tokenOptions.expirationSeconds * 800,
+    });
     token.catch(() => this.#held.delete(key));
     return token;
+  }
+
+  /** Drops the cached tokens of a task that has left the node. */
+  forget(uid: string): void {
+    for (const [key, { taskUid }] of this.#held) if (taskUid === uid) this.#held.delete(key);
   }
 
   async #requestToken(

@@ -175,7 +175,8 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     recorder.record(object, { ...made, reason: 'Lost' });
     await clock.advance(300_000);
     expect(recorder.dropped).toBe(1);
-    expect(clock.pendingTimers).toBeLessThan(20);
+    await clock.advance(30_000);
+    expect(recorder).toMatchObject({ idle: true, dropped: 1 });
   });
 
   test('does not duplicate an event when the response to the first write is lost', async () => {

@@ -1,5 +1,5 @@
 /**
- * Event (core/v1): a human-readable report of something that happened to an object. Retained for one hour.
+ * Event (core/v1): a human-readable report of something that happened to an object. Retained for up to an hour.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';

@@ -38,7 +38,8 @@ function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> 
     else byObject.set(object, [version]);
   }
   const histories = [...byObject.values()].map(inOrder);
-  for (let left = Math.max(...histories.map(({ length }) => length)); left > 0; left--) {
+  const longest = histories.reduce((most, { length }) => Math.max(most, length), 0);
+  for (let left = longest; left > 0; left--) {
     let [batch, bytes]: [BackupEntry[], number] = [[], 0];
     for (const past of histories) {
       const version = past[past.length - left];

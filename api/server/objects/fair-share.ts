@@ -1,7 +1,4 @@
-/**
- * Divides a storage budget, in bytes, fairly among namespaces. The API server has two such budgets: one for
- * the past states of objects (`gantry history`), and one for the entries that `gantry timeline` shows.
- */
+/** Divides a storage budget fairly among namespaces: for object history, the timeline and Events. */
 
 /**
  * Returns the highest per-namespace size limit at which all namespaces together fit in `budget` (max-min
@@ -17,4 +14,20 @@ export function fairShare(sizes: Iterable<number>, budget: number): number {
     left -= size;
   }
   return Number.POSITIVE_INFINITY;
+}
+
+/** Returns the items to drop so that at most `maxCount` remain. Each namespace keeps its first items. */
+export function beyondFairShare<T extends { namespace: string }>(items: readonly T[], maxCount: number): T[] {
+  const byNamespace = new Map<string, T[]>();
+  for (const item of items) {
+    const known = byNamespace.get(item.namespace);
+    if (known) known.push(item);
+    else byNamespace.set(item.namespace, [item]);
+  }
+  const lists = [...byNamespace.values()];
+  const share = fairShare(
+    lists.map(({ length }) => length),
+    maxCount,
+  );
+  return lists.flatMap((list) => list.slice(Math.floor(share)));
 }

@@ -17,7 +17,7 @@
  * - `/measurements/<step>/<thing>/<time>/<part>`: a block of the metrics history.
  */
 import { Memo } from '../../../lib/memo.ts';
-import type { KindNames } from '../../kinds/names.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
 
 export const registryPrefix = '/registry/';
 const claimPrefix = '/registry/claims/';
@@ -64,6 +64,14 @@ const distinctIds = new Memo<string, string>(10_000);
 export function kindPrefix(kind: StoredNames): string {
   return `${registryPrefix}${kindId(kind)}/`;
 }
+
+/** The records of the past. They are numerous, and the API server rarely reads them from the store. */
+export const diskOnlyPrefixes: readonly string[] = [
+  versionPrefix,
+  journalPrefix,
+  measurementPrefix,
+  kindPrefix(names.Event),
+];
 
 /** Returns the store key of an object. `key` is `namespace/name`, or `name` for a cluster-scoped kind. */
 export function storeKey(kind: StoredNames, key: string): string {

@@ -1,14 +1,15 @@
 /**
- * Trims the stored previous versions of objects (writes/versions.ts). Two limits apply: the number of
- * versions per object, and the total size. If the total is too large, the oldest versions are deleted from
- * the namespaces that use the most space.
+ * Trims the stored previous versions of objects (writes/versions.ts). Three limits apply: the number of
+ * versions per object, the total size, and the number of jobs and workflows that finished and were deleted. If
+ * a total is too large, the oldest versions are deleted from the namespaces that use the most.
  */
 import { Loop } from '../../../lib/loop.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
-import { fairShare } from '../objects/fair-share.ts';
-import { namespaceOfVersion, versionPrefix } from '../objects/keys.ts';
+import { beyondFairShare, fairShare } from '../objects/fair-share.ts';
+import { namespaceOfVersion, versionPrefix, versionsPrefix } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
+import { deletedRunPrefix, runKinds } from '../writes/versions.ts';
 
 export interface HistoryLimits {
   perObject: number;
@@ -22,6 +23,8 @@ const intervalMs = 3_600_000;
  * Trimming therefore starts early once this many bytes of versions have been added.
  */
 const earlyAfterBytes = 128 << 20;
+const maxDeletedRuns = 10_000;
+const earlyAfterRuns = 2_000;
 /** The number of deletes per transaction. etcd allows 128 operations by default. */
 const removedAtOnce = 100;
 
@@ -29,27 +32,55 @@ type Backing = Pick<Backend, 'store' | 'clock' | 'logger'>;
 
 export class HistoryTrimmer {
   readonly #loop: Loop;
+  readonly #runsLoop: Loop;
   #addedBytes = 0;
+  #deletedRuns = 0;
 
   constructor({ store, clock, logger }: Backing) {
-    const step = (): Promise<void> => removeOldVersions(store, defaultLimits);
-    this.#loop = new Loop({ name: 'old-versions', intervalMs, clock, logger, step });
+    const loop = (name: string, step: () => Promise<void>): Loop =>
+      new Loop({ name, intervalMs, clock, logger, step });
+    this.#loop = loop('old-versions', () => removeOldVersions(store, defaultLimits));
+    this.#runsLoop = loop('old-runs', () => removeOldRuns(store, maxDeletedRuns));
   }
 
   start(): void {
     this.#loop.start();
+    this.#runsLoop.start();
   }
 
-  stop(): Promise<void> {
-    return this.#loop.stop();
+  async stop(): Promise<void> {
+    await Promise.all([this.#loop.stop(), this.#runsLoop.stop()]);
   }
 
-  noteVersion(bytes: number): void {
+  noteVersion(key: string, bytes: number): void {
+    if (deletedRunPrefix(key) !== undefined && ++this.#deletedRuns % earlyAfterRuns === 0)
+      this.#runsLoop.wake();
     this.#addedBytes += bytes;
     if (this.#addedBytes < earlyAfterBytes) return;
     this.#addedBytes = 0;
     this.#loop.wake();
   }
+}
+
+/** Deletes the whole history of finished and deleted runs, until at most `maxRuns` have one. */
+export async function removeOldRuns(store: Backing['store'], maxRuns: number): Promise<void> {
+  const runs: { namespace: string; revision: Revision; keys: string[] }[] = [];
+  for (const kind of runKinds)
+    for await (const versions of objectsOf(store, versionsPrefix(kind)))
+      for (const [at, { key, modRevision }] of versions.entries()) {
+        const prefix = deletedRunPrefix(key);
+        if (prefix === undefined) continue;
+        // The record of the deletion sorts last, so the next pass finds a run whose removal was interrupted.
+        let first = at;
+        while (versions[first - 1]?.key.startsWith(prefix)) first--;
+        const keys = versions.slice(first, at + 1).map(keyOf);
+        runs.push({ namespace: namespaceOfVersion(key), revision: modRevision, keys });
+      }
+  runs.sort((left, right) => right.revision - left.revision);
+  await remove(
+    store,
+    beyondFairShare(runs, maxRuns).flatMap(({ keys }) => keys),
+  );
 }
 
 interface RetainedVersion {
@@ -64,7 +95,7 @@ export async function removeOldVersions(
   const byNamespace = new Map<string, RetainedVersion[]>();
   for await (const versions of objectsOf(store)) {
     versions.sort((left, right) => right.modRevision - left.modRevision);
-    await remove(store, versions.slice(perObject));
+    await remove(store, versions.slice(perObject).map(keyOf));
     const namespace = namespaceOfVersion(versions[0]!.key);
     const kept = byNamespace.get(namespace) ?? [];
     byNamespace.set(namespace, kept);
@@ -77,10 +108,7 @@ export async function removeOldVersions(
   const oldest = new Map([...byNamespace].map(([namespace, kept]) => [namespace, oldestWithin(kept, share)]));
   for await (const versions of objectsOf(store)) {
     const from = oldest.get(namespaceOfVersion(versions[0]!.key)) ?? 0;
-    await remove(
-      store,
-      versions.filter(({ modRevision }) => modRevision < from),
-    );
+    await remove(store, versions.filter(({ modRevision }) => modRevision < from).map(keyOf));
   }
 }
 
@@ -98,9 +126,12 @@ function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | un
 }
 
 /** Yields the past versions of objects from the store, as one array per object. */
-async function* objectsOf(store: Backing['store']): AsyncGenerator<KeyValue[]> {
+async function* objectsOf(
+  store: Backing['store'],
+  prefix: string = versionPrefix,
+): AsyncGenerator<KeyValue[]> {
   let versions: KeyValue[] = [];
-  for await (const version of scanPrefix(store, versionPrefix)) {
+  for await (const version of scanPrefix(store, prefix)) {
     if (versions[0] && objectOf(versions[0]) !== objectOf(version)) {
       yield versions;
       versions = [];
@@ -110,13 +141,12 @@ async function* objectsOf(store: Backing['store']): AsyncGenerator<KeyValue[]> {
   if (versions.length > 0) yield versions;
 }
 
+const keyOf = ({ key }: KeyValue): string => key;
 const objectOf = ({ key }: KeyValue): string => key.slice(0, key.lastIndexOf('/'));
 
-async function remove(store: Backing['store'], versions: readonly KeyValue[]): Promise<void> {
-  for (let at = 0; at < versions.length; at += removedAtOnce) {
-    const operations = versions
-      .slice(at, at + removedAtOnce)
-      .map(({ key }) => ({ type: 'delete', key }) as const);
+async function remove(store: Backing['store'], keys: readonly string[]): Promise<void> {
+  for (let at = 0; at < keys.length; at += removedAtOnce) {
+    const operations = keys.slice(at, at + removedAtOnce).map((key) => ({ type: 'delete', key }) as const);
     await store.transact({ compares: [], operations });
   }
 }

@@ -35,6 +35,11 @@ type Reader<T> = (objects: Iterable<CachedObject>) => T;
 
 const ringEvents = 20_000;
 const ringBytes = 32 * 1024 * 1024;
+/** The newest events never expire, so a watch of a quiet kind can resume after any time. */
+const minRingEvents = 1000;
+export const expireEventsEveryMs = 15_000;
+/** Covers a client that waits 45 s for a silent server, 10 s after its last bookmark, and then fails over. */
+const ringMs = 75_000;
 
 export class KindCache {
   readonly #objects = new Map<string, CachedObject>();
@@ -43,7 +48,8 @@ export class KindCache {
    * order.
    */
   #keys = new SortedMap<string>();
-  #ring: KindEvent[] = [];
+  /** The slots before `#ringStart` are empty. */
+  #ring: (KindEvent | undefined)[] = [];
   #ringStart = 0;
   #ringBytes = 0;
   readonly #listeners = new Set<KindListener>();
@@ -53,6 +59,8 @@ export class KindCache {
    */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
+  /** The value of `#changes` at each recent call of `expireEvents`, oldest first. */
+  readonly #pastChanges: number[] = [];
   /**
    * The cache keeps recent watch events in a ring buffer. Events at or before this revision may be missing
    * from that buffer.
@@ -84,7 +92,7 @@ export class KindCache {
   keysChangedAfter(changes: number): string[] | undefined {
     const count = this.#changes - changes;
     if (count > Math.min(this.size, this.#ring.length - this.#ringStart)) return undefined;
-    return this.#ring.slice(this.#ring.length - count).map(({ object }) => object.key);
+    return this.#ring.slice(this.#ring.length - count).map((event) => event!.object.key);
   }
 
   get(key: string): CachedObject | undefined {
@@ -135,7 +143,15 @@ export class KindCache {
     if (before(start - 1) === revision && before(start - 2) === revision) {
       while (before(start - 1) === revision) start--;
     }
-    return this.#ring.slice(start);
+    return this.#ring.slice(start) as KindEvent[];
+  }
+
+  /** Drops old events from the ring buffer. The cache's owner calls this every `expireEventsEveryMs`. */
+  expireEvents(): void {
+    if (this.#pastChanges.push(this.#changes) <= ringMs / expireEventsEveryMs) return;
+    const keep = Math.max(minRingEvents, this.#changes - this.#pastChanges.shift()!);
+    const firstKept = this.#ring[this.#ring.length - keep];
+    while (firstKept && this.#ring[this.#ringStart]!.revision < firstKept.revision) this.#dropOldest();
   }
 
   /** Returns the index of the first event in the ring buffer that is newer than `revision`. */
@@ -202,11 +218,13 @@ export class KindCache {
   }
 
   #dropOldest(): void {
-    const event = this.#ring[this.#ringStart++]!;
-    this.#ringBytes -= event.object.bytes.length;
-    this.oldestRevision = event.revision;
-    // Events that were dropped from the ring buffer stay in its array until enough of them have accumulated.
-    // Removing them in bulk keeps the average cost per event low, and wastes little memory.
+    const { object, revision } = this.#ring[this.#ringStart]!;
+    this.#ring[this.#ringStart++] = undefined;
+    this.#ringBytes -= object.bytes.length;
+    // A watcher may have received only some events of a revision, so it cannot resume there once one is gone.
+    const hasSiblings = this.#ring[this.#ringStart]?.revision === revision;
+    this.oldestRevision = Math.max(this.oldestRevision, hasSiblings ? revision + 1 : revision);
+    // Removing the empty slots in bulk keeps the average cost per event low.
     if (this.#ringStart > 1024 && this.#ringStart * 8 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#ringStart);
       this.#ringStart = 0;

@@ -21,7 +21,7 @@ import {
   restoringKey,
   storeKey,
 } from '../objects/keys.ts';
-import { KindCache } from './kind-cache.ts';
+import { expireEventsEveryMs, KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
 
 /** How long a read waits for the cache to reach a revision before it fails with 504. */
@@ -114,6 +114,15 @@ export class WatchCache {
         name: 'watch-cache-fill',
         step: (signal) => this.#fillAndFollow(signal),
         intervalMs: 100,
+        clock,
+        logger,
+      }),
+      new Loop({
+        name: 'watch-cache-expiry',
+        step: async () => {
+          for (const cache of [...this.#kinds.values(), ...this.#computed.values()]) cache.expireEvents();
+        },
+        intervalMs: expireEventsEveryMs,
         clock,
         logger,
       }),

@@ -112,7 +112,7 @@ export interface ObjectStoreDependencies {
    * Tracks the size of the stored history of objects. `noteVersion` is called with the size of each old
    * object version, before that version is added to the history.
    */
-  history: { noteVersion(bytes: number): void };
+  history: { noteVersion(key: string, bytes: number): void };
 }
 
 export class ObjectStore {
@@ -351,7 +351,7 @@ export class ObjectStore {
     if (result.succeeded) {
       if (sized) this.#storage.charge(sized);
       const { revision: modRevision } = result;
-      this.#journal.note({ kind, current, next: object, ...(past.length > 0 ? { author } : {}) });
+      this.#journal.note({ kind, current, old, next: object, ...(past.length > 0 ? { author } : {}) });
       if (!value) return outcome(current, value, modRevision);
       return { type: 'changed', object: this.#cache.wrote(kind, key, { value, modRevision }) };
     }
@@ -405,7 +405,7 @@ export class ObjectStore {
     author: Author | undefined,
   ): Promise<Operation[]> {
     const operation = author && versionOperation(kind, change, author);
-    if (operation) this.#history.noteVersion(operation.value.length);
+    if (operation) this.#history.noteVersion(operation.key, operation.value.length);
     return operation ? [{ ...operation, leaseId: await this.#expiry.lease(historyRetentionSeconds) }] : [];
   }
 

@@ -7,7 +7,10 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { sameJson } from '../../../lib/json.ts';
 import { bootstrapSecretType } from '../../kinds/access/bootstrap-secret.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
+import { isFinished } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
+import type { Job, Workflow } from '../../kinds/resources.ts';
+import { isWorkflowFinished } from '../../kinds/workflows/workflow-state.ts';
 import { type AnyObject, controllerOf, timestamp } from '../../meta/object-meta.ts';
 import type { KeyValue, Operation } from '../../store/store.ts';
 import { whyUnreadable } from '../encryption/unreadable.ts';
@@ -60,6 +63,24 @@ const revocable = new Set<unknown>([bootstrapSecretType, 'kubernetes.io/service-
 /** Returns whether history is recorded for the kind. */
 export function hasHistory(kind: AnyKind): boolean {
   return !kindsWithoutHistory.has(kindId(kind)) && kind.strategy.ttlSeconds === undefined;
+}
+
+/** The kinds whose objects run to completion. Clusters create and delete them without end. */
+export const runKinds = [names.Job, names.BatchJob, names.Workflow];
+/** Follows the uid in the key of the record that a finished run was deleted. */
+const finishedMark = '-finished-';
+
+function isFinishedRun(kind: AnyKind, object: AnyObject): boolean {
+  if (!object.status || !runKinds.some((run) => kindId(run) === kindId(kind))) return false;
+  return kind.kind === names.Workflow.kind
+    ? isWorkflowFinished(object as Workflow)
+    : isFinished(object as Job);
+}
+
+/** If `key` records the deletion of a finished run, returns the key prefix of all versions of that run. */
+export function deletedRunPrefix(key: string): string | undefined {
+  const at = key.indexOf(finishedMark, key.lastIndexOf('/'));
+  return at < 0 ? undefined : key.slice(0, at + 1);
 }
 
 export interface Author {
@@ -126,7 +147,7 @@ export function versionOperation(
   const facts = JSON.stringify({ time: timestamp(nowMs), user, manager, labels, annotations, unreadable });
   return {
     type: 'put',
-    key: `${prefix}${uid}-${current?.revision ?? 0}`,
+    key: `${prefix}${uid}${!next && isFinishedRun(kind, object) ? finishedMark : '-'}${current?.revision ?? 0}`,
     value: packed(recordOf(facts, isTooLarge ? undefined : current?.bytes)),
   };
 }

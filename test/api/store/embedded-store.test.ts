@@ -16,28 +16,43 @@ describe('the embedded store', () => {
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
-  const open = (clock = new VirtualClock()): Promise<Store> =>
-    openEmbeddedStore(directory, { clock, logger: silentLogger });
+  const open = (clock = new VirtualClock(), diskOnlyPrefixes: string[] = []): Promise<Store> =>
+    openEmbeddedStore(directory, { clock, logger: silentLogger, diskOnlyPrefixes });
 
-  storeContract(
-    async () => {
-      const clock = new VirtualClock();
-      let store = await open(clock);
-      return {
-        store,
-        passTime: async (ms) => {
-          await clock.advance(ms);
-        },
-        restart: async () => {
-          await store.close();
-          store = await open(clock);
-          return store;
-        },
-        close: () => store.close(),
-      };
-    },
-    { durable: true },
-  );
+  describe.each([
+    ['in memory', []],
+    ['only on disk', ['']],
+  ])('with values %s', (_where, prefixes) => {
+    storeContract(
+      async () => {
+        const clock = new VirtualClock();
+        let store = await open(clock, prefixes);
+        return {
+          store,
+          passTime: async (ms) => {
+            await clock.advance(ms);
+          },
+          restart: async () => {
+            await store.close();
+            store = await open(clock, prefixes);
+            return store;
+          },
+          close: () => store.close(),
+        };
+      },
+      { durable: true },
+    );
+  });
+
+  test('holds no disk-only value in memory, and no more than the bytes of other values', async () => {
+    const store = await open(undefined, ['past/']);
+    const valueAt = async (key: string) => (await store.get(key)).kv!.value;
+    for (const key of ['past/a', 'now/a']) await write(store, put(key, Buffer.alloc(8192).subarray(0, 100)));
+    expect(await valueAt('past/a')).not.toBe(await valueAt('past/a'));
+    expect(await valueAt('now/a')).toBe(await valueAt('now/a'));
+    expect((await valueAt('now/a')).buffer.byteLength).toBe(100);
+    await store.close();
+  });
 
   test('makes its directory private, even if an earlier version left it readable', async () => {
     await chmod(directory, 0o755);

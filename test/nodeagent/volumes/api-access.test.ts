@@ -39,6 +39,14 @@ describe('a service account token', () => {
     });
   });
 
+  it('leaves the cache with its task', async () => {
+    await access.token(own, wish);
+    await access.token({ ...own, uid: 'another' }, wish);
+    access.forget(own.uid);
+    await access.renewTokens();
+    expect(asked).toHaveLength(3);
+  });
+
   it('differs for each audience and task', async () => {
     const other = { ...own, uid: 'another' };
     const tokens = [

@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { CertificateExpiryTracker } from '../../../../api/server/access/certificate-expiry.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
+import { KindCache } from '../../../../api/server/watch/kind-cache.ts';
 import { WatchCache } from '../../../../api/server/watch/watch-cache.ts';
 import type { WatchHubs } from '../../../../api/server/watch/watch-hubs.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
@@ -232,4 +233,27 @@ it.each<[string, (cache: WatchCache) => void, number]>([
   await clock.advance(2 * auditIntervalMs);
   expect(await text()).toBe(String(drift));
   await cache.stop();
+});
+
+it('a watch can resume for 75 seconds, and later from the last 1,000 changes', async () => {
+  const [store, clock] = [openMemoryStore(), new VirtualClock()];
+  const cache = new WatchCache({ store, clock, logger: silentLogger });
+  await cache.start();
+  const [kind, first] = [cache.kind(configMaps), cache.revision];
+  await clock.advance(14_000);
+  await Promise.all(Array.from({ length: 1500 }, () => put(store, '/registry/core/configmaps/default/a')));
+  await clock.advance(75_000);
+  expect(kind.eventsAfter(first)).toHaveLength(1500);
+  await clock.advance(600_000);
+  expect(kind.eventsAfter(first)).toBeUndefined();
+  expect(kind.eventsAfter(kind.oldestRevision)).toHaveLength(1000);
+  await cache.stop();
+});
+
+it('a watch cannot resume inside a revision that has lost an event', () => {
+  const kind = new KindCache(0);
+  const bytes = Buffer.alloc(1 << 20);
+  for (let at = 0; at < 33; at++) kind.put(new CachedObject(`default/${at}`, Math.max(at, 2), bytes));
+  expect(kind.eventsAfter(2)).toBeUndefined();
+  expect(kind.eventsAfter(3)).toHaveLength(29);
 });

@@ -235,7 +235,7 @@ describe('trimming', () => {
     for (const key of keys)
       await store.transact({ compares: [], operations: [{ type: 'put', key, value: Buffer.alloc(1) }] });
     expect((await store.list(versionPrefix)).count).toBe(60);
-    trimmer.noteVersion(128 << 20);
+    trimmer.noteVersion(keys[0]!, 128 << 20);
     await eventually('it has trimmed', async () => (await store.list(versionPrefix)).count === 50);
     await trimmer.stop();
     await store.close();

@@ -1,7 +1,7 @@
 /** Object history: which earlier versions the server records, who may read them, and how they are trimmed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { versionPrefix } from '../../../../api/server/objects/keys.ts';
-import { removeOldVersions } from '../../../../api/server/reconcilers/history-trimmer.ts';
+import { removeOldRuns, removeOldVersions } from '../../../../api/server/reconcilers/history-trimmer.ts';
 import { fitTransaction } from '../../../../api/server/transactions/fit-transaction.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from '../test-server.ts';
 
@@ -115,4 +115,22 @@ it('the oldest versions are deleted when the count per object or the total size 
   await removeOldVersions(server.store, { perObject: 3, bytes: sizes[0]! + sizes[1]! });
   expect((await server.store.list(versionPrefix)).count).toBe(2);
   expect(await versionsOf(`${configMaps}/calm`)).toHaveLength(2);
+});
+
+it('only jobs that finished and were deleted count against the limit of runs, in fair shares', async () => {
+  const conditions = [{ type: 'Complete', status: 'True' }];
+  const run = async (url: string, name: string, { finishes = true } = {}): Promise<void> => {
+    await server.post(url, jobDraft(name, { type: 'Batch', replicas: undefined }));
+    if (finishes) await server.mergePatch(`${url}/${name}/status`, { status: { conditions } });
+    await server.delete(`${url}/${name}`);
+  };
+  const quiet = jobs.replace('default', 'kube-system');
+  await run(quiet, 'oldest');
+  await run(jobs, 'not-finished-1', { finishes: false });
+  for (const name of ['reused', 'old', 'new', 'newest']) await run(jobs, name);
+  await server.post(jobs, jobDraft('reused'));
+  await removeOldRuns(server.store, 3);
+  expect(await versionsOf(`${quiet}/oldest`)).toHaveLength(2);
+  for (const [name, count] of Object.entries({ 'not-finished-1': 2, reused: 1, old: 0, new: 2, newest: 2 }))
+    expect((await versionsOf(`${jobs}/${name}`)) ?? [], name).toHaveLength(count);
 });
