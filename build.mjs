@@ -1,5 +1,5 @@
 /**
- * Builds Gantry into bundled ES modules under dist/, with one entry point per process. Bundling keeps startup
+ * Builds Gantry into bundles under dist/, with one entry point per process. Bundling keeps startup
  * fast by turning hundreds of small files into a few. The dashboard's pages go to dist/web. Types are
  * stripped, not checked; use `npm run typecheck` for that.
  *
@@ -21,13 +21,15 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { dirname, relative, resolve } from 'node:path';
 
 /**
  * The path of each program in dist/, and its source. These paths must not change: systemd units, stored NodePools, users'
  * scripts and the upgrade command of earlier versions refer to them.
  */
 const entries = {
-  'cli/main': 'cli/main.ts',
+  // dist/cli/main.js starts this one (see `cliEntry`).
+  'programs/gantry': 'cli/main.ts',
   'api/server/main': 'api/server/main.ts',
   'controllers/main': 'controllers/main.ts',
   'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
@@ -52,6 +54,29 @@ const entries = {
 };
 
 /**
+ * The entries whose startup users wait for, and the names of their bundles in dist/programs. Each is a single
+ * script that runs with a code cache (design 0087). The other entries are ES modules that share dist/chunks.
+ */
+const cachedPrograms = {
+  'api/server/main': 'apiserver',
+  'controllers/main': 'controllers',
+  'scheduler/main': 'scheduler',
+  'nodeagent/main': 'nodeagent',
+  'cluster/supervisor-main': 'local-supervisor',
+  'cluster/machines/main': 'machine-supervisor',
+};
+
+/**
+ * The commands that get such a script too, and their modules. dist/cli/main.js starts one of these, or else
+ * programs/gantry.js. A single script with all commands would take longer to load than `gantry get` takes to run.
+ */
+const cachedCommands = {
+  get: 'cli/commands/get.ts',
+  history: 'cli/history/history.ts',
+  logs: 'cli/tasks/logs.ts',
+};
+
+/**
  * The packages that the programs load from node_modules; all others are bundled. The list is saved in
  * dist/runtime-packages.json, so that `gantry upgrade` sends only these packages to the machines.
  */
@@ -61,7 +86,6 @@ const runtimePackages = [
   'etcd3',
   '@grpc/grpc-js',
   'cockatiel',
-  'pino',
   // These are large, and fastify needs them only for routes with schemas.
   '@fastify/ajv-compiler',
   '@fastify/fast-json-stringify-compiler',
@@ -214,29 +238,8 @@ async function buildAll(digest) {
   const draft = `dist-${process.pid}.tmp`;
   const { build } = await import('esbuild');
   try {
-    await build({
-      entryPoints: entries,
-      outdir: draft,
-      bundle: true,
-      splitting: true,
-      chunkNames: 'chunks/[name]-[hash]',
-      platform: 'node',
-      format: 'esm',
-      target: 'node20',
-      // Prefer a package's ES module build, whose named exports survive bundling.
-      mainFields: ['module', 'main'],
-      sourcemap: true,
-      define: { GANTRY_BUILD: JSON.stringify(digest) },
-      // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
-      alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
-      plugins: [sharedRxjs, fastSpread],
-      external: [...runtimePackages, 'esbuild', 'fast-check', 'vitest'],
-      // Bundled CommonJS dependencies expect `require`.
-      banner: {
-        js: "import { createRequire as gantryRequire } from 'node:module'; const require = gantryRequire(import.meta.url);",
-      },
-      logLevel: 'warning',
-    });
+    await buildModules(build, draft, digest);
+    await buildCachedPrograms(build, draft, digest);
     await build({
       entryPoints: ['main.tsx', 'main.css', 'shell.ts', 'shell.css'].map((file) => `dashboard/web/${file}`),
       outdir: `${draft}/web`,
@@ -260,6 +263,115 @@ async function buildAll(digest) {
     rmSync(draft, { recursive: true, force: true });
   }
 }
+
+/** Returns the esbuild options for all code that runs in Node.js. */
+function nodeOptions(digest) {
+  return {
+    bundle: true,
+    platform: 'node',
+    target: 'node20',
+    // Prefer a package's ES module build, whose named exports survive bundling.
+    mainFields: ['module', 'main'],
+    define: { GANTRY_BUILD: JSON.stringify(digest) },
+    // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
+    alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
+    plugins: [sharedRxjs, fastSpread],
+    external: [...runtimePackages, 'esbuild', 'fast-check', 'vitest'],
+    logLevel: 'warning',
+  };
+}
+
+function buildModules(build, draft, digest) {
+  return build({
+    ...nodeOptions(digest),
+    entryPoints: Object.fromEntries(Object.entries(entries).filter(([entry]) => !cachedPrograms[entry])),
+    outdir: draft,
+    splitting: true,
+    chunkNames: 'chunks/[name]-[hash]',
+    format: 'esm',
+    sourcemap: true,
+    // Bundled CommonJS dependencies expect `require`.
+    banner: {
+      js: "import { createRequire as gantryRequire } from 'node:module'; const require = gantryRequire(import.meta.url);",
+    },
+  });
+}
+
+/** Writes the bundles in the form that lib/code-cache.ts runs, and their entry scripts. */
+async function buildCachedPrograms(build, draft, digest) {
+  const options = { ...nodeOptions(digest), format: 'cjs' };
+  await build({
+    ...options,
+    entryPoints: ['lib/code-cache.ts'],
+    outfile: `${draft}/programs/code-cache.cjs`,
+  });
+  const buildScripts = async (entryPoints, ...plugins) => {
+    const { outputFiles } = await build({
+      ...options,
+      entryPoints,
+      outdir: `${draft}/programs`,
+      plugins: [...options.plugins, ...plugins],
+      define: { ...options.define, 'import.meta': 'gantryImportMeta' },
+      // A script from a code cache cannot call import(), so esbuild turns it into require().
+      supported: { 'dynamic-import': false },
+      banner: { js: "(function (require, gantryImportMeta) { 'use strict';" },
+      footer: { js: '})' },
+      write: false,
+    });
+    for (const { path, text } of outputFiles) writeFileSync(path, asAscii(text));
+  };
+  await Promise.all([
+    buildScripts(Object.entries(cachedPrograms).map(([entry, name]) => ({ in: entries[entry], out: name }))),
+    ...Object.entries(cachedCommands).map(([name, file]) =>
+      buildScripts({ [`gantry-${name}`]: 'cli/main.ts' }, onlyCommand(file)),
+    ),
+  ]);
+  for (const [entry, name] of Object.entries(cachedPrograms)) {
+    mkdirSync(dirname(`${draft}/${entry}`), { recursive: true });
+    writeFileSync(`${draft}/${entry}.js`, programEntry(entry, name));
+  }
+  mkdirSync(`${draft}/cli`);
+  writeFileSync(`${draft}/cli/main.js`, cliEntry, { mode: 0o777 });
+  writeFileSync(`${draft}/cli/package.json`, '{ "type": "commonjs" }\n');
+}
+
+/** Leaves out the modules that the rows of the command table load, except `file`. */
+function onlyCommand(file) {
+  if (!existsSync(file)) throw new Error(`${file} does not exist; update cachedCommands in build.mjs`);
+  return {
+    name: 'only-command',
+    setup(build) {
+      build.onResolve({ filter: /\.ts$/ }, ({ kind, importer, resolveDir, path }) => {
+        const isCommand = kind === 'dynamic-import' && /(command-table|-rows?)\.ts$/.test(importer);
+        return isCommand && resolve(resolveDir, path) !== resolve(file) ? { external: true } : undefined;
+      });
+    },
+  };
+}
+
+/**
+ * Escapes the characters that esbuild leaves in comments and regular expressions. A single one makes V8 keep
+ * the whole source at two bytes per character.
+ */
+function asAscii(code) {
+  return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+function programEntry(entry, name) {
+  const programs = relative(dirname(entry), 'programs');
+  return `import { createRequire } from 'node:module';
+const require = createRequire(import.meta.url);
+require('${programs}/code-cache.cjs').runBundle(require.resolve('${programs}/${name}.js'));
+`;
+}
+
+/** This script is CommonJS, which spares the cached commands the start of the ES module loader. */
+const cliEntry = `#!/usr/bin/env node
+const command = process.argv[2];
+if (${JSON.stringify(Object.keys(cachedCommands))}.includes(command))
+  require('../programs/code-cache.cjs').runBundle(require.resolve('../programs/gantry-' + command + '.js'));
+else import('../programs/gantry.js');
+`;
 
 /** Retains chunks from earlier builds, because processes that are still running may load them lazily. */
 function keepOldChunks(draft) {

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 /**
  * The `gantry` entry point. This is the only CLI file that uses `process`; all others receive their
  * dependencies as parameters. Exits with the command's exit code, or silently if standard output is a closed
@@ -42,7 +41,17 @@ async function readStdin(): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-const code = await runProgram(commandTable, argv.slice(2), {
+function exit(code: number): void {
+  // Flush standard output, which may still be buffered if it is a pipe. Then exit explicitly, because
+  // keep-alive connections would keep the process running for seconds.
+  stdout.write('', () =>
+    setImmediate(() =>
+      process.exit(interrupted.signal.aborted && code === exitCodes.ok ? exitCodes.interrupted : code),
+    ),
+  );
+}
+
+void runProgram(commandTable, argv.slice(2), {
   io: processOutput({ stdout, stderr }, env),
   clock: systemClock,
   env,
@@ -53,8 +62,4 @@ const code = await runProgram(commandTable, argv.slice(2), {
     interruptGraceMs = ms;
   },
   connect: openSession,
-});
-// Flush standard output, which may still be buffered if it is a pipe.
-await new Promise((resolve) => stdout.write('', resolve));
-// Exit explicitly, because keep-alive connections would keep the process running for seconds.
-process.exit(interrupted.signal.aborted && code === exitCodes.ok ? exitCodes.interrupted : code);
+}).then(exit);

@@ -8,6 +8,7 @@ import { hostname } from 'node:os';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
+import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
@@ -88,6 +89,7 @@ async function main(): Promise<void> {
         openStream: (path, signal) => openStream(config, path, { signal }),
       }),
   });
+  await waitForServerStart(config);
   election.start();
   logger.info({ identity }, 'started');
   await terminated();

@@ -12,6 +12,10 @@ export interface SharedLibrary {
 
 export const isLoader = ({ name }: SharedLibrary): boolean => name.startsWith('/');
 
+/** Returns the absolute path at which the program looks for the library. */
+export const pathInImage = (library: SharedLibrary): string =>
+  normalize(isLoader(library) ? library.name : library.path);
+
 /** Returns the program's libraries, including the dynamic loader. A statically linked program has none. */
 export async function sharedLibrariesOf(program: string): Promise<SharedLibrary[]> {
   const { exitCode, stdout } = await tryCommand('ldd', [program]);
@@ -29,7 +33,7 @@ export function parseLdd(text: string): SharedLibrary[] {
 /** Copies the program's libraries into the root file system of an image, to the paths that they have here. */
 export async function copySharedLibraries(program: string, root: string): Promise<void> {
   for (const library of await sharedLibrariesOf(program)) {
-    const target = join(root, normalize(isLoader(library) ? library.name : library.path));
+    const target = join(root, pathInImage(library));
     await mkdir(dirname(target), { recursive: true, mode: 0o755 });
     await copyFile(library.path, target);
   }

@@ -10,6 +10,7 @@ import { hostname } from 'node:os';
 import type { Logger } from 'pino';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
+import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
@@ -25,7 +26,8 @@ const flags = schedulerCommand().parse().opts<SchedulerFlags>();
 async function main(): Promise<void> {
   const { name, identity = `${hostname()}_${randomUUID()}`, metricsAddress } = flags;
   const logger = processLogger(component);
-  const client = connect(await loadConfigFile(flags.kubeconfig));
+  const config = await loadConfigFile(flags.kubeconfig);
+  const client = connect(config);
   const { settings, ...chosen } = await chooseProfile(flags);
   const recording = flags.record === undefined ? undefined : await openRecording(flags.record, logger);
   const record = recording && ((line: string) => void recording.write(`${line}\n`));
@@ -45,6 +47,7 @@ async function main(): Promise<void> {
     metricsAddress === undefined
       ? undefined
       : await (await import('./debug-server.ts')).serveDebug(scheduler, metricsAddress);
+  await waitForServerStart(config);
   scheduler.watch();
   election.start();
   logger.info({ identity, name, ...(debug ? { metricsAddress: debug.address } : {}) }, 'started');

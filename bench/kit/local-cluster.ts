@@ -10,6 +10,7 @@ import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 import { cpuSeconds } from './process-usage.ts';
 
 export const gantry = resolve(import.meta.dirname, '../../gantry');
+export const quickstart = resolve(import.meta.dirname, '../../manifests/quickstart.yaml');
 
 export interface LocalCluster {
   client: HttpClient;

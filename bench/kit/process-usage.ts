@@ -5,11 +5,19 @@ const ticksPerSecond = 100;
 
 /** Returns the user and system CPU time of all the process's threads, in seconds. */
 export function cpuSeconds(pid: number | undefined): number {
+  return userAndSystemSeconds(pid, 11);
+}
+
+/** Returns the CPU time of the children that have exited and that the process has waited for, in seconds. */
+export function childCpuSeconds(pid: number): number {
+  return userAndSystemSeconds(pid, 13);
+}
+
+function userAndSystemSeconds(pid: number | undefined, index: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The command name, in parentheses, may contain any character. User and system time are the 12th and 13th
-  // fields after it.
+  // The command name, in parentheses, may contain any character. `index` counts the fields after it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  return (Number(fields[index]) + Number(fields[index + 1])) / ticksPerSecond;
 }
 
 /** Returns CPU time with nanosecond precision, for short intervals. Counts only threads that still exist. */
@@ -24,4 +32,9 @@ export function exactCpuSeconds(pid: number | undefined): number {
 export function residentBytes(pid: number | undefined): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024;
+}
+
+/** Returns the resident memory, with each shared page divided among the processes that use it (PSS). */
+export function proportionalBytes(pid: number): number {
+  return Number(/^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1]) * 1024;
 }

@@ -1,40 +1,67 @@
-/** Measures how long `gantry up` takes to reach three Ready nodes, excluding the build. */
+/**
+ * Measures `gantry up` until the quickstart job runs, and `gantry down`, as whole commands.
+ *
+ *   npm run bench -- up [--runs 5] [--nodes 1,3] [--stores embedded,etcd]
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { execa } from 'execa';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { clusterHome } from '../../cluster/local/cluster-home.ts';
+import { gantry, partsOf, quickstart } from '../kit/local-cluster.ts';
+import { childCpuSeconds, cpuSeconds } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
+import { timeCommand } from '../kit/timed-command.ts';
 
-const root = resolve(import.meta.dirname, '../..');
-const runs = 5;
-
-export async function run(): Promise<Table> {
-  const rows = [];
-  for (const flags of [[], ['--etcd']]) {
-    const seconds: number[] = [];
-    for (let index = 0; index < runs; index++) seconds.push(await timeUp(flags));
-    rows.push([
-      flags.length > 0 ? 'etcd' : 'embedded',
-      Math.min(...seconds),
-      percentile(seconds, 0.5),
-      Math.max(...seconds),
-    ]);
-  }
+export async function run(args: string[]): Promise<Table> {
+  const options = {
+    runs: { type: 'string', default: '5' },
+    nodes: { type: 'string', default: '1,3' },
+    stores: { type: 'string', default: 'embedded,etcd' },
+  } as const;
+  const { runs, nodes, stores } = parseArgs({ args, options }).values;
+  rmSync(join(gantry, '../.code-cache'), { recursive: true, force: true });
+  const rows: Table['rows'] = [['embedded, no code cache', 1, ...(await upAndDown(['--nodes', '1']))]];
+  for (const store of stores.split(','))
+    for (const count of nodes.split(',')) {
+      const flags = ['--nodes', count, ...(store === 'etcd' ? ['--etcd'] : [])];
+      const results: number[][] = [];
+      for (let index = 0; index < Number(runs); index++) results.push(await upAndDown(flags));
+      const medians = [0, 1, 2].map((column) =>
+        percentile(
+          results.map((result) => result[column]!),
+          0.5,
+        ),
+      );
+      rows.push([store, count, ...medians]);
+    }
   return {
-    title: `Seconds from gantry up until all three nodes are Ready (${runs} runs)`,
-    columns: ['store', 'best', 'median', 'worst'],
+    title: `gantry up -f manifests/quickstart.yaml, and gantry down (medians of ${runs} runs)`,
+    columns: ['store', 'nodes', 'up, s', 'CPU time of up, s', 'down, s'],
     rows,
+    notes: [
+      'The first row is one run, as after an installation. CPU time covers the command and all components.',
+    ],
   };
 }
 
-async function timeUp(flags: string[]): Promise<number> {
+async function upAndDown(flags: string[]): Promise<number[]> {
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
   const env = { GANTRY_HOME: join(scratch, 'home'), KUBECONFIG: join(scratch, 'kubeconfig') };
+  const figures: number[] = [];
   try {
-    const { stdout } = await execa(join(root, 'gantry'), ['up', '--name', 'bench', ...flags], { env });
-    return Number(/is up after (\d+\.\d+) s/.exec(stdout)?.[1]);
+    const up = await timeCommand([gantry, 'up', '--name', 'bench', '-f', quickstart, ...flags], env);
+    const { supervisor, parts } = partsOf(
+      clusterHome('bench', { home: scratch, gantryHome: env.GANTRY_HOME, isRoot: true }),
+    );
+    const pids = [supervisor!, ...Object.values(parts)].map(({ pid }) => pid);
+    figures.push(
+      up.seconds,
+      pids.reduce((sum, pid) => sum + cpuSeconds(pid) + childCpuSeconds(pid), up.cpuSeconds),
+    );
   } finally {
-    await execa(join(root, 'gantry'), ['down', '--name', 'bench'], { env, reject: false });
+    figures.push((await timeCommand([gantry, 'down', '--name', 'bench'], env)).seconds);
     rmSync(scratch, { recursive: true, force: true });
   }
+  return figures;
 }

@@ -11,7 +11,7 @@ import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificat
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
-import { systemCaCertificates } from '../../lib/outbound/system-cas.ts';
+import { systemCaCertificates, systemSecureContext } from '../../lib/outbound/system-cas.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 
@@ -135,8 +135,10 @@ function agentOf({ proxyUrl }: ClusterConfig, pooling: AgentOptions): Promise<Ht
   const protocol = URL.canParse(proxy) ? new URL(proxy).protocol : '';
   if (protocol === 'socks5h:')
     return import('socks-proxy-agent').then(({ SocksProxyAgent }) => new SocksProxyAgent(proxy, pooling));
-  if (protocol === 'http:' || protocol === 'https:')
-    return import('https-proxy-agent').then(({ HttpsProxyAgent }) => new HttpsProxyAgent(proxy, pooling));
+  if (protocol === 'http:' || protocol === 'https:') {
+    const options = protocol === 'https:' ? { ...pooling, secureContext: systemSecureContext() } : pooling;
+    return import('https-proxy-agent').then(({ HttpsProxyAgent }) => new HttpsProxyAgent(proxy, options));
+  }
   throw new ApiError(
     'BadRequest',
     'the proxy-url of a cluster must begin with http://, https:// or socks5://',

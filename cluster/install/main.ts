@@ -6,6 +6,7 @@
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
+import { runProcess } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { defaultDirectories, machineHome } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
@@ -25,7 +26,7 @@ function writesToJournal(): boolean {
 }
 
 const machine = superviseMachine(home, {
-  installation: { node: process.execPath, dist: fileURLToPath(new URL('../..', import.meta.url)) },
+  installation: { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) },
   isRoot: process.getuid?.() === 0,
   hasLogs: !writesToJournal(),
   clock: systemClock,
@@ -48,4 +49,4 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'] as const)
       () => process.exit(1),
     );
   });
-await machine.start();
+runProcess(() => machine.start());

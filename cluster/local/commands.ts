@@ -17,9 +17,13 @@ import {
 } from './select-cluster.ts';
 import { status as clusterStatus } from './status.ts';
 import { up as upCluster } from './up.ts';
-import type { UpOptions } from './up-options.ts';
+import type { ObjectCommands, UpOptions } from './up-options.ts';
 
-export async function up(flags: Omit<UpOptions, 'name'> & ClusterChoice, caller: Caller): Promise<number> {
+export async function up(
+  flags: Omit<UpOptions, 'name'> & ClusterChoice,
+  caller: Caller,
+  commands: ObjectCommands,
+): Promise<number> {
   const { clock, io: output } = caller;
   const name = await clusterToStart(flags, choiceEnvironment(caller));
   const home = homeOf(name, caller);
@@ -28,7 +32,7 @@ export async function up(flags: Omit<UpOptions, 'name'> & ClusterChoice, caller:
   try {
     return await upCluster(
       { ...flags, name },
-      { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env },
+      { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env, commands },
     );
   } catch (error) {
     if (error instanceof ComponentFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);

@@ -106,6 +106,6 @@ async function removeIfEmpty(directory: string): Promise<void> {
 }
 
 async function removeNetwork({ nodes, bridge }: ClusterRecord): Promise<void> {
-  for (const { networkNamespace } of nodes) if (networkNamespace) await removeNamespace(networkNamespace);
+  await Promise.all(nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []).map(removeNamespace));
   if (bridge) await removeBridge(bridge);
 }

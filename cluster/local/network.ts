@@ -145,8 +145,10 @@ export async function ensureNamespace(
   const peer = peerOf(namespace);
   await ip('netns', 'add', namespace);
   try {
-    await ip('link', 'add', peer, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
-    await ip('link', 'set', peer, 'master', bridge.device, 'up');
+    await ipBatch(
+      [],
+      `link add ${peer} type veth peer name eth0 netns ${namespace}\nlink set ${peer} master ${bridge.device} up\n`,
+    );
     // Configure the node's network namespace:
     // - Enable IP forwarding. A connection from the host to a Service enters through one node, and may have
     //   to be forwarded to another.

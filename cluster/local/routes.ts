@@ -105,7 +105,7 @@ export function routeTables(networks: Networks): RouteTable[] {
 
 /** Adds or replaces all of the cluster's routes. Idempotent. */
 export async function ensureRoutes(networks: Networks): Promise<void> {
-  for (const table of routeTables(networks)) await putRoutes(table);
+  await Promise.all(routeTables(networks).map(putRoutes));
 }
 
 async function putRoutes({ node, gateways }: RouteTable): Promise<void> {

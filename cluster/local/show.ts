@@ -1,19 +1,16 @@
 /** Prints the summary at the end of `gantry up -f`: jobs, tasks, nodes, and suggested next commands. */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { execa } from 'execa';
 import { clusterNameFlag } from '../cluster-names.ts';
 import type { Output } from '../output.ts';
 import type { ClusterHome } from './cluster-home.ts';
+import type { ObjectCommands } from './up-options.ts';
 
 export async function showApplied(
   applied: readonly string[],
-  { home, root, output }: { home: ClusterHome; root: string; output: Output },
+  { home, commands, output }: { home: ClusterHome; commands: ObjectCommands; output: Output },
 ): Promise<void> {
-  const args = ['--kubeconfig', home.kubeconfigFile, 'get', 'jobs,tasks,nodes', '-o', 'wide'];
-  const { stdout } = await execa(process.execPath, [join(root, 'dist/cli/main.js'), ...args], {
-    stderr: 'inherit',
-  });
+  output.out('\n');
+  await commands.get(home.kubeconfigFile, 'jobs,tasks,nodes');
   // Shorten `job.gantry.dev/web` to `job/web`.
   const first = applied[0]?.replace('.gantry.dev/', '/') ?? 'nodes';
   // In a source checkout, the `gantry` script is in the current directory and not on the PATH, so suggest
@@ -25,5 +22,5 @@ export async function showApplied(
     'kubectl get gj,gt,nodes',
     `${gantry} down${clusterNameFlag(home.name)}`,
   ];
-  output.out(`\n${stdout}\n\nNext:  ${next.join('     ')}\n`);
+  output.out(`\nNext:  ${next.join('     ')}\n`);
 }

@@ -5,6 +5,7 @@
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
+import { runProcess } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import type { Component } from '../component.ts';
 import { withOutboundSettings } from '../host/outbound-settings.ts';
@@ -71,6 +72,8 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
 
 // Start the supervisor only after the signal handlers are installed. Other processes may send it signals as
 // soon as it is listed in the state file parts.json.
-await supervisor.start(await currentParts());
-routes.start();
-ports.start();
+runProcess(async () => {
+  await supervisor.start(await currentParts());
+  routes.start();
+  ports.start();
+});

@@ -36,3 +36,11 @@ export interface UpOptions extends ApiServerOptions {
   /** Whether Prometheus and Alertmanager run as jobs. */
   monitoring?: boolean;
 }
+
+/** The CLI commands that `gantry up -f` runs against the new cluster. */
+export interface ObjectCommands {
+  /** Runs `gantry apply`. Returns the names of the objects, or prints the errors and returns undefined. */
+  apply(kubeconfig: string, files: string[]): Promise<string[] | undefined>;
+  /** Runs `gantry get -o wide`, which prints its tables. */
+  get(kubeconfig: string, types: string): Promise<void>;
+}

@@ -47,7 +47,7 @@ import { nodeCountOf, planCluster } from './plan.ts';
 import { componentHasPort } from './port-reservations.ts';
 import { ensureRoutes } from './routes.ts';
 import { showApplied } from './show.ts';
-import type { UpOptions } from './up-options.ts';
+import type { ObjectCommands, UpOptions } from './up-options.ts';
 
 export interface UpContext {
   home: ClusterHome;
@@ -67,6 +67,7 @@ export interface UpContext {
   ports: ReservedPorts;
   /** The command's environment, whose proxy and CA variables are saved for the components. */
   env: Environment;
+  commands: ObjectCommands;
 }
 
 export async function up(options: UpOptions, context: UpContext): Promise<number> {
@@ -239,19 +240,13 @@ async function mergeIntoUserKubeconfig({ home, kubeconfigFile }: UpContext): Pro
 }
 
 /** Runs `gantry apply` on the files, and returns the names of the applied objects. */
-async function applyFiles(files: string[], { home, root }: UpContext): Promise<string[]> {
+async function applyFiles(files: string[], { home, commands }: UpContext): Promise<string[]> {
   const sources = files.flatMap((file) => ['-f', file]);
-  const { exitCode, stdout } = await execa(
-    process.execPath,
-    [join(root, 'dist/cli/main.js'), '--kubeconfig', home.kubeconfigFile, 'apply', ...sources, '-o', 'name'],
-    { stderr: 'inherit', reject: false },
-  );
-  // The `gantry apply` subprocess has already printed each of its errors, with file and line, so the message
-  // below does not repeat them.
-  if (exitCode !== 0)
+  const names = await commands.apply(home.kubeconfigFile, files);
+  if (!names)
     throw new ApiError(
       'BadRequest',
       `the cluster is up, but not everything in ${files.join(', ')} was applied; fix the errors above, then run 'gantry apply ${sources.join(' ')}'`,
     );
-  return stdout.split('\n').filter((line) => line !== '');
+  return names;
 }

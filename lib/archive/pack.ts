@@ -1,4 +1,4 @@
-/** Packs a local file or directory into a tar archive, as a stream. */
+/** Packs a local file or directory, or entries in memory, into a tar archive. */
 import { createReadStream } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,6 +19,22 @@ export async function* packTar(source: string, name: string, onSkip: OnSkip): As
     (error: Error) => archive.destroy(error),
   );
   yield* archive as AsyncIterable<Buffer>;
+}
+
+/** An entry that root owns. By default, it is a file with mode 0644. */
+export type MemoryEntry = Partial<Pick<Header, 'type' | 'mode' | 'linkname'>> & {
+  name: string;
+  content?: Buffer | string;
+};
+
+/** Returns a tar archive of the entries. */
+export async function tarOf(entries: readonly MemoryEntry[]): Promise<Buffer> {
+  const archive = pack();
+  for (const { content = '', ...header } of entries) archive.entry(header, content);
+  archive.finalize();
+  const chunks: Buffer[] = [];
+  for await (const chunk of archive as AsyncIterable<Buffer>) chunks.push(chunk);
+  return Buffer.concat(chunks);
 }
 
 async function addTree(archive: Pack, source: string, name: string, onSkip: OnSkip): Promise<void> {

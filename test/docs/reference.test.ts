@@ -30,8 +30,8 @@ describe('the generated reference', () => {
 
   it('covers every program that the build bundles', () => {
     const bundled = [...textOf('build.mjs').matchAll(/'([\w/-]+main)': '/g)].map(([, entry]) => entry);
-    const covered = ['cli/main', ...programs().map(({ entry }) => entry), ...Object.keys(internalPrograms)];
-    expect(covered.sort()).toEqual(bundled.sort());
+    const covered = [...programs().map(({ entry }) => entry), ...Object.keys(internalPrograms)];
+    expect(covered.sort()).toEqual([...new Set(bundled)].sort());
   });
 
   // metric() omits a family without samples, so the generator's sample data could miss one unnoticed.

@@ -30,11 +30,11 @@ export function copyBuildAs(name: string, scratch: string): string {
     encoding: 'utf8',
   });
   const [, build = ''] = /\+(\w+)/.exec(version) ?? [];
-  const chunks = join(directory, 'dist/chunks');
-  for (const file of readdirSync(chunks)) {
-    const text = readFileSync(join(chunks, file), 'utf8');
-    if (text.includes(`"${build}"`))
-      writeFileSync(join(chunks, file), text.replaceAll(`"${build}"`, `"${name}"`));
-  }
+  for (const folder of ['dist/chunks', 'dist/programs'])
+    for (const entry of readdirSync(join(directory, folder))) {
+      const file = join(directory, folder, entry);
+      const text = readFileSync(file, 'utf8');
+      if (text.includes(`"${build}"`)) writeFileSync(file, text.replaceAll(`"${build}"`, `"${name}"`));
+    }
   return directory;
 }

@@ -10,7 +10,7 @@ const sayNothing = /^(utils?|helpers?|common|misc|shared|manager)\.ts$/;
  * the environment by injection.
  */
 const injected: [what: RegExp, allowedIn: RegExp][] = [
-  [/\bDate\.now\(|(?<![.\w])set(Timeout|Interval)\(/, /^lib\/clock\.ts$/],
+  [/\bDate\.now\(|(?<![.\w])set(Timeout|Interval)\(/, /^lib\/(clock|code-cache)\.ts$/],
   [/\bMath\.random\(/, /^lib\/random\.ts$/],
   [
     /\bprocess\.(argv|env)\b/,

@@ -1,10 +1,16 @@
-/** Builds an image from the host's busybox binary, so that examples and tests can run without a registry. */
-import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+/**
+ * Builds an image from the host's busybox binary, so that examples and tests can run without a registry. The
+ * image is assembled in memory, because `gantry up` waits for it, and umoci and skopeo would take a second.
+ */
+import { createHash } from 'node:crypto';
+import { readFile, writeFile } from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { type MemoryEntry, tarOf } from '../../../lib/archive/pack.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { runCommand } from '../../command.ts';
-import { copySharedLibraries } from '../../shared-libraries.ts';
-import { buildImage } from './image-build.ts';
+import { architecture } from '../../node/machine.ts';
+import { pathInImage, sharedLibrariesOf } from '../../shared-libraries.ts';
 
 export interface BusyboxImageOptions {
   /** The path of busybox. If it is dynamically linked, the image gets its libraries too. */
@@ -14,9 +20,7 @@ export interface BusyboxImageOptions {
   name?: string;
 }
 
-const directories = [
-  'bin',
-  'etc',
+const emptyDirectories = [
   'home',
   'root',
   'usr/bin',
@@ -34,30 +38,71 @@ export async function buildBusyboxImage({
   archive,
   name = 'busybox:latest',
 }: BusyboxImageOptions): Promise<void> {
-  const scratch = await mkdtemp(join(tmpdir(), 'gantry-busybox-'));
-  try {
-    const root = join(scratch, 'rootfs');
-    await makeRootfs(root, binary);
-    const config = ['--config.cmd', 'sh', '--config.env', 'PATH=/bin:/sbin:/usr/bin:/usr/sbin'];
-    await buildImage(root, { archive, name, config });
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  const files = await tarOf(withParents(await rootfsOf(binary)));
+  const blobs: MemoryEntry[] = [];
+  const addBlob = (type: string, content: Buffer) => {
+    const hex = sha256(content);
+    blobs.push({ name: `blobs/sha256/${hex}`, content });
+    return { mediaType: `application/vnd.oci.image.${type}`, digest: `sha256:${hex}`, size: content.length };
+  };
+  const created = new Date(systemClock.now()).toISOString();
+  const settings = {
+    created,
+    os: 'linux',
+    architecture: architecture(),
+    config: { Cmd: ['sh'], Env: ['PATH=/bin:/sbin:/usr/bin:/usr/sbin'] },
+    rootfs: { type: 'layers', diff_ids: [`sha256:${sha256(files)}`] },
+    history: [{ created }],
+  };
+  const config = addBlob('config.v1+json', jsonOf(settings));
+  const layers = [addBlob('layer.v1.tar+gzip', await promisify(gzip)(files, { level: 1 }))];
+  const manifest = addBlob('manifest.v1+json', jsonOf({ schemaVersion: 2, config, layers }));
+  const manifests = [{ ...manifest, annotations: { 'org.opencontainers.image.ref.name': name } }];
+  const layout = [
+    { name: 'oci-layout', content: jsonOf({ imageLayoutVersion: '1.0.0' }) },
+    { name: 'index.json', content: jsonOf({ schemaVersion: 2, manifests }) },
+  ];
+  await writeFile(archive, await tarOf(withParents([...layout, ...blobs])));
 }
 
-async function makeRootfs(root: string, binary: string): Promise<void> {
-  for (const directory of directories) await mkdir(join(root, directory), { recursive: true, mode: 0o755 });
-  await mkdir(join(root, 'tmp'));
-  await chmod(join(root, 'tmp'), 0o1777);
-  await writeFile(
-    join(root, 'etc/passwd'),
-    'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n',
-  );
-  await writeFile(join(root, 'etc/group'), 'root:x:0:\nnogroup:x:65534:\n');
-  await copyFile(binary, join(root, 'bin/busybox'));
-  await chmod(join(root, 'bin/busybox'), 0o755);
-  await copySharedLibraries(binary, root);
-  const applets = (await runCommand(binary, ['--list'])).split('\n').filter(Boolean);
+const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
+const jsonOf = (value: object): Buffer => Buffer.from(JSON.stringify(value));
+const directory = (name: string, mode = 0o755): MemoryEntry => ({ name, type: 'directory', mode });
+
+async function rootfsOf(binary: string): Promise<MemoryEntry[]> {
+  const [libraries, list] = await Promise.all([sharedLibrariesOf(binary), runCommand(binary, ['--list'])]);
+  const program = async (name: string, path: string): Promise<MemoryEntry> => ({
+    name,
+    mode: 0o755,
+    content: await readFile(path),
+  });
   // Skip the "busybox" applet: its symlink would replace the binary with a link to itself.
-  for (const applet of applets) if (applet !== 'busybox') await symlink('busybox', join(root, 'bin', applet));
+  const applets = list.split('\n').filter((applet) => applet !== '' && applet !== 'busybox');
+  return [
+    ...['.', ...emptyDirectories].map((name) => directory(name)),
+    directory('tmp', 0o1777),
+    {
+      name: 'etc/passwd',
+      content: 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n',
+    },
+    { name: 'etc/group', content: 'root:x:0:\nnogroup:x:65534:\n' },
+    await program('bin/busybox', binary),
+    ...(await Promise.all(libraries.map((library) => program(pathInImage(library).slice(1), library.path)))),
+    ...applets.map(
+      (applet): MemoryEntry => ({ name: `bin/${applet}`, type: 'symlink', mode: 0o777, linkname: 'busybox' }),
+    ),
+  ];
+}
+
+/** Puts each entry's directories before it. Without entries, their modes would depend on the reader's umask. */
+function withParents(entries: readonly MemoryEntry[]): MemoryEntry[] {
+  const byName = new Map<string, MemoryEntry>();
+  for (const entry of entries) {
+    for (const { index } of entry.name.matchAll(/\//g)) {
+      const parent = entry.name.slice(0, index);
+      if (!byName.has(parent)) byName.set(parent, directory(parent));
+    }
+    byName.set(entry.name, entry);
+  }
+  return [...byName.values()];
 }

@@ -1,0 +1,107 @@
+/**
+ * Runs a program's CommonJS bundle with the bytecode that V8 compiled in an earlier run (design 0087). The
+ * entry scripts that build.mjs writes call it. The cache is optional, so no problem with it is an error.
+ *
+ * Invariant: V8 executes a cache without verifying it, so it gets only an intact file that this user wrote for
+ * this bundle and this Node.js, and that no other user can change.
+ */
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { createRequire } from 'node:module';
+import { userInfo } from 'node:os';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
+
+/** V8 compiles a function at its first call, so a server saves its cache only after it has started. */
+const saveAfterMs = 10_000;
+const checksumBytes = 4;
+
+/**
+ * Runs `bundle`, an ASCII file in dist/programs whose value is a function of `require` and `import.meta`.
+ */
+export function runBundle(bundle: string): void {
+  const directory = cacheDirectory(join(bundle, '../../..'));
+  const { script, save } = compileBundle(bundle, directory && join(directory, basename(bundle, '.js')));
+  if (save) {
+    // A failed run has compiled little of what the next run needs.
+    const onExit = (code: number): void => void (code === 0 && save());
+    process.once('exit', onExit);
+    // A timer of `Clock` would keep the process alive.
+    setTimeout(() => {
+      process.off('exit', onExit);
+      save();
+    }, saveAfterMs).unref();
+  }
+  script.runInThisContext()(createRequire(bundle), { url: pathToFileURL(bundle).href });
+}
+
+/** Compiles `bundle`. Also returns a function that writes `cacheFile`, unless that file was usable. */
+export function compileBundle(
+  bundle: string,
+  cacheFile: string | undefined,
+): { script: Script; save?: () => void } {
+  const source = readFileSync(bundle);
+  // Of the source, V8 itself compares only the length.
+  const seed = crc32(source, crc32(process.version + process.arch));
+  const cachedData = cacheFile === undefined ? undefined : readCache(cacheFile, seed);
+  const script = new Script(source.toString('latin1'), { filename: bundle, cachedData });
+  if (cacheFile === undefined || script.cachedDataRejected === false) return { script };
+  return { script, save: () => writeCache(cacheFile, script.createCachedData(), seed) };
+}
+
+/** Creates and returns this user's cache directory for the installation at `root`, if there is a safe one. */
+export function cacheDirectory(root: string): string | undefined {
+  try {
+    // Under sudo, $HOME can be the home of another user.
+    const directory = isOwn(statSync(root))
+      ? join(root, '.code-cache')
+      : join(userInfo().homedir, '.cache/gantry/code');
+    mkdirSync(directory, { recursive: true, mode: 0o755 });
+    const stats = lstatSync(directory);
+    return stats.isDirectory() && isProtected(stats) ? directory : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+const isOwn = ({ uid }: Stats): boolean => uid === process.geteuid?.();
+const isProtected = (stats: Stats): boolean => isOwn(stats) && (stats.mode & 0o022) === 0;
+
+function readCache(file: string, seed: number): Buffer | undefined {
+  let fd: number | undefined;
+  try {
+    fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW);
+    if (!isProtected(fstatSync(fd))) return undefined;
+    const bytes = readFileSync(fd);
+    const data = bytes.subarray(0, -checksumBytes);
+    return bytes.readUInt32BE(data.length) === crc32(data, seed) ? data : undefined;
+  } catch {
+    return undefined;
+  } finally {
+    if (fd !== undefined) closeSync(fd);
+  }
+}
+
+function writeCache(file: string, data: Buffer, seed: number): void {
+  const checksum = Buffer.alloc(checksumBytes);
+  checksum.writeUInt32BE(crc32(data, seed));
+  try {
+    rmSync(file, { force: true });
+    writeFileSync(file, Buffer.concat([data, checksum]), { flag: 'wx', mode: 0o644 });
+  } catch {
+    // The disk is full or read-only, or another process was first. A partial file fails its checksum.
+  }
+}
