@@ -18,10 +18,19 @@ export interface OnMachine {
  * in order.
  */
 export async function withEtcd<T>(
-  { home, clock }: OnMachine,
+  context: OnMachine,
   endpoints: readonly string[],
   use: (etcd: EtcdEndpoints) => Promise<T>,
 ): Promise<T> {
+  const etcd = await openEtcd(context, endpoints);
+  return use(etcd).finally(() => etcd.close());
+}
+
+/** Opens an etcd connection that the caller must close. */
+export async function openEtcd(
+  { home, clock }: OnMachine,
+  endpoints: readonly string[],
+): Promise<EtcdEndpoints> {
   // Import lazily, so that the supervisor of a machine without an etcd member never loads gRPC.
   const { EtcdEndpoints } = await import('../../api/store/etcd-endpoints.ts');
   const read = (file: string): Promise<Buffer> => readFile(join(home.storePki, file));
@@ -29,6 +38,5 @@ export async function withEtcd<T>(
   // Suppress Node.js deprecation warnings. The gRPC library passes IP addresses as TLS server names, which
   // Node.js has deprecated.
   process.noDeprecation = true;
-  const etcd = new EtcdEndpoints({ endpoints, tls: { ca, cert, key }, clock });
-  return use(etcd).finally(() => etcd.close());
+  return new EtcdEndpoints({ endpoints, tls: { ca, cert, key }, clock });
 }

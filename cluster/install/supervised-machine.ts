@@ -20,7 +20,7 @@ import { rangesOf } from './cluster-ranges.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type ComponentOptions, machineComponents } from './machine-components.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
-import { checkMembership } from './saved-members.ts';
+import { MembershipMonitor } from './membership-monitor.ts';
 import { syncServerRoutes } from './server-routes.ts';
 
 /**
@@ -112,6 +112,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       if (isWithoutAgent(machine) && machine.server) await syncServerRoutes(home, machine, signal);
     },
   });
+  const monitor = new MembershipMonitor({ home, clock });
   let wasRemoved = false;
   const membership = new Loop({
     name: 'etcd-membership',
@@ -119,7 +120,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     clock,
     logger,
     step: async () => {
-      const isRemoved = await checkMembership({ home, clock });
+      const isRemoved = await monitor.check();
       const isNewlyRemoved = isRemoved && !wasRemoved;
       wasRemoved = isRemoved;
       if (!isNewlyRemoved) return;
@@ -136,7 +137,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     await caRotation.stop();
     // Do not wait for the loop that tracks etcd membership to stop. Without a quorum, one iteration of the
     // loop takes seconds. Skipping the wait is safe, because the loop starts no processes.
-    void membership.stop();
+    void membership.stop().then(() => monitor.close());
     await renewals.stop();
     await taskRoutes.stop();
     await supervisor.stop();
