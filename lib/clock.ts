@@ -42,6 +42,12 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
   });
 }
 
+/** Waits for `work`, but at most `limitMs`. Leaves no timer behind, which would delay the exit of the process. */
+export async function waitAtMost(clock: Clock, limitMs: number, work: Promise<unknown>): Promise<void> {
+  const done = new AbortController();
+  await Promise.race([work, sleep(clock, limitMs, done.signal)]).finally(() => done.abort());
+}
+
 interface PendingTimer {
   dueMs: number;
   order: number;

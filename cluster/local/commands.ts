@@ -16,7 +16,6 @@ import {
   existingClusterName,
 } from './select-cluster.ts';
 import { status as clusterStatus } from './status.ts';
-import { up as upCluster } from './up.ts';
 import type { ObjectCommands, UpOptions } from './up-options.ts';
 
 export async function up(
@@ -28,6 +27,8 @@ export async function up(
   const name = await clusterToStart(flags, choiceEnvironment(caller));
   const home = homeOf(name, caller);
   const kubeconfigFile = resolve(caller.kubeconfigFiles[0] ?? '');
+  // `gantry down` and `status` need little of what this module loads.
+  const { up: upCluster } = await import('./up.ts');
   const ports = new ReservedPorts();
   try {
     return await upCluster(

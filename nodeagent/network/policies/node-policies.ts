@@ -9,7 +9,7 @@ import { type Direction, isolationOf } from '../../../api/kinds/networking/polic
 import { allowedBy, type ConnectionAttempt } from '../../../api/kinds/networking/policies/rule-match.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
+import { type Clock, systemClock, waitAtMost } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { tryStartCommand } from '../../start-command.ts';
@@ -117,7 +117,7 @@ export class NodePolicies {
     await this.#startData();
     if (!this.#data.isKnown) {
       if (isDeepStrictEqual(allAddresses(record), allAddresses(addresses))) return;
-      await Promise.race([this.#data.whenKnown(), sleep(this.#clock, loadTimeoutMs)]);
+      await waitAtMost(this.#clock, loadTimeoutMs, this.#data.whenKnown());
       if (!this.#data.isKnown)
         throw new ApiError(
           'ServiceUnavailable',

@@ -5,7 +5,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import { type Clock, waitAtMost } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -128,7 +128,7 @@ export class NodeRoutes {
    * resolves after a timeout.
    */
   async whenSettled(): Promise<void> {
-    await Promise.race([this.#settled, sleep(this.#options.clock, settlingMs)]);
+    await waitAtMost(this.#options.clock, settlingMs, this.#settled);
   }
 
   async #step(): Promise<void> {
