@@ -5,6 +5,7 @@
 import { cpus, loadavg } from 'node:os';
 import { benchmarks } from './catalogue.ts';
 import { formatTable, type Table } from './kit/table.ts';
+import { isUsageError } from './kit/usage-error.ts';
 
 const [name = '', ...rest] = process.argv.slice(2);
 const asJson = rest.includes('--json');
@@ -18,7 +19,12 @@ if (file === undefined) {
 const { run } = (await import(file)) as {
   run: (args: string[]) => Promise<Table | Table[]>;
 };
-const tables = [await run(rest.filter((arg) => arg !== '--json'))].flat();
+const result = await run(rest.filter((arg) => arg !== '--json')).catch((error: unknown) => {
+  if (!isUsageError(error)) throw error;
+  console.error(error.message);
+  return process.exit(2);
+});
+const tables = [result].flat();
 const machine = `${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), Node ${process.version}, load ${loadavg()[0]?.toFixed(1)}`;
 if (asJson) console.log(JSON.stringify({ machine, tables }, null, 2));
 else

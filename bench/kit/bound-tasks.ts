@@ -34,25 +34,25 @@ export interface Measured {
  * in between.
  */
 export async function rounds(
-  cell: BenchCluster,
+  cluster: BenchCluster,
   work: (round: number) => Promise<number>,
   unmeasured = 1,
 ): Promise<{ first: Measured; warm: Measured }> {
   let round = 0;
-  const first = await metered(cell, () => work(round++));
+  const first = await metered(cluster, () => work(round++));
   while (round <= unmeasured) await work(round++);
   const warm: Measured[] = [];
-  while (warm.length < warmRounds) warm.push(await metered(cell, () => work(round++)));
+  while (warm.length < warmRounds) warm.push(await metered(cluster, () => work(round++)));
   warm.sort((left, right) => left.result - right.result);
   return { first, warm: warm[Math.floor(warmRounds / 2)]! };
 }
 
 /** Runs `work`, which processes `taskCount` tasks, and returns its result and the CPU time per task. */
-export async function metered(cell: BenchCluster, work: () => Promise<number>): Promise<Measured> {
-  const before = cell.cpuMs();
+export async function metered(cluster: BenchCluster, work: () => Promise<number>): Promise<Measured> {
+  const before = cluster.cpuMs();
   const result = await work();
-  const cpu = [...cell.cpuMs()].map(
-    ([part, ms]) => [part, (ms - (before.get(part) ?? 0)) / taskCount] as const,
+  const cpu = [...cluster.cpuMs()].map(
+    ([component, ms]) => [component, (ms - (before.get(component) ?? 0)) / taskCount] as const,
   );
   return { result, cpu: new Map(cpu) };
 }
@@ -95,11 +95,11 @@ export function createRawTasks(
  * per second.
  */
 export function createScheduled(
-  cell: BenchCluster,
+  cluster: BenchCluster,
   servers: readonly ClusterConfig[],
   app: string,
 ): Promise<number> {
-  return boundRate(cell, app, () => createRawTasks(servers, app, 'default-scheduler'));
+  return boundRate(cluster, app, () => createRawTasks(servers, app, 'default-scheduler'));
 }
 
 /**
@@ -112,19 +112,34 @@ export async function boundRate(
   create: () => Promise<unknown>,
   resource: Resource<KubeObject> = Task,
 ): Promise<number> {
-  const path = withQuery(collectionPath(resource, 'default'), {
-    watch: true,
-    labelSelector: `app=${app}`,
-    fieldSelector: 'spec.nodeName!=',
-  });
+  const path = collectionPath(resource, 'default');
   const startMs = performance.now();
-  const signal = AbortSignal.timeout(180_000);
-  const allBound = async (): Promise<void> => {
-    // Kubernetes closes the watch of a slow client. A new watch starts with all pods that are already bound.
-    while (!(await linesArrived(client.stream(path, signal), taskCount))) signal.throwIfAborted();
-  };
-  await Promise.all([allBound(), create()]);
+  await Promise.all([allBound(client, { path, app, count: taskCount }), create()]);
   return taskCount / ((performance.now() - startMs) / 1000);
+}
+
+interface AwaitedTasks {
+  /** The path of the collection. */
+  path: string;
+  app: string;
+  count: number;
+  /** A version from before their creation, which saves the server a scan of the existing tasks. */
+  resourceVersion?: string;
+}
+
+/** Resolves when a watch has seen `count` bound tasks (or pods) with this `app` label. */
+export async function allBound(
+  client: HttpClient,
+  { path, app, count, resourceVersion }: AwaitedTasks,
+): Promise<void> {
+  const query = { watch: true, labelSelector: `app=${app}`, fieldSelector: 'spec.nodeName!=' };
+  const signal = AbortSignal.timeout(180_000);
+  let watch = withQuery(path, { ...query, resourceVersion });
+  while (!(await linesArrived(client.stream(watch, signal), count))) {
+    signal.throwIfAborted();
+    // Kubernetes closes the watch of a slow client. The new one starts with all pods that are already bound.
+    watch = withQuery(path, query);
+  }
 }
 
 /**

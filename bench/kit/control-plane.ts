@@ -112,6 +112,18 @@ export class BenchCluster {
     return config;
   }
 
+  /** The processes that were started, by component name. */
+  get processes(): ReadonlyMap<string, ChildProcess> {
+    return this.#children;
+  }
+
+  /** Kills a process without warning, and forgets it. */
+  async kill(name: string): Promise<void> {
+    const child = this.#children.get(name)!;
+    this.#children.delete(name);
+    if (child.kill('SIGKILL')) await new Promise((resolve) => child.once('exit', resolve));
+  }
+
   /** Resident memory of an API server, in bytes. */
   apiServerBytes(name = 'apiserver'): number {
     return residentBytes(this.#children.get(name)?.pid);
@@ -174,7 +186,7 @@ export class BenchCluster {
 }
 
 export async function ready(server: HttpClient): Promise<void> {
-  for (let tries = 0; tries < 400; tries++) {
+  for (let tries = 0; tries < 1200; tries++) {
     try {
       for await (const _answer of server.stream('/readyz'));
       return;

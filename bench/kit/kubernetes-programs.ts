@@ -5,11 +5,13 @@
 import { createPublicKey } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../client/access/kubeconfig-file.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { type BenchCluster, ready } from './control-plane.ts';
+import { UsageError } from './usage-error.ts';
 
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';
@@ -19,16 +21,24 @@ const kubeconfigName = 'kubernetes.kubeconfig';
 /** Raises the client-side rate limits, which would otherwise set the pace. */
 const rateLimitFlags = ['--kube-api-qps=5000', '--kube-api-burst=5000'];
 
+/** Throws unless the programs that `startKubernetes` needs can run. */
+export async function checkKubernetesPrograms(): Promise<void> {
+  for (const program of [kubernetesApiServer, kubernetesScheduler]) {
+    const { failed } = await execa(program, ['--version'], { reject: false });
+    if (failed) throw new UsageError(`cannot run ${program}; install it and add it to the PATH`);
+  }
+}
+
 /** Starts Kubernetes and returns a client and configuration for its API server once that is ready. */
 export async function startKubernetes(
-  cell: BenchCluster,
+  cluster: BenchCluster,
 ): Promise<{ client: HttpClient; config: ClusterConfig }> {
   const [apiPort = 0, schedulerPort = 0] = await freePorts(2);
-  const pki = (file: string): string => join(cell.pkiDirectory, file);
+  const pki = (file: string): string => join(cluster.pkiDirectory, file);
   const tokenKey = createPublicKey(await readFile(pki('sa.key')));
   await writeFile(pki('sa.pub'), tokenKey.export({ type: 'spki', format: 'pem' }));
-  cell.startProgram(kubernetesApiServer, kubernetesApiServer, [
-    `--etcd-servers=${cell.etcdUrls.join(',')}`,
+  cluster.startProgram(kubernetesApiServer, kubernetesApiServer, [
+    `--etcd-servers=${cluster.etcdUrls.join(',')}`,
     `--etcd-cafile=${pki('store/ca.crt')}`,
     `--etcd-certfile=${pki('store/member.crt')}`,
     `--etcd-keyfile=${pki('store/member.key')}`,
@@ -49,12 +59,12 @@ export async function startKubernetes(
     // remove taints.
     '--disable-admission-plugins=ServiceAccount,TaintNodesByCondition',
   ]);
-  const config = { ...(await cell.clusterConfig()), server: `https://127.0.0.1:${apiPort}` };
+  const config = { ...(await cluster.clusterConfig()), server: `https://127.0.0.1:${apiPort}` };
   const client = connect(config);
   await ready(client);
   const kubeconfig = pki(kubeconfigName);
   await writeKubeconfig(kubeconfig, kubeconfigOf('kubernetes', config));
-  cell.startProgram(kubernetesScheduler, kubernetesScheduler, [
+  cluster.startProgram(kubernetesScheduler, kubernetesScheduler, [
     `--kubeconfig=${kubeconfig}`,
     `--authentication-kubeconfig=${kubeconfig}`,
     `--authorization-kubeconfig=${kubeconfig}`,
@@ -67,9 +77,9 @@ export async function startKubernetes(
 }
 
 /** Starts kube-controller-manager with its default controllers. Call it after `startKubernetes`. */
-export function startKubernetesControllers(cell: BenchCluster): void {
-  cell.startProgram(kubernetesControllers, kubernetesControllers, [
-    `--kubeconfig=${join(cell.pkiDirectory, kubeconfigName)}`,
+export function startKubernetesControllers(cluster: BenchCluster): void {
+  cluster.startProgram(kubernetesControllers, kubernetesControllers, [
+    `--kubeconfig=${join(cluster.pkiDirectory, kubeconfigName)}`,
     '--secure-port=0',
     '--leader-elect=false',
     // The default directory is outside the benchmark's own, and the program creates it.

@@ -1,9 +1,15 @@
 /**
  * A low-overhead load generator, so that benchmarks measure the server and not the client. It sends
- * pre-serialized requests over persistent TLS connections and delimits responses by Content-Length without
- * parsing them.
+ * pre-serialized requests over persistent TLS connections and delimits responses without parsing
+ * their bodies.
  */
-import { connect, type TLSSocket } from 'node:tls';
+import {
+  type ConnectionOptions,
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type TLSSocket,
+} from 'node:tls';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 
 export interface RawRequest {
@@ -22,15 +28,39 @@ export interface RawLoad {
 }
 
 /** Returns the number of requests per second. Throws on any response other than 2xx. */
-export async function requestRate({ servers, request, count, connections }: RawLoad): Promise<number> {
+export async function requestRate(load: RawLoad): Promise<number> {
+  const send = await prepareLoad(load);
+  return send();
+}
+
+/**
+ * Serializes the requests and opens the connections, so that a measurement can exclude both. The returned
+ * function sends the requests, and has the result of `requestRate`.
+ */
+export async function prepareLoad({
+  servers,
+  request,
+  count,
+  connections,
+}: RawLoad): Promise<() => Promise<number>> {
   const { host } = new URL(servers[0]!.server);
-  const messages = Array.from({ length: count }, (_, index) => messageOf(host, request(index))).values();
+  const messages = Array.from({ length: count }, (_, index) =>
+    Buffer.from(messageOf(host, request(index))),
+  ).values();
+  const targets = servers.map(({ server, ca, clientCertificate: cert, clientKey: key }) => ({
+    url: new URL(server),
+    secureContext: createSecureContext({ ca, cert, key }),
+  }));
   const sockets = await Promise.all(
-    Array.from({ length: connections }, (_, at) => open(servers[at % servers.length]!)),
+    Array.from({ length: connections }, (_, at) => open(targets[at % targets.length]!)),
   );
-  const startMs = performance.now();
-  await Promise.all(sockets.map((socket) => drive(socket, messages)));
-  return count / ((performance.now() - startMs) / 1000);
+  return async () => {
+    const startMs = performance.now();
+    await Promise.all(sockets.map((socket) => drive(socket, messages)));
+    const rate = count / ((performance.now() - startMs) / 1000);
+    for (const socket of sockets) socket.end();
+    return rate;
+  };
 }
 
 function messageOf(host: string, { path, body }: RawRequest): string {
@@ -41,44 +71,54 @@ function messageOf(host: string, { path, body }: RawRequest): string {
   return `${head}Content-Type: application/json\r\nContent-Length: ${length}\r\n\r\n${text}`;
 }
 
-function open({ server, ca, clientCertificate: cert, clientKey: key }: ClusterConfig): Promise<TLSSocket> {
-  const { hostname, port } = new URL(server);
+/** All sockets read into this buffer, which saves an allocation per response. */
+const readBuffer = Buffer.alloc(64 * 1024);
+
+/** Opens a socket that emits `bytes` events. A listener must copy the bytes that it keeps. */
+function open({ url, secureContext }: { url: URL; secureContext: SecureContext }): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: hostname, port: Number(port), ca, cert, key }, () => resolve(socket));
+    const callback = (length: number): boolean => socket.emit('bytes', readBuffer.subarray(0, length));
+    const options = {
+      host: url.hostname,
+      port: Number(url.port),
+      secureContext,
+      onread: { buffer: readBuffer, callback },
+    };
+    const socket: TLSSocket = connect(options as ConnectionOptions, () => resolve(socket));
     socket.setNoDelay(true).once('error', reject);
   });
 }
 
 /** Sends requests one at a time on a socket, each after the previous response, until none remain. */
-function drive(socket: TLSSocket, messages: Iterator<string>): Promise<void> {
+function drive(socket: TLSSocket, messages: Iterator<Buffer>): Promise<void> {
   return new Promise((resolve, reject) => {
-    let answer: Buffer = Buffer.alloc(0);
-    const ask = (): void => {
+    let partial: Buffer | undefined;
+    const sendNext = (): void => {
       const { done, value } = messages.next();
-      if (done) socket.end(resolve);
+      if (done) resolve();
       else socket.write(value);
     };
-    socket.on('data', (bytes: Buffer) => {
-      answer = answer.length === 0 ? bytes : Buffer.concat([answer, bytes]);
-      const length = lengthOf(answer);
-      if (length === undefined || answer.length < length) return;
-      if (!answer.subarray(0, success.length).equals(success))
-        return void reject(new Error(answer.toString('utf8', 0, 400)));
-      answer = answer.subarray(length);
-      ask();
+    socket.on('bytes', (bytes: Buffer) => {
+      const response = partial ? Buffer.concat([partial, bytes]) : bytes;
+      partial = isComplete(response) ? undefined : Buffer.from(response);
+      if (partial) return;
+      if (response.toString('latin1', 0, success.length) === success) sendNext();
+      else reject(new Error(response.toString('utf8', 0, 800)));
     });
-    socket.once('error', reject);
-    ask();
+    socket.once('error', reject).once('close', () => reject(new Error('the server closed the connection')));
+    sendNext();
   });
 }
 
-const success = Buffer.from('HTTP/1.1 2');
+const success = 'HTTP/1.1 2';
 const endOfHead = Buffer.from('\r\n\r\n');
+const lastChunk = Buffer.from('\r\n0\r\n\r\n');
 
-/** Returns the length of the whole response in bytes, or undefined if its headers are incomplete. */
-function lengthOf(answer: Buffer): number | undefined {
-  const head = answer.indexOf(endOfHead);
-  if (head < 0) return undefined;
-  const length = /\r\ncontent-length: (\d+)/i.exec(answer.toString('latin1', 0, head))?.[1];
-  return head + endOfHead.length + Number(length);
+function isComplete(response: Buffer): boolean {
+  const head = response.indexOf(endOfHead);
+  if (head < 0) return false;
+  const length = /\r\ncontent-length: (\d+)/i.exec(response.toString('latin1', 0, head))?.[1];
+  // kube-apiserver sends larger objects in chunks.
+  if (length === undefined) return response.subarray(-lastChunk.length).equals(lastChunk);
+  return response.length >= head + endOfHead.length + Number(length);
 }

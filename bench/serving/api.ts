@@ -2,7 +2,7 @@
  * Measures create, bind, GET and create-to-bound throughput (for individual tasks and for a job's tasks) with
  * 1,000 simulated nodes, over TLS, on the embedded store and on etcd.
  */
-import { Job, Task } from '../../api/kinds/resources.ts';
+import { Deployment, Job, Task } from '../../api/kinds/resources.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import {
@@ -35,6 +35,7 @@ interface Figures {
   endToEnd: number;
   firstJob: number;
   job: number;
+  deployment: number;
   createCpu: CpuPerTask;
   endToEndCpu: CpuPerTask;
   jobCpu: CpuPerTask;
@@ -61,6 +62,7 @@ export async function run(): Promise<Table[]> {
       row('create → bound, tasks/s, warm', 'endToEnd'),
       row('create job → all tasks bound, tasks/s, cold', 'firstJob'),
       row('create job → all tasks bound, tasks/s, warm', 'job'),
+      row('create Deployment → all Pods bound, Pods/s', 'deployment'),
     ],
     notes: [
       'Load generator, API server, scheduler and store share the cores.',
@@ -95,17 +97,17 @@ function cpuTable(embedded: Figures, etcd: Figures): Table {
 }
 
 async function measure(store: StoreName): Promise<Figures> {
-  const cell = await BenchCluster.start(store);
+  const cluster = await BenchCluster.start(store);
   try {
-    await createNodes(cell.client, nodeCount);
+    await createNodes(cluster.client, nodeCount);
     const latencies: number[] = [];
-    await createTasks(cell, 'warm', 500, []);
-    const create = await metered(cell, () => createTasks(cell, 'bench', taskCount, latencies));
-    const bind = taskCount / (await bindTasks(cell));
+    await createTasks(cluster, 'warm', 500, []);
+    const create = await metered(cluster, () => createTasks(cluster, 'bench', taskCount, latencies));
+    const bind = taskCount / (await bindTasks(cluster));
     const getSeconds = await parallel(10_000, inFlight, (index) =>
-      cell.client.get(Task, { namespace: 'default', name: `bench-${index % taskCount}` }),
+      cluster.client.get(Task, { namespace: 'default', name: `bench-${index % taskCount}` }),
     );
-    const servers = [await cell.clusterConfig()];
+    const servers = [await cluster.clusterConfig()];
     const rawGet = await requestRate({
       servers,
       request: (index) => ({
@@ -115,12 +117,13 @@ async function measure(store: StoreName): Promise<Figures> {
       connections: inFlight,
     });
     const rawCreate = await createRawTasks(servers, 'raw', 'nobody');
-    cell.startPart('scheduler');
+    cluster.startPart('scheduler');
     await sleep(systemClock, 3000);
-    const endToEnd = await rounds(cell, (round) => createScheduled(cell, servers, `e2e-${round}`));
-    cell.startPart('controllers');
+    const endToEnd = await rounds(cluster, (round) => createScheduled(cluster, servers, `e2e-${round}`));
+    cluster.startPart('controllers');
     await sleep(systemClock, 3000);
-    const job = await rounds(cell, (round) => runJob(cell, `job-${round}`));
+    const job = await rounds(cluster, (round) => runJob(cluster, `job-${round}`));
+    const deployment = await runDeployment(cluster, 'deployment');
     return {
       create: taskCount / create.result,
       createP99Ms: percentile(latencies, 0.99),
@@ -132,30 +135,31 @@ async function measure(store: StoreName): Promise<Figures> {
       endToEnd: endToEnd.warm.result,
       firstJob: job.first.result,
       job: job.warm.result,
+      deployment,
       createCpu: create.cpu,
       endToEndCpu: endToEnd.warm.cpu,
       jobCpu: job.warm.cpu,
     };
   } finally {
-    await cell.stop();
+    await cluster.stop();
   }
 }
 
 function createTasks(
-  cell: BenchCluster,
+  cluster: BenchCluster,
   prefix: string,
   count: number,
   latencies: number[],
 ): Promise<number> {
   return parallel(count, inFlight, async (index) => {
     const startMs = performance.now();
-    await cell.client.create(Task, taskOf(prefix, index, 'nobody'));
+    await cluster.client.create(Task, taskOf(prefix, index, 'nobody'));
     latencies.push(performance.now() - startMs);
   });
 }
 
-async function bindTasks(cell: BenchCluster): Promise<number> {
-  const scheduler = await cell.clientOf('scheduler');
+async function bindTasks(cluster: BenchCluster): Promise<number> {
+  const scheduler = await cluster.clientOf('scheduler');
   const bulk = 100;
   return parallel(taskCount / bulk, 4, async (batch) => {
     const binds = Array.from({ length: bulk }, (_, offset) => {
@@ -170,10 +174,20 @@ async function bindTasks(cell: BenchCluster): Promise<number> {
 }
 
 /** Creates a job with one round of tasks and returns the tasks bound per second. */
-function runJob(cell: BenchCluster, name: string): Promise<number> {
+function runJob(cluster: BenchCluster, name: string): Promise<number> {
   const template = { metadata: { labels: { app: name } }, spec: { containers } };
   const spec = { type: 'Batch', completions: taskCount, parallelism: taskCount, template } as const;
-  return boundRate(cell, name, () =>
-    cell.client.create(Job, { metadata: { namespace: 'default', name }, spec }),
+  return boundRate(cluster, name, () =>
+    cluster.client.create(Job, { metadata: { namespace: 'default', name }, spec }),
+  );
+}
+
+/** Creates a Deployment with one round of Pods and returns the Pods bound per second. */
+function runDeployment(cluster: BenchCluster, name: string): Promise<number> {
+  const labels = { app: name };
+  const template = { metadata: { labels }, spec: { containers } };
+  const spec = { replicas: taskCount, selector: { matchLabels: labels }, template };
+  return boundRate(cluster, name, () =>
+    cluster.client.create(Deployment, { metadata: { namespace: 'default', name }, spec }),
   );
 }
