@@ -35,10 +35,10 @@ export class KeySpace {
     return { key: key.length === 0 ? Buffer.alloc(1) : key, range_end };
   }
 
-  keyValue(kv: IKeyValue): KeyValue {
+  keyValue(kv: IKeyValue, value: Buffer = ownBuffer(kv.value)): KeyValue {
     return {
       key: this.#name(kv),
-      value: ownBuffer(kv.value),
+      value,
       createRevision: Number(kv.create_revision),
       modRevision: Number(kv.mod_revision),
       version: Number(kv.version),
@@ -47,7 +47,7 @@ export class KeySpace {
   }
 
   event({ type, kv }: IEvent): StoreEvent {
-    if (type === 'Put') return { type: 'put', kv: this.keyValue(kv) };
+    if (type === 'Put') return { type: 'put', kv: this.keyValue(kv, kv.value) };
     return { type: 'delete', key: this.#name(kv), modRevision: Number(kv.mod_revision) };
   }
 

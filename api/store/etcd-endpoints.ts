@@ -78,6 +78,10 @@ const channelOptions = {
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
   'grpc.enable_retries': 0,
+  // Nothing reads gRPC's per-call statistics.
+  'grpc.enable_channelz': 0,
+  // With the default of 64 KiB, the watch events of one batch of writes take several round trips.
+  'grpc-node.flow_control_window': 4 * 1024 * 1024,
   // Use separate connections for watches, so that a flood of watch events does not delay other calls.
   'grpc.use_local_subchannel_pool': 1,
 };

@@ -154,7 +154,7 @@ export class EtcdStore implements Store {
         key: keys[at]!,
         target: 'Mod' as const,
         result: 'Equal' as const,
-        mod_revision: String(modRevision),
+        mod_revision: modRevision,
       })),
       success: transaction.operations.map((operation) => this.#requestOf(operation)),
       failure: keys.map((key) => ({ request_range: { key } })),
@@ -301,7 +301,7 @@ export class EtcdStore implements Store {
   #requestOf(operation: Operation): IRequestOp {
     const key = this.#keys.key(operation.key);
     if (operation.type === 'delete') return { request_delete_range: { key } };
-    return { request_put: { key, value: operation.value, lease: String(operation.leaseId ?? 0) } };
+    return { request_put: { key, value: operation.value, lease: operation.leaseId ?? 0 } };
   }
 
   /**

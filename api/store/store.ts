@@ -103,7 +103,7 @@ export interface WatchHandler {
   /**
    * Receives all events of one or more revisions, in order. The events of one revision are never split over
    * two calls. `revision` is the last revision in the batch. The handler must not modify the array, because
-   * other watchers share it.
+   * other watchers share it. It should copy the values that it keeps, which may be views into one large buffer.
    */
   onEvents(events: StoreEvent[], revision: Revision): void;
   /**

@@ -7,7 +7,7 @@
  *
  * - If some preconditions (compares) of a batch fail, the transactions whose own preconditions hold are
  *   retried.
- * - If the store rejects a batch, each transaction is retried alone.
+ * - If the store rejects a batch, its transactions are retried in smaller batches, or alone.
  * - If the outcome of a batch is unknown, it is unknown for every transaction in the batch.
  */
 
@@ -27,8 +27,10 @@ import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailab
 /** The store interface that writers use. `transact` may go directly to the store or through a batcher. */
 export type WriteStore = Pick<Store, 'get' | 'transact'>;
 
-/** Batch limits, chosen to stay below etcd's 128 operations and 1.5 MiB per transaction. */
-const maxOperations = 100;
+const maxOperations = 1000;
+/** etcd's default for --max-txn-ops. It applies once the store has rejected a larger batch. */
+const fallbackMaxOperations = 128;
+/** Well below etcd's 1.5 MiB per request. */
 const maxBytes = 512 * 1024;
 /**
  * The maximum number of times that a transaction is tried as part of a batch. If all of those batches fail,
@@ -55,6 +57,7 @@ export class TransactionBatcher {
   readonly #clock: Clock;
   #waiting: Member[] = [];
   #isSending = false;
+  #maxOperations = maxOperations;
 
   constructor(store: Pick<Store, 'transact'>, clock: Clock) {
     this.#store = store;
@@ -73,7 +76,9 @@ export class TransactionBatcher {
   #sendMore(): void {
     if (this.#isSending || this.#waiting.length === 0) return;
     this.#isSending = true;
-    void this.#send(this.#takeBatch()).finally(() => {
+    // Requests are handled in groups. Let the pending promise callbacks add their writes to this batch.
+    process.nextTick(async () => {
+      await this.#send(this.#takeBatch());
       this.#isSending = false;
       this.#sendMore();
     });
@@ -84,7 +89,7 @@ export class TransactionBatcher {
    * key with a transaction that is already in the batch.
    */
   #takeBatch(): Batch {
-    const batch = new Batch();
+    const batch = new Batch(this.#maxOperations);
     this.#waiting = this.#waiting.filter((member) => !batch.add(member));
     return batch;
   }
@@ -95,7 +100,11 @@ export class TransactionBatcher {
       if (result.succeeded || members.length === 1) for (const { resolve } of members) resolve(result);
       else this.#settleFailed(members, [...compares.keys()], result);
     } catch (error) {
-      if (members.length > 1 && hasReason(error, ...rejectionReasons))
+      const isLarge = Math.max(compares.size, operations.length) > fallbackMaxOperations;
+      if (members.length > 1 && isLarge && hasReason(error, 'BadRequest')) {
+        this.#maxOperations = fallbackMaxOperations;
+        this.#waiting.unshift(...members);
+      } else if (members.length > 1 && hasReason(error, ...rejectionReasons))
         this.#waiting.push(...members.map((member) => ({ ...member, attempts: maxBatchAttempts })));
       else for (const { reject } of members) reject(error);
       if (isStoreUnavailable(error)) this.#refuseWaiting();
@@ -148,7 +157,12 @@ class Batch {
   readonly compares = new Map<string, Compare>();
   readonly operations: Operation[] = [];
   readonly #written = new Set<string>();
+  readonly #maxOperations: number;
   #bytes = 0;
+
+  constructor(maxOperations: number) {
+    this.#maxOperations = maxOperations;
+  }
 
   /**
    * Adds a transaction to the batch. Returns false if it conflicts with a transaction already in the batch,
@@ -168,11 +182,10 @@ class Batch {
   }
 
   #takes({ transaction: { compares, operations }, bytes, attempts }: Member): boolean {
-    if (attempts >= maxBatchAttempts || this.members.some((member) => member.attempts >= maxBatchAttempts))
-      return false;
+    if (attempts >= maxBatchAttempts || this.members[0]!.attempts >= maxBatchAttempts) return false;
     if (this.#bytes + bytes > maxBytes) return false;
-    if (this.operations.length + operations.length > maxOperations) return false;
-    if (this.compares.size + compares.length > maxOperations) return false;
+    if (this.operations.length + operations.length > this.#maxOperations) return false;
+    if (this.compares.size + compares.length > this.#maxOperations) return false;
     return (
       compares.every(
         ({ key, modRevision }) =>

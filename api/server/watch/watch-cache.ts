@@ -21,6 +21,7 @@ import {
   restoringKey,
   storeKey,
 } from '../objects/keys.ts';
+import { unpooled } from '../objects/object-bytes.ts';
 import { expireEventsEveryMs, KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
 
@@ -376,7 +377,8 @@ export class WatchCache {
   #applyOne(event: StoreEvent, revision: Revision): void {
     const parsed = parseStoreKey(event.type === 'put' ? event.kv.key : event.key);
     if (parsed.type === 'allocation') {
-      if (event.type === 'put') this.#allocations.set(parsed.node, event.kv);
+      if (event.type === 'put')
+        this.#allocations.set(parsed.node, { ...event.kv, value: unpooled(event.kv.value) });
       else this.#allocations.delete(parsed.node);
     }
     if (parsed.type !== 'object') return;

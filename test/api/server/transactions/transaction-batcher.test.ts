@@ -37,14 +37,28 @@ function slowStore(): {
   };
 }
 
-it('sends a single transaction at once and batches concurrent ones', async () => {
+it('sends concurrent transactions in one batch', async () => {
   const slow = slowStore();
   const batcher = new TransactionBatcher(slow, new VirtualClock());
   const results = await Promise.all(Array.from({ length: 64 }, (_, n) => batcher.transact(create(`/k${n}`))));
   expect(results.every(({ succeeded }) => succeeded)).toBe(true);
-  expect(slow.sent[0]?.operations).toHaveLength(1);
-  expect(slow.sent.length).toBeLessThan(10);
+  expect(slow.sent).toHaveLength(1);
   expect((await slow.store.list('/k')).items).toHaveLength(64);
+});
+
+it('keeps to 128 operations after the store has rejected a larger batch', async () => {
+  const store = openMemoryStore();
+  const sizes: number[] = [];
+  const transact = async (transaction: Transaction): Promise<TransactionResult> => {
+    sizes.push(transaction.operations.length);
+    if (transaction.operations.length > 128) throw new ApiError('BadRequest', 'too many operations');
+    return store.transact(transaction);
+  };
+  const batcher = new TransactionBatcher({ transact }, new VirtualClock());
+  for (const prefix of ['/a', '/b'])
+    await Promise.all(Array.from({ length: 200 }, (_, n) => batcher.transact(create(`${prefix}${n}`))));
+  expect(sizes).toEqual([200, 128, 72, 128, 72]);
+  expect((await store.list('/')).count).toBe(400);
 });
 
 it('fails only the member whose compare does not hold, and returns the current value', async () => {
@@ -83,9 +97,8 @@ it('rejects the transactions that were queued behind a batch that timed out', as
       clock.after(2000, () => reject(new ApiError('Timeout', 'no answer')));
     });
   const batcher = new TransactionBatcher({ transact }, clock);
-  const writes = Promise.allSettled(
-    Array.from({ length: 500 }, (_, n) => batcher.transact(create(`/k${n}`))),
-  );
+  const writes = Promise.allSettled(Array.from({ length: 500 }, () => batcher.transact(create('/k'))));
+  await new Promise((resolve) => setImmediate(resolve));
   await clock.advance(2000);
   const reasons = (await writes).map((outcome) => outcome.status === 'rejected' && outcome.reason.reason);
   expect(new Set(reasons.slice(1))).toEqual(new Set(['ServiceUnavailable']));
