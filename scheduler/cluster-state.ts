@@ -15,6 +15,7 @@ import type { DeviceShares } from '../api/kinds/tasks/devices.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing, isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import type { Labels } from '../api/meta/label-selector.ts';
+import { sameJson } from '../lib/json.ts';
 import { type CapacityHold, CapacityHolds } from './backfill/capacity-holds.ts';
 import { ClusterClaims } from './cluster-claims.ts';
 import { type Budget, Budgets } from './core/budgets.ts';
@@ -236,9 +237,9 @@ export class ClusterState {
     if (work !== undefined && nodeName !== undefined) this.#table.crashes.note(work, nodeName, uid);
     if (nodeName === undefined || isTerminal(task.status.phase)) {
       this.#release(uid);
-      const { gang, job } = footprintOf(task);
-      if (gang && job !== undefined && task.status.phase === 'Succeeded')
-        this.gangs.set(job, uid, 'succeeded');
+      if (!task.spec.gang || task.status.phase !== 'Succeeded') return;
+      const { job } = footprintOf(task);
+      if (job !== undefined) this.gangs.set(job, uid, 'succeeded');
       return;
     }
     const placed = this.#placed.get(uid);
@@ -264,7 +265,7 @@ export class ClusterState {
 
   #isUnchanged(placed: PlacedTask, task: Task): boolean {
     const version = specVersionOf(task);
-    const hasLabels = isDeepStrictEqual(placed.identity.labels, task.metadata.labels ?? {});
+    const hasLabels = sameJson(placed.identity.labels, task.metadata.labels ?? {});
     if (!hasLabels || (placed.specVersion !== version && !areAlike(placed.footprint, footprintOf(task))))
       return false;
     placed.specVersion = version;

@@ -5,7 +5,6 @@
  * decision itself.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
 import { requestsOutsideUnit } from '../api/kinds/reservations/reservation-units.ts';
 import { effectivePriority } from '../api/kinds/scheduling/priority-bands.ts';
@@ -14,6 +13,7 @@ import { isServing } from '../api/kinds/tasks/task-phase.ts';
 import { isDynamicHostPort } from '../api/kinds/tasks/task-request.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
+import { sameJson } from '../lib/json.ts';
 import { notStarted, type Resident } from './core/snapshot/residents.ts';
 import { type Footprint, footprintOf, type SchedulingTask } from './core/snapshot/scheduling-task.ts';
 
@@ -153,15 +153,14 @@ export function specVersionOf(task: Task): string {
  * If the updated task names no GPU devices, it is assumed to still use the ones on record.
  */
 export function areAlike(counted: Footprint, reported: Footprint): boolean {
-  const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [
-    requests,
-    ports,
-    claims,
-    identity.key,
-    devices ?? counted.devices,
-    unitUse,
-  ];
-  return isDeepStrictEqual(compared(counted), compared(reported));
+  return (
+    counted.identity.key === reported.identity.key &&
+    sameJson(counted.requests, reported.requests) &&
+    sameJson(counted.ports, reported.ports) &&
+    sameJson(counted.claims, reported.claims) &&
+    sameJson(counted.devices, reported.devices ?? counted.devices) &&
+    sameJson(counted.unitUse, reported.unitUse)
+  );
 }
 
 /** Returns a copy of the task as it was before binding, so that it can be scheduled again. */

@@ -51,6 +51,8 @@ const maxInFlight = 4;
  * with one more binding in it. Waiting briefly lets tasks that arrive close together share a request.
  */
 const gatherMs = 10;
+/** How long the next request waits for those in flight. A busy API server thus gets fewer, larger plans. */
+const busyGatherMs = 100;
 const evictionsPerCall = 250;
 
 export class PlanCommitter {
@@ -74,6 +76,15 @@ export class PlanCommitter {
    */
   async whenReady(): Promise<void> {
     while (this.#inFlight.size >= maxInFlight) await Promise.race(this.#inFlight);
+    const busyMs = this.#startedMs + busyGatherMs - this.#clock.monotonicMs();
+    if (this.#inFlight.size > 0 && busyMs > 0)
+      await new Promise<void>((resolve) => {
+        const timer = this.#clock.after(busyMs, resolve);
+        void this.whenIdle().then(() => {
+          timer.cancel();
+          resolve();
+        });
+      });
     const restMs = this.#startedMs + gatherMs - this.#clock.monotonicMs();
     if (restMs > 0) await sleep(this.#clock, restMs);
   }

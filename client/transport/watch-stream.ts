@@ -21,8 +21,10 @@ export async function* linesOf(
   for await (const chunk of chunks) {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end >= 0; end = chunk.indexOf(lineFeed, start)) {
-      const rest = chunk.subarray(start, end);
-      const line = pending.length === 0 ? rest.toString() : Buffer.concat([...pending, rest]).toString();
+      const line =
+        pending.length === 0
+          ? chunk.toString('utf8', start, end)
+          : Buffer.concat([...pending, chunk.subarray(start, end)]).toString();
       pending = [];
       pendingBytes = 0;
       start = end + 1;

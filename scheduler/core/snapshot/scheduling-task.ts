@@ -209,10 +209,9 @@ function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
 export function footprintOf(task: Task, relations = taskRelations(task)): Footprint {
   const { metadata, spec } = task;
   const taken = taskRequests(admittedSpec(task));
-  const nonZeroRequests = Object.entries(spec.lent ? asReclaimedRequests(taken) : taken).filter(
-    ([, amount]) => amount > 0,
-  );
-  const requests = Object.fromEntries(nonZeroRequests);
+  const amounts = spec.lent ? asReclaimedRequests(taken) : taken;
+  const requests: Record<string, number> = {};
+  for (const name in amounts) if (amounts[name]! > 0) requests[name] = amounts[name]!;
   const job = spec.job === undefined ? {} : { job: `${metadata.namespace}/${spec.job}` };
   const gang = spec.job === undefined || !spec.gang ? {} : { gang: spec.gang };
   const devices = spec.devices === undefined ? {} : { devices: spec.devices };
