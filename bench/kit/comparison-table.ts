@@ -1,6 +1,6 @@
 /** Shows the rounds of several contenders side by side, with the ratio of the last one to each of the others. */
 import type { Result, Round, Sizes } from './pod-rounds.ts';
-import { percentile, type Table } from './table.ts';
+import type { Table } from './table.ts';
 
 interface Metric {
   title: string;
@@ -59,5 +59,7 @@ function ratioText(metric: Metric, subject: Result, baseline: Result): string {
 }
 
 function median(values: readonly number[]): number {
-  return percentile(values, 0.5);
+  const sorted = [...values].sort((left, right) => left - right);
+  const middle = (sorted.length - 1) / 2;
+  return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
 }
