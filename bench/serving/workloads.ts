@@ -119,7 +119,7 @@ async function measure(system: System, scenarios: readonly Scenario[], nodes: nu
     const { client, kubelet } = await system.start(cell, nodes);
     const observer = await startObserver(kubelet);
     let rounds = 0;
-    const round = async ({ run, count }: Scenario): Promise<Figures> => {
+    const round = async ({ title, run, count }: Scenario): Promise<Figures> => {
       const namespace = `round-${rounds++}`;
       await client.create(Namespace, { metadata: { name: namespace } });
       const before = { requests: await requestCounts(client), cpuMs: cpuMsOf(cell, system) };
@@ -131,6 +131,7 @@ async function measure(system: System, scenarios: readonly Scenario[], nodes: nu
       const requests = await requestCounts(client);
       for (const [key, total] of requests)
         requests.set(key, (total - (before.requests.get(key) ?? 0)) / count);
+      console.error(`${system.name}, ${count} ${title}: ${sum(cpuMs).toFixed(1)} ms each`);
       return { system: system.name, cpuMs, requests, seconds };
     };
     const figures: Figures[] = [];
