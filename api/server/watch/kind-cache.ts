@@ -34,7 +34,8 @@ export interface KindListener {
 type Reader<T> = (objects: Iterable<CachedObject>) => T;
 
 const ringEvents = 20_000;
-const ringBytes = 32 * 1024 * 1024;
+/** The buffer may grow with the number of objects, because so does the cost of listing them again. */
+const ringBytes = { min: 8 << 20, perObject: 1024, max: 32 << 20 };
 /** The newest events never expire, so a watch of a quiet kind can resume after any time. */
 const minRingEvents = 1000;
 export const expireEventsEveryMs = 15_000;
@@ -212,8 +213,8 @@ export class KindCache {
     this.#changes++;
     this.#ring.push(event);
     this.#ringBytes += event.object.bytes.length;
-    while (this.#ring.length - this.#ringStart > ringEvents || this.#ringBytes > ringBytes)
-      this.#dropOldest();
+    const maxBytes = Math.min(ringBytes.max, Math.max(ringBytes.min, this.size * ringBytes.perObject));
+    while (this.#ring.length - this.#ringStart > ringEvents || this.#ringBytes > maxBytes) this.#dropOldest();
     for (const listener of this.#listeners) listener.onEvent(event);
   }
 

@@ -253,7 +253,18 @@ it('a watch can resume for 75 seconds, and later from the last 1,000 changes', a
 it('a watch cannot resume inside a revision that has lost an event', () => {
   const kind = new KindCache(0);
   const bytes = Buffer.alloc(1 << 20);
-  for (let at = 0; at < 33; at++) kind.put(new CachedObject(`default/${at}`, Math.max(at, 2), bytes));
+  for (let at = 0; at < 9; at++) kind.put(new CachedObject(`default/${at}`, Math.max(at, 2), bytes));
   expect(kind.eventsAfter(2)).toBeUndefined();
-  expect(kind.eventsAfter(3)).toHaveLength(29);
+  expect(kind.eventsAfter(3)).toHaveLength(5);
+});
+
+it.each([
+  [1, 8],
+  [16_384, 16],
+  [40_000, 32],
+])('a kind with %i objects keeps %i MiB of changes', (count, mebibytes) => {
+  const kind = new KindCache(0);
+  const bytes = Buffer.alloc(1 << 20);
+  for (let at = 1; at <= count + 40; at++) kind.put(new CachedObject(`default/${at % count}`, at, bytes));
+  expect(kind.eventsAfter(kind.oldestRevision)).toHaveLength(mebibytes);
 });
