@@ -220,6 +220,8 @@ export type Write =
     };
 
 export interface Client {
+  /** Returns the period over which the server wants interrupted watches to spread their reconnects. */
+  readonly spreadMs?: (() => number) | undefined;
   get<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, parameters?: GetParameters): Promise<T>;
   list<T extends KubeObject>(resource: Resource<T>, parameters?: ListParameters): Promise<ObjectList<T>>;
   /**

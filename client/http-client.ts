@@ -5,6 +5,7 @@
  *   const client = connect(await loadClusterConfig(paths));
  *   const web = await client.get(Job, { namespace: 'default', name: 'web' });
  */
+import { constants } from 'node:buffer';
 import { apiVersionOf, defaultNamespace, names } from '../api/kinds/names.ts';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError, type Status } from '../api/meta/api-error.ts';
@@ -13,6 +14,7 @@ import { systemClock } from '../lib/clock.ts';
 import { readAll } from '../lib/read-all.ts';
 import { type ClientNodeConfig, fromClientNodeConfig } from './access/client-node-config.ts';
 import type { ClusterConfig } from './access/cluster-config.ts';
+import { knownServers } from './access/known-servers.ts';
 import type {
   BindResult,
   Client,
@@ -42,7 +44,7 @@ const patchTypes = {
   apply: 'application/apply-patch+yaml',
 } as const;
 
-export interface HttpClientOptions {
+export interface HttpClientOptions extends Pick<Client, 'spreadMs'> {
   transport: Transport;
   /** The User-Agent header. The part before "/" is the default field manager. */
   userAgent?: string;
@@ -74,16 +76,19 @@ export function connect(
     : new HttpsTransport({ ...options, config });
   return new HttpClient({
     ...options,
+    spreadMs: () => knownServers(config).spreadMs,
     transport: new RetryAfterTransport(transport, options.clock ?? systemClock),
   });
 }
 
 export class HttpClient implements Client {
+  readonly spreadMs: Client['spreadMs'];
   readonly #transport: Transport;
   readonly #userAgent: string;
   readonly #onWarning: ((text: string) => void) | undefined;
 
-  constructor({ transport, userAgent = 'gantry', onWarning }: HttpClientOptions) {
+  constructor({ transport, userAgent = 'gantry', onWarning, spreadMs }: HttpClientOptions) {
+    this.spreadMs = spreadMs;
     this.#transport = transport;
     this.#userAgent = userAgent;
     this.#onWarning = onWarning;
@@ -101,8 +106,14 @@ export class HttpClient implements Client {
     resource: Resource<T>,
     { namespace, signal, ...query }: ListParameters = {},
   ): Promise<ObjectList<T>> {
-    const path = withQuery(collectionPath(resource, namespace), { ...query });
-    const list = (await this.#call(path, { signal })) as ObjectList<T>;
+    const read = async (page: Query): Promise<ObjectList<T>> =>
+      (await this.#call(withQuery(collectionPath(resource, namespace), { ...query, ...page }), {
+        signal,
+      })) as ObjectList<T>;
+    const list = await read({}).catch((error: unknown) => {
+      if (error instanceof OversizedResponse && !query.limit) return readInPages(read);
+      throw error;
+    });
     const { apiVersion, kind } = resource;
     // Add `apiVersion` and `kind` to each item, because Kubernetes omits them from the items of a typed list
     // such as PodList.
@@ -307,7 +318,33 @@ function encoded(body: unknown): string | Buffer {
   return typeof body === 'string' || Buffer.isBuffer(body) ? body : JSON.stringify(body);
 }
 
+/** The error for a response that exceeds the longest string that Node.js can hold, which is 512 MiB. */
+class OversizedResponse extends ApiError {}
+
+async function readInPages<T extends KubeObject>(
+  read: (page: Query) => Promise<ObjectList<T>>,
+): Promise<ObjectList<T>> {
+  const limit = 500;
+  const list = await read({ limit });
+  while (list.metadata.continue) {
+    const page = await read({
+      limit,
+      continue: list.metadata.continue,
+      resourceVersion: undefined,
+      resourceVersionMatch: undefined,
+    });
+    list.items.push(...page.items);
+    list.metadata = page.metadata;
+  }
+  return list;
+}
+
 function parsed({ status, body }: TransportAnswer): unknown {
+  if (body.length > constants.MAX_STRING_LENGTH)
+    throw new OversizedResponse(
+      'InternalError',
+      `the response of ${body.length} bytes is too large to parse; request fewer objects with a limit or a selector`,
+    );
   try {
     return JSON.parse(body.toString());
   } catch (error) {

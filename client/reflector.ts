@@ -134,6 +134,8 @@ export class Reflector<T extends KubeObject> {
       this.state = 'backoff';
       if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
         await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
+      const spreadMs = this.#options.client.spreadMs?.();
+      if (spreadMs) await sleep(this.#clock, this.#random.next() * spreadMs, signal);
       throw error;
     } finally {
       this.state = 'backoff';
@@ -172,10 +174,11 @@ export class Reflector<T extends KubeObject> {
     const startMs = this.#clock.monotonicMs();
     const connection = new LinkedAbort(signal);
     const watchdog = new Watchdog(this.#clock, this.#options.stallMs ?? 45_000, () => connection.abort());
+    const timeoutSeconds = 300 + Math.floor(this.#random.next() * 300);
     this.state = 'watch';
     this.watches++;
     try {
-      await this.#receive(connection.signal, watchdog);
+      await this.#receive(connection.signal, watchdog, timeoutSeconds);
     } catch (error) {
       this.#isRestored = isRestoreError(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
@@ -189,17 +192,20 @@ export class Reflector<T extends KubeObject> {
       connection.release();
     }
     const livedMs = this.#clock.monotonicMs() - startMs;
-    // Add jitter, so that clients do not all reconnect to a restarted server at once.
-    return livedMs < healthyMs ? 500 + this.#random.next() * 500 : this.#random.next() * 500;
+    // Add jitter, so that clients do not all reconnect at once. A watch that ends early suggests that its server
+    // is gone, and with it the watches of many other clients.
+    const isInterrupted = livedMs < timeoutSeconds * 1000 - healthyMs;
+    const spreadMs = isInterrupted ? (this.#options.client.spreadMs?.() ?? 0) : 0;
+    return (livedMs < healthyMs ? 500 : 0) + this.#random.next() * Math.max(500, spreadMs);
   }
 
-  async #receive(signal: AbortSignal, watchdog: Watchdog): Promise<void> {
+  async #receive(signal: AbortSignal, watchdog: Watchdog, timeoutSeconds: number): Promise<void> {
     const { client, resource, scope, sink } = this.#options;
     const heldMs = Math.floor(this.#clock.monotonicMs() - this.#versionMs);
     const stream = client.watch(resource, {
       ...scope,
       ...(this.#version === undefined ? {} : { resourceVersion: this.#version, heldMs }),
-      timeoutSeconds: 300 + Math.floor(this.#random.next() * 300),
+      timeoutSeconds,
       signal,
     });
     for await (const event of stream) {

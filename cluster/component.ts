@@ -1,4 +1,5 @@
 /** A process that the supervisor runs, in a local cluster or on an installed machine. */
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
 
 export interface Component {
@@ -34,6 +35,15 @@ export interface Program {
   args: readonly string[];
   env?: Record<string, string>;
   memoryMb: number;
+}
+
+/**
+ * Returns the heap limit of a control plane process, whose memory grows with the cluster: half of the machine's
+ * memory in whole GiB, and at least 2 GiB.
+ */
+export function controlPlaneMemoryMb(): number {
+  const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return Math.max(2, Math.round(bytes / 2 / 1024 ** 3)) * 1024;
 }
 
 export function processOf(

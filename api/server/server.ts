@@ -11,6 +11,8 @@ import { parseRanges } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import type { AnyKind } from '../kinds/define-kind.ts';
+import { names } from '../kinds/names.ts';
+import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
@@ -63,6 +65,7 @@ import { UnusedUploads } from './reconcilers/unused-uploads.ts';
 import { Expiry } from './transactions/expiry.ts';
 import { KeyedLock } from './transactions/keyed-lock.ts';
 import { TransactionBatcher, type WriteStore } from './transactions/transaction-batcher.ts';
+import { groupNames } from './user.ts';
 import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
@@ -174,6 +177,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     const response = await handleRequest(pipeline, request);
     tokenStreams.add(request, response);
     setServersHeader(request, response, kubernetesService?.servers ?? []);
+    setSpreadHeader(request, response, backend.cache);
     return response;
   };
   return {
@@ -249,6 +253,12 @@ function setServersHeader({ headers }: ApiRequest, response: ApiResponse, server
   const text = servers.join(' ');
   if (known === undefined || text === '' || text === known || response.status === 401) return;
   response.headers[serversHeader] = text;
+}
+
+function setSpreadHeader({ certificate }: ApiRequest, response: ApiResponse, cache: WatchCache): void {
+  if (!certificate?.organizations.includes(groupNames.nodes)) return;
+  const spread = formatSpread(cache.kind(names.Node).size);
+  if (spread) response.headers[spreadHeader] = spread;
 }
 
 /**

@@ -123,13 +123,16 @@ export class EtcdStore implements Store {
    * revision as the first page.
    */
   async list(prefix: string, options: ListOptions = {}): Promise<ListResult> {
-    const { limit = Number.POSITIVE_INFINITY } = options;
+    const { limit = Number.POSITIVE_INFINITY, keysOnly = false } = options;
     let { revision, after } = options;
     const items: KeyValue[] = [];
     let count: number | undefined;
-    for (let size = firstPageSize; ; ) {
+    for (let size = keysOnly ? pageSize : firstPageSize; ; ) {
       const wanted = Math.min(size, limit - items.length);
-      const page = await this.#range({ ...this.#keys.range(prefix, after), limit: wanted }, revision);
+      const page = await this.#range(
+        { ...this.#keys.range(prefix, after), limit: wanted, keys_only: keysOnly },
+        revision,
+      );
       revision ??= Number(page.header.revision);
       count ??= Number(page.count);
       for (const kv of page.kvs) items.push(this.#keys.keyValue(kv));

@@ -45,6 +45,8 @@ export interface ListOptions {
   limit?: number;
   /** Return only keys after this one, usually the last key of the previous page. */
   after?: string;
+  /** The caller ignores the values, so the store may return them empty. */
+  keysOnly?: boolean;
 }
 
 export interface ListResult {

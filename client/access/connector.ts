@@ -2,6 +2,7 @@
  * Turns a cluster configuration into connection options: proxy, TLS certificates and credentials. All
  * requests use these options, including streams and requests to nodes.
  */
+
 import { readFile } from 'node:fs/promises';
 import type { Agent as HttpAgent } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
@@ -10,6 +11,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { sameJson } from '../../lib/json.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import { systemCaCertificates, systemSecureContext } from '../../lib/outbound/system-cas.ts';
 import type { ClusterConfig } from './cluster-config.ts';
@@ -28,6 +30,9 @@ export interface ConnectOptions {
   rejectUnauthorized: boolean;
   servername?: string;
 }
+
+/** An agent has four connectors per API server, and creating a TLS context takes milliseconds. */
+const initialContexts = new WeakMap<ClusterConfig, { of: ClusterConfig; context: SecureContext }>();
 
 export class Connector {
   readonly #config: ClusterConfig;
@@ -54,7 +59,7 @@ export class Connector {
     this.#certificate = config.clientCertificate;
     this.#ca = config.ca;
     this.#caUntilMs = 0;
-    this.#secureContext = secureContextOf(config, config);
+    this.#secureContext = initialContextOf(config);
     this.#agent = agentOf(config, pooling);
   }
 
@@ -107,6 +112,14 @@ export class Connector {
       for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
     });
   }
+}
+
+function initialContextOf(config: ClusterConfig): SecureContext {
+  const known = initialContexts.get(config);
+  if (known && sameJson(known.of, config)) return known.context;
+  const context = secureContextOf(config, config);
+  initialContexts.set(config, { of: { ...config }, context });
+  return context;
 }
 
 function secureContextOf(

@@ -19,6 +19,8 @@ export function knownServers(config: ClusterConfig): KnownServers {
 }
 
 export class KnownServers {
+  /** The latest value of the servers' `spreadHeader`. It is 0 except for the agents of a large cluster. */
+  spreadMs = 0;
   readonly #config: ClusterConfig;
   /**
    * The URLs of the API servers, as the cluster reports them. The URL in the kubeconfig may not be among

@@ -7,6 +7,7 @@
  */
 
 import { Readable } from 'node:stream';
+import { parseSpread, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
@@ -23,7 +24,7 @@ import type {
 } from './transport.ts';
 
 export interface FailoverOptions
-  extends Omit<ServerLinkOptions, 'server' | 'probeTimeout' | 'onUnresponsive'> {
+  extends Omit<ServerLinkOptions, 'server' | 'probeTimeout' | 'spreadMs' | 'onUnresponsive'> {
   random?: Random;
 }
 
@@ -80,6 +81,7 @@ export class FailoverTransport implements Transport {
         const isAble = answer.status !== 503 && answer.status !== 504;
         if (!isAble) this.#servers.leave(server);
         if (isAble || !mayRepeat || server === servers.at(-1)) {
+          this.#servers.spreadMs = parseSpread(answer.headers[spreadHeader]);
           await this.#servers.learn(answer.headers[serversHeader]);
           return answer;
         }
@@ -106,6 +108,7 @@ export class FailoverTransport implements Transport {
       ...this.#options,
       server,
       probeTimeout: this.#probeTimeout,
+      spreadMs: () => this.#servers.spreadMs,
       onUnresponsive: () => this.#servers.leave(server),
     });
     this.#links.set(server, link);

@@ -22,6 +22,8 @@ const quietMs = 1_000;
  * for the health check.
  */
 const quietStreamMs = 2_000;
+/** A server that has answered no request for this long may be one that the client has just failed over to. */
+const inUseMs = 60_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
@@ -31,6 +33,8 @@ export interface ServerLinkOptions extends HttpsTransportOptions {
    * lengthen the wait so that the client stops switching between servers.
    */
   probeTimeout: ProbeTimeout;
+  /** Returns the period over which the agents of a large cluster spread their probes (design 0091). */
+  spreadMs?: () => number;
   /** Creates the underlying transport. Defaults to HttpsTransport. */
   openTransport?: (options: HttpsTransportOptions) => Transport;
   /**
@@ -53,6 +57,7 @@ export class ServerLink {
    * established. While this is above 0, the client checks the health of a silent server sooner.
    */
   #waiting = 0;
+  #answeredMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ServerLinkOptions) {
     const { clock = systemClock, probeTimeout, openTransport = (each) => new HttpsTransport(each) } = options;
@@ -65,7 +70,7 @@ export class ServerLink {
       probe: (signal) =>
         this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
       timeoutMs: () => probeTimeout.nextMs(),
-      quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
+      quietMs: () => this.#quietMs(options.spreadMs?.() ?? 0),
       onUnresponsive: () => {
         probeTimeout.missed();
         const silent = new ServerUnresponsive(`${new URL(options.server).host} is not responding`);
@@ -100,6 +105,14 @@ export class ServerLink {
     this.#probeTransport.close();
   }
 
+  #quietMs(spreadMs: number): number {
+    if (this.#waiting === 0) return Math.max(quietStreamMs, spreadMs);
+    // A lease renewal must leave a frozen server in time. The next server, however, is slow because of the other
+    // agents' handshakes, and a probe would add one.
+    const isInUse = this.#clock.monotonicMs() - this.#answeredMs < inUseMs;
+    return Math.max(quietMs, spreadMs / (isInUse ? 10 : 2));
+  }
+
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {
     try {
       for await (const chunk of chunks) {
@@ -123,6 +136,7 @@ export class ServerLink {
     try {
       const head = await this.#timed(answer);
       this.#liveness.recordContact();
+      this.#answeredMs = this.#clock.monotonicMs();
       return head;
     } finally {
       this.#waiting--;

@@ -6,7 +6,13 @@ import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-serv
 import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
-import { type Component, type Installation, type Program, processOf } from '../component.ts';
+import {
+  type Component,
+  controlPlaneMemoryMb,
+  type Installation,
+  type Program,
+  processOf,
+} from '../component.ts';
 import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
 import { rangesOf } from './cluster-ranges.ts';
@@ -105,7 +111,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
       entry: 'api/server/main.js',
       args: apiServer,
       ...(server.member ? { env: { GANTRY_ETCD_DATA_DIR: home.store } } : {}),
-      memoryMb: 2048,
+      memoryMb: controlPlaneMemoryMb(),
     },
     {
       name: 'controllers',
@@ -115,9 +121,14 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
         ...signing,
         ...(tasks === defaultClusterRange.clusterCidr ? [] : ['--cluster-cidr', tasks]),
       ],
-      memoryMb: 1024,
+      memoryMb: controlPlaneMemoryMb(),
     },
-    { name: 'scheduler', entry: 'scheduler/main.js', args: elected('scheduler'), memoryMb: 1024 },
+    {
+      name: 'scheduler',
+      entry: 'scheduler/main.js',
+      args: elected('scheduler'),
+      memoryMb: controlPlaneMemoryMb(),
+    },
     {
       name: 'dashboard',
       entry: 'cluster/dashboard/main.js',

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
-import { type Component, type Installation, processOf } from '../component.ts';
+import { type Component, controlPlaneMemoryMb, type Installation, processOf } from '../component.ts';
 import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
 import { kubeconfigOf, nodePki } from './certificates.ts';
 import {
@@ -22,30 +22,30 @@ export function componentsOf(
   record: ClusterRecord,
   installation: Installation,
 ): Component[] {
-  const part = (name: string, entry: string, args: string[], memoryMb: number): Component => ({
+  const part = (
+    name: string,
+    entry: string,
+    args: string[],
+    memoryMb = controlPlaneMemoryMb(),
+  ): Component => ({
     ...processOf(installation, { name, entry, args, memoryMb }),
     logFile: join(home.logs, `${name}.log`),
     apiPort: record.apiPort,
   });
   return [
     ...record.etcd.map((member) => etcdPart(home, record.etcd, member)),
-    part('apiserver', 'api/server/main.js', apiServerArgs(home, record), 2048),
-    part('controllers', 'controllers/main.js', controllersArgs(home, record), 1024),
-    part('scheduler', 'scheduler/main.js', schedulerArgs(home, record), 1024),
+    part('apiserver', 'api/server/main.js', apiServerArgs(home, record)),
+    part('controllers', 'controllers/main.js', controllersArgs(home, record)),
+    part('scheduler', 'scheduler/main.js', schedulerArgs(home, record)),
     ...Object.entries(record.schedulers ?? {})
       .filter(([name]) => name !== defaultScheduler)
       .map(([name, profile]) => {
         const flags = ['--name', name, '--profile', profile];
-        return part(
-          `scheduler-${name}`,
-          'scheduler/main.js',
-          [...electedArgs(home, 'scheduler'), ...flags],
-          1024,
-        );
+        return part(`scheduler-${name}`, 'scheduler/main.js', [...electedArgs(home, 'scheduler'), ...flags]);
       }),
     ...(record.mesosPort === undefined
       ? []
-      : [part('mesos', 'frameworks/main.js', mesosArgs(home, record.mesosPort), 1024)]),
+      : [part('mesos', 'frameworks/main.js', mesosArgs(home, record.mesosPort))]),
     ...record.nodes
       .filter(({ machine }) => !machine?.isLeaving)
       .map((node) =>
@@ -53,12 +53,10 @@ export function componentsOf(
       ),
     ...(record.simulated
       ? [
-          part(
-            'simulated-nodes',
-            'nodeagent/simulated/main.js',
-            ['--kubeconfig', kubeconfigOf(home, 'controllers')],
-            1024,
-          ),
+          part('simulated-nodes', 'nodeagent/simulated/main.js', [
+            '--kubeconfig',
+            kubeconfigOf(home, 'controllers'),
+          ]),
         ]
       : []),
   ];

@@ -41,7 +41,7 @@ export interface ClusterView {
   /** Node leases by node name. */
   leases: ReadonlyMap<string, Lease>;
   /** Bound tasks by node name, including tasks whose node no longer exists. */
-  tasks: ReadonlyMap<string, readonly Task[]>;
+  tasks: { keys(): Iterable<string>; get(node: string): readonly Task[] | undefined };
   /** The current time on the monotonic clock. */
   nowMs: number;
 }
@@ -105,7 +105,9 @@ export function decideNodes(
   const memory = { awakeAtMs: view.nowMs, heartbeats, givenUp, buckets, isAllDown };
   const actions = [
     ...facts.flatMap((fact) => nodeActions(fact, heartbeats)),
-    ...facts.flatMap((fact) => taskActions(fact, view.tasks.get(fact.name) ?? [], memory)),
+    ...facts
+      .filter(({ isDown }) => isDown)
+      .flatMap((fact) => taskActions(fact, view.tasks.get(fact.name) ?? [], memory)),
     ...fences(view, heartbeats),
     ...leftoverLeases(view, heartbeats),
   ];
@@ -232,12 +234,12 @@ export function hasUnreachableTaint({ spec }: Node): boolean {
   return (spec.taints ?? []).some(({ key }) => key === taints.unreachable);
 }
 
+/** Returns the actions for the tasks of a node that is down. */
 function taskActions(
-  { node, name, heartbeatState, isDown }: NodeFacts,
+  { node, name, heartbeatState }: NodeFacts,
   tasks: readonly Task[],
   { givenUp, isAllDown, heartbeats }: LifecycleState,
 ): NodeAction[] {
-  if (!isDown) return [];
   const renewTime = heartbeats.get(name)?.renewTime;
   const actions: NodeAction[] = [];
   // Update a node's tasks only after the node itself has been marked unreachable. Before the controller marks
@@ -272,11 +274,11 @@ function fences(
 ): NodeAction[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
   const actions: NodeAction[] = [];
-  for (const [nodeName, bound] of tasks) {
+  for (const nodeName of tasks.keys()) {
     if (names.has(nodeName)) continue;
     const heartbeat = heartbeats.get(nodeName);
     const isSilent = heartbeat !== undefined && heartbeatStateOf(heartbeat, nowMs) === 'silent';
-    const ended = bound.filter(
+    const ended = (tasks.get(nodeName) ?? []).filter(
       ({ spec, status }) => !isTerminal(status.phase) && (isSilent || spec.runPolicy !== 'AtMostOnce'),
     );
     if (ended.length > 0)

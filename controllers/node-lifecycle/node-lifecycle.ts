@@ -3,11 +3,14 @@
  * tasks depends on the health of the other nodes. Its state is held only in memory, so a new leader gives
  * every node a full grace period.
  */
+
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
+import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
 import type { Client } from '../../client/client.ts';
 import type { Informers } from '../../client/controller.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
+import type { Informer } from '../../client/informer.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -30,6 +33,7 @@ const writesAtOnce = 16;
 export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
   readonly #loop: Loop;
+  readonly #tasks: ClusterView['tasks'];
   #memory: LifecycleState | undefined;
 
   constructor(options: NodeLifecycleOptions) {
@@ -45,6 +49,7 @@ export class NodeLifecycle {
     });
     // Request the informers now, so that the controller runtime starts them.
     for (const resource of [Node, Lease, Task]) options.informers.informer<Node | Lease | Task>(resource);
+    this.#tasks = tasksByNode(options.informers.informer(Task));
   }
 
   /**
@@ -99,22 +104,22 @@ export class NodeLifecycle {
     return {
       nodes: informers.informer(Node).cache.list(),
       leases: new Map(leases.map((lease) => [lease.metadata.name, lease])),
-      tasks: tasksByNode(informers.informer(Task).cache.list()),
+      tasks: this.#tasks,
       nowMs: clock.monotonicMs(),
     };
   }
 }
 
-function tasksByNode(tasks: readonly Task[]): Map<string, Task[]> {
-  const byNode = new Map<string, Task[]>();
-  for (const task of tasks) {
-    const { nodeName } = task.spec;
-    if (nodeName === undefined) continue;
-    const others = byNode.get(nodeName);
-    if (others) others.push(task);
-    else byNode.set(nodeName, [task]);
-  }
-  return byNode;
+/** Returns a view that follows the informer, so that no iteration has to read all tasks. */
+function tasksByNode(tasks: Informer<Task>): ClusterView['tasks'] {
+  const nodes = new Set<string>();
+  tasks.addIndex(nodeIndex, nodeIndexKeys);
+  tasks.onChange(({ object: { spec } }) => {
+    if (spec.nodeName === undefined) return;
+    if (tasks.cache.count(nodeIndex, spec.nodeName) > 0) nodes.add(spec.nodeName);
+    else nodes.delete(spec.nodeName);
+  });
+  return { keys: () => nodes, get: (node) => tasks.cache.by(nodeIndex, node) };
 }
 
 function batches(actions: readonly NodeAction[]): NodeAction[][] {

@@ -105,7 +105,9 @@ export class NodeLease {
     const step = async (): Promise<number> => {
       const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
-      const deadline = clock.after(pauseMs, () => late.abort());
+      // In a large cluster, an attempt must outlast the queue of TLS handshakes after a failover.
+      const timeoutMs = Math.max(pauseMs, (options.client.spreadMs?.() ?? 0) / 3);
+      const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
       return pauseMs;
     };

@@ -19,6 +19,7 @@ import { taskReferences } from '../../kinds/tasks/task-references.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindTable } from '../objects/kind-table.ts';
+import { tasksOnNode } from '../watch/task-index.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 interface Reference {
@@ -63,8 +64,8 @@ export function isReferencedFrom(
   const taskNamespace = isNamespace ? name : namespace;
   const tasks = kinds.byPlural('gantry.dev', 'v1', 'tasks');
   if (!tasks || taskNamespace === undefined) return false;
-  for (const cached of cache.kind(tasks.kind).list({ namespace: taskNamespace })) {
-    if (cached.field(tasks.kind, 'spec.nodeName') !== node) continue;
+  for (const cached of tasksOnNode(cache.kind(tasks.kind), node)) {
+    if (!cached.key.startsWith(`${taskNamespace}/`)) continue;
     if (isTerminal(cached.field(tasks.kind, 'status.phase') as TaskPhase | undefined)) continue;
     if (isNamespace) return true;
     const { metadata, spec } = cached.parse<Task>();
@@ -125,14 +126,14 @@ function isMountedOn(cache: WatchCache, node: string, volume: CachedObject | und
     spec: { claimRef },
   } = volume.parse<PersistentVolume>();
   for (const namespace of new Set([claimRef?.namespace ?? systemNamespace, systemNamespace]))
-    for (const cached of cache.kind(names.Task).list({ namespace })) {
-      if (!cached.bytes.includes(`"${metadata.name}"`)) continue;
+    for (const cached of tasksOnNode(cache.kind(names.Task), node)) {
+      if (!cached.key.startsWith(`${namespace}/`) || !cached.bytes.includes(`"${metadata.name}"`)) continue;
       const { spec, status } = cached.parse<Task>();
       const used = [
         ...Object.values(spec.claimVolumes ?? {}).map(({ volumeName }) => volumeName),
         ...(spec.volumes ?? []).map(({ persistentVolume }) => persistentVolume?.name),
       ];
-      if (spec.nodeName === node && !isTerminal(status.phase) && used.includes(metadata.name)) return true;
+      if (!isTerminal(status.phase) && used.includes(metadata.name)) return true;
     }
   return false;
 }

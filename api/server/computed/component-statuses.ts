@@ -11,7 +11,8 @@ import type { Backend, Call } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { listResponse, objectResponse } from '../responses/object-response.ts';
+import { listResponse } from '../responses/list-response.ts';
+import { objectResponse } from '../responses/object-response.ts';
 
 /** Maps each Kubernetes component name to the name of its leader election Lease in Gantry. */
 const leases = { 'controller-manager': 'gantry-controllers', scheduler: 'gantry-scheduler' };

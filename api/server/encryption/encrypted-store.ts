@@ -79,7 +79,7 @@ export class EncryptedStore implements Store {
 
   async list(prefix: string, options?: ListOptions): Promise<ListResult> {
     const page = await this.stored.list(prefix, options);
-    if (!mayHaveSecrets(prefix)) return page;
+    if (!mayHaveSecrets(prefix) || options?.keysOnly) return page;
     await this.#find(page.items);
     return { ...page, items: page.items.map((kv) => this.#decrypt(kv)) };
   }

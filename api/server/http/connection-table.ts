@@ -3,8 +3,8 @@
  * connection is still accepted. To compensate, the table finds the source address with the most connections
  * and closes that address's oldest connection.
  *
- * Invariant: connections from nodes, system components and administrators are never closed to enforce the
- * limit.
+ * Invariant: connections from nodes, system components and administrators neither count toward the limit nor are
+ * closed to enforce it. The agents of a large cluster alone have more.
  */
 import type { Socket } from 'node:net';
 
@@ -25,10 +25,9 @@ export class ConnectionTable {
   add(socket: Socket): void {
     const { remoteAddress: address = '', remotePort: port = 0 } = socket;
     const sockets = this.#byAddress.get(address) ?? new Map<number, Socket>();
+    if (!sockets.has(port)) this.#total++;
     this.#byAddress.set(address, sockets.set(port, socket));
-    this.#total++;
     socket.once('close', () => {
-      this.#total--;
       if (this.#byAddress.get(address)?.get(port) === socket) this.#forget(address, port);
     });
     if (this.#total > this.#limit) this.#evict();
@@ -44,7 +43,7 @@ export class ConnectionTable {
 
   #forget(address: string, port: number): void {
     const sockets = this.#byAddress.get(address);
-    sockets?.delete(port);
+    if (sockets?.delete(port)) this.#total--;
     if (sockets?.size === 0) this.#byAddress.delete(address);
   }
 

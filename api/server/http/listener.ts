@@ -67,6 +67,10 @@ export interface Listener {
 type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 const maxConnections = 20_000;
+/** The number of connections that may wait to be accepted. Node's default of 511 overflows in a failover. */
+const backlog = 4096;
+/** How many waiting connections the server accepts before it starts the next group of requests. */
+const acceptsPerGroup = 8;
 /**
  * The groups (certificate Organization values) of administrators, nodes and control plane components. When
  * the server reaches its connection limit, it closes some connections. It never closes the connection of a
@@ -117,7 +121,7 @@ export async function listen(handle: Handle, clock: Clock, options: ListenOption
 function listening(server: Server, host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host, port }, () => {
+    server.listen({ host, port, backlog }, () => {
       server.off('error', reject);
       resolve();
     });
@@ -191,7 +195,7 @@ function createServer(
     if (!raw.complete && hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   };
-  server.on('request', inGroups(serve));
+  server.on('request', inGroups(server, serve));
   return server;
 }
 
@@ -200,9 +204,19 @@ function createServer(
  * the pipeline one after another, while that step's code is in the CPU's caches (design 0092). By then a small
  * body has also arrived, and needs no timer and no stream.
  */
-function inGroups(serve: RequestListener): RequestListener {
+function inGroups(server: Server, serve: RequestListener): RequestListener {
   let waiting: Parameters<RequestListener>[] = [];
-  const serveAll = (): void => {
+  let hasAccepted = false;
+  server.on('connection', () => {
+    hasAccepted = true;
+  });
+  const serveAll = (turnsWaited = 0): void => {
+    // Node.js accepts one connection per turn, so the long turns of a busy server would lock out new clients.
+    if (hasAccepted && turnsWaited < acceptsPerGroup) {
+      hasAccepted = false;
+      setImmediate(() => serveAll(turnsWaited + 1));
+      return;
+    }
     const group = waiting;
     waiting = [];
     for (const [raw, response] of group) serve(raw, response);

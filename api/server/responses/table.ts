@@ -29,10 +29,14 @@ export function tableOf({ kind }: ServedKind, objects: readonly AnyObject[], opt
     apiVersion: `meta.k8s.io/${version}`,
     metadata: listMeta ?? { resourceVersion: only?.metadata.resourceVersion ?? '' },
     columnDefinitions: withColumns ? kind.columns.map(columnDefinition) : null,
-    rows: objects.map((object) => ({
-      cells: kind.columns.map((column) => cellOf(column, object, options.nowMs)),
-      ...rowObject(object, options),
-    })),
+    rows: objects.map((object) => rowOf(kind, object, options)),
+  };
+}
+
+export function rowOf({ columns }: ServedKind['kind'], object: AnyObject, options: TableOptions): object {
+  return {
+    cells: columns.map((column) => cellOf(column, object, options.nowMs)),
+    ...rowObject(object, options),
   };
 }
 
@@ -61,18 +65,5 @@ export function partialMetadata(object: AnyObject, version: 'v1' | 'v1beta1' = '
     kind: 'PartialObjectMetadata',
     apiVersion: `meta.k8s.io/${version}`,
     metadata: object.metadata,
-  };
-}
-
-export function partialMetadataList(
-  objects: readonly AnyObject[],
-  listMeta: ListMeta,
-  version: 'v1' | 'v1beta1' = 'v1',
-): object {
-  return {
-    kind: 'PartialObjectMetadataList',
-    apiVersion: `meta.k8s.io/${version}`,
-    metadata: listMeta,
-    items: objects.map((object) => partialMetadata(object, version)),
   };
 }

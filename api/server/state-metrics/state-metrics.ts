@@ -3,9 +3,12 @@
  * other requests are not blocked.
  */
 
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { nextTurn } from '../../../lib/in-turns.ts';
 import { type Labels, metricHeader } from '../../../lib/prometheus-text.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { type Family, linesOf } from './family.ts';
 import { nodeFamilies } from './node-families.ts';
@@ -71,21 +74,34 @@ export function objectLabels(
   };
 }
 
-const objectsAtOnce = 100;
+const objectsAtOnce = 250;
 
 export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGenerator<Buffer> {
-  for (const { kind, label, families } of kindMetrics) {
-    // Buffer the text per family, because Prometheus requires all series of a family to be contiguous.
-    const texts = families.map(() => '');
-    let count = 0;
-    for (const cached of [...cache.kind(kind).list()]) {
-      const object = cached.parse() as never;
-      const { uid } = (object as { metadata: { uid?: string } }).metadata;
-      const common = objectLabels({ kind, label }, cached.key, uid);
-      for (const [at, family] of families.entries()) texts[at] += linesOf(family, object, common);
-      if (++count % objectsAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
+  for (const metrics of kindMetrics) {
+    const objects = [...cache.kind(metrics.kind).list()];
+    // Prometheus requires all series of a family to be contiguous, so their text has to wait. It is kept
+    // compressed, because it takes several kilobytes per Pod.
+    const pieces = metrics.families.map((): Buffer[] => []);
+    for (let from = 0; from < objects.length; from += objectsAtOnce) {
+      for (const [at, text] of textsOf(metrics, objects.slice(from, from + objectsAtOnce)).entries())
+        if (text) pieces[at]!.push(Buffer.from(deflateRawSync(text, { level: 1 })));
+      await nextTurn();
     }
-    for (const [at, family] of families.entries())
-      if (texts[at]) yield Buffer.from(metricHeader(family.name, family.type, family.help) + texts[at]);
+    for (const [at, { name, type, help }] of metrics.families.entries()) {
+      if (pieces[at]!.length > 0) yield Buffer.from(metricHeader(name, type, help));
+      for (const piece of pieces[at]!) yield inflateRawSync(piece);
+    }
   }
+}
+
+/** Returns the series of these objects, as one text for each family. */
+function textsOf(metrics: KindMetrics, objects: readonly CachedObject[]): string[] {
+  const texts = metrics.families.map(() => '');
+  for (const cached of objects) {
+    const object = cached.parse();
+    const common = objectLabels(metrics, cached.key, object.metadata.uid);
+    for (const [at, family] of metrics.families.entries())
+      texts[at] += linesOf(family, object as never, common);
+  }
+  return texts;
 }

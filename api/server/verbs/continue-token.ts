@@ -13,10 +13,12 @@ export interface Continuation {
   revision: Revision;
   /** The key of the last object returned. */
   after: string;
+  /** The number of objects after that key, if known. It saves counting them again for each page. */
+  remaining?: number | undefined;
 }
 
-export function encodeContinue({ revision, after }: Continuation): string {
-  return Buffer.from(JSON.stringify({ v: 'meta.k8s.io/v1', rv: revision, start: after })).toString(
+export function encodeContinue({ revision, after, remaining }: Continuation): string {
+  return Buffer.from(JSON.stringify({ v: 'meta.k8s.io/v1', rv: revision, start: after, remaining })).toString(
     'base64url',
   );
 }
@@ -24,12 +26,16 @@ export function encodeContinue({ revision, after }: Continuation): string {
 /** Decodes a continue token. Throws ApiError BadRequest if it is malformed. */
 export function decodeContinue(token: string): Continuation {
   try {
-    const { v, rv, start } = JSON.parse(Buffer.from(token, 'base64url').toString()) as Record<
+    const { v, rv, start, remaining } = JSON.parse(Buffer.from(token, 'base64url').toString()) as Record<
       string,
       unknown
     >;
     if (v === 'meta.k8s.io/v1' && Number.isSafeInteger(rv) && typeof start === 'string')
-      return { revision: rv as number, after: start };
+      return {
+        revision: rv as number,
+        after: start,
+        remaining: Number.isSafeInteger(remaining) ? (remaining as number) : undefined,
+      };
   } catch {
     // The token could not be decoded; the BadRequest error below reports that.
   }

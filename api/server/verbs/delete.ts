@@ -22,7 +22,8 @@ import {
   notFound,
   stampObject,
 } from '../objects/object-lifecycle.ts';
-import { listResponse, objectResponse } from '../responses/object-response.ts';
+import { listResponse } from '../responses/list-response.ts';
+import { objectResponse } from '../responses/object-response.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { componentNames, nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';

@@ -1,7 +1,9 @@
 /**
- * Handles list requests. The first page comes from the watch cache. Later pages, and lists at an exact
- * resourceVersion, are read from the store at that revision, so that all pages form one consistent snapshot.
+ * Handles list requests. Later pages are read at the revision of the first, so that all pages form one consistent
+ * snapshot. Pages come from the watch cache, or from the store if they are at an earlier revision of a small
+ * collection, or older than the cache's events.
  */
+
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import type { ListMeta } from '../../meta/object-meta.ts';
@@ -12,10 +14,12 @@ import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
-import { listResponse } from '../responses/object-response.ts';
+import { listResponse } from '../responses/list-response.ts';
 import { ExpiredPage } from '../responses/status-response.ts';
+import { pastObjects } from '../watch/past-objects.ts';
 import { parseSelection, type Selection, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
 import { selected } from '../watch/selector-cache.ts';
+import { warmUp } from '../watch/selector-warmup.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { asReadError, rejectFormerRevision } from './get.ts';
 
@@ -32,13 +36,15 @@ interface PageRequest {
   selection: Selection;
   limit: number;
   after: string;
+  /** The number of objects in this and all later pages, before any selector, if known. */
+  total?: number | undefined;
 }
 
 export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
   const { kind } = call.served;
-  const shown = kind.conversion ? converted(call, objects) : shownAs(kind, objects);
-  return listResponse(call, await shown, listMetaOf(objects, page));
+  const shown = kind.conversion ? await converted(call, objects) : shownAs(kind, objects);
+  return listResponse(call, shown, listMetaOf(objects, page));
 }
 
 async function converted(call: Call, objects: readonly CachedObject[]): Promise<CachedObject[]> {
@@ -48,20 +54,9 @@ async function converted(call: Call, objects: readonly CachedObject[]): Promise<
   return all.filter((object) => selectsConverted(selection, object));
 }
 
-const shownAtOnce = 100;
-
-/**
- * Converts listed objects to the requested API version or kind (such as Task to Pod). Converting to another
- * kind or converting custom resources is slow, so this periodically yields to the event loop.
- */
-async function shownAs(kind: AnyKind, objects: readonly CachedObject[]): Promise<CachedObject[]> {
-  const shown: CachedObject[] = [];
-  const takesTime = kind.view !== undefined || kind.storageVersion !== undefined;
-  for (const object of objects) {
-    shown.push(object.inVersion(kind));
-    if (takesTime && shown.length % shownAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
-  }
-  return shown;
+/** Lazily converts listed objects to the requested API version or kind (such as Task to Pod). */
+function* shownAs(kind: AnyKind, objects: readonly CachedObject[]): Generator<CachedObject> {
+  for (const object of objects) yield object.inVersion(kind);
 }
 
 function listMetaOf(
@@ -71,7 +66,7 @@ function listMetaOf(
   const last = objects.at(-1);
   return {
     resourceVersion: String(revision),
-    ...(more && last ? { continue: encodeContinue({ revision, after: last.key }) } : {}),
+    ...(more && last ? { continue: encodeContinue({ revision, after: last.key, remaining }) } : {}),
     ...(more && remaining !== undefined ? { remainingItemCount: remaining } : {}),
   };
 }
@@ -85,17 +80,19 @@ async function readPage(call: Call): Promise<Page> {
     throw forbiddenOption('sendInitialEvents', 'sendInitialEvents is forbidden for list');
   const { revision, match } = readParameters(query);
   const token = query.get('continue') || undefined;
+  await warmUp(cache.kind(call.served.kind), selection);
   if (token !== undefined) {
     if (revision !== undefined && revision !== 0)
       throw new ApiError('BadRequest', 'specifying resource version is not allowed when using continue');
     const from = decodeContinue(token);
-    if (from.revision > 0) return storePage(call, { selection, limit, after: from.after }, from.revision);
+    if (from.revision > 0)
+      return pastPage(call, { selection, limit, after: from.after, total: from.remaining }, from.revision);
     await cache.waitUntilCurrent();
     return cachePage(call, { selection, limit, after: from.after });
   }
   // With both resourceVersion and limit, resourceVersionMatch defaults to Exact.
   const isExact = match === 'Exact' || (match === undefined && limit !== Number.POSITIVE_INFINITY);
-  if (isExact && revision) return storePage(call, { selection, limit, after: '' }, revision);
+  if (isExact && revision) return pastPage(call, { selection, limit, after: '' }, revision);
   if (revision === undefined) await cache.waitUntilCurrent();
   else if (revision > 0) await cache.waitFor(revision);
   return cachePage(call, { selection, limit, after: '' });
@@ -109,33 +106,51 @@ function limitOf(query: URLSearchParams): number {
 
 function cachePage(call: Call, { selection, limit, after }: PageRequest): Page {
   const { cache } = call.backend;
-  const objects: CachedObject[] = [];
-  const all = selectsAll(selection);
+  const { namespace } = selection;
   const ofKind = cache.kind(call.served.kind);
   const candidates =
-    all || after !== ''
-      ? ofKind.list({ namespace: selection.namespace, after })
-      : selected(ofKind, selection);
-  let remaining = 0;
+    selectsAll(selection) || after !== '' ? ofKind.list({ namespace, after }) : selected(ofKind, selection);
+  const total = namespace === undefined && after === '' ? ofKind.size : undefined;
+  return pageOf(candidates, { selection, limit, after, total }, cache.revision);
+}
+
+function pageOf(
+  candidates: Iterable<CachedObject>,
+  { selection, limit, total }: PageRequest,
+  revision: Revision,
+): Page {
+  const objects: CachedObject[] = [];
+  const all = selectsAll(selection);
+  let counted = 0;
   for (const object of candidates) {
     if (objects.length >= limit) {
-      remaining++;
-      if (!all) break;
+      counted++;
+      if (!all || total !== undefined) break;
     } else if (all || selects(selection, object)) objects.push(object);
   }
-  return { objects, revision: cache.revision, more: remaining > 0, remaining: all ? remaining : undefined };
+  const remaining = total === undefined ? counted : total - objects.length;
+  return { objects, revision, more: counted > 0, remaining: all ? remaining : undefined };
 }
 
 const storePageKeys = 500;
 
-async function storePage(call: Call, request: PageRequest, revision: Revision): Promise<Page> {
-  if (call.backend.cache.isComputed(call.served.kind)) {
+async function pastPage(call: Call, request: PageRequest, revision: Revision): Promise<Page> {
+  const { cache } = call.backend;
+  if (cache.isComputed(call.served.kind)) {
     // Objects of this kind are computed rather than stored, so the store has no earlier revisions of them.
     // Serve their current state.
-    await call.backend.cache.waitFor(revision);
+    await cache.waitFor(revision);
     return cachePage(call, request);
   }
   await rejectFormerRevision(call, revision);
+  const ofKind = cache.kind(call.served.kind);
+  const range = { namespace: request.selection.namespace, after: request.after };
+  const cached =
+    ofKind.size > storePageKeys && revision <= cache.revision && pastObjects(ofKind, revision, range);
+  return cached ? pageOf(cached, request, revision) : storePage(call, request, revision);
+}
+
+async function storePage(call: Call, request: PageRequest, revision: Revision): Promise<Page> {
   const { selection, limit } = request;
   const kindKeys = kindPrefix(call.served.kind);
   const prefix = selection.namespace === undefined ? kindKeys : `${kindKeys}${selection.namespace}/`;

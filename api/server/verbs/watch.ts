@@ -2,17 +2,19 @@
  * Handles watch requests. A watch starts from the current state or from a resourceVersion, and streams JSON
  * lines.
  */
+
 import { ApiError } from '../../meta/api-error.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
 import type { Call } from '../call.ts';
 import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
-import type { CachedObject } from '../objects/cached-object.ts';
 import { bookmarkFrame, type EventFormat, errorFrame, eventFormat } from '../responses/event-format.ts';
 import { representationOf } from '../responses/object-response.ts';
 import type { KindCache, KindEvent } from '../watch/kind-cache.ts';
-import { parseSelection, type Selection, selects } from '../watch/selection.ts';
+import { parseSelection, type Selection } from '../watch/selection.ts';
+import { selected } from '../watch/selector-cache.ts';
+import { warmUp } from '../watch/selector-warmup.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { eventFor } from '../watch/watch-hub.ts';
 import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/former-namespaces.ts';
@@ -32,6 +34,8 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   const { revision, sendInitialEvents, bookmarks } = watchParameters(query);
   const timeoutSeconds =
     countOf(query, 'timeoutSeconds') || defaultTimeoutSeconds * (1 + backend.random.next());
+  const replay = revision === undefined || revision === 0 || sendInitialEvents === true;
+  if (replay) await warmUp(cache.kind(served.kind), selection);
   if (revision === undefined) await cache.waitUntilCurrent();
   else if (revision > 0) {
     if (cache.predatesRestore(revision, Number(query.get('heldMs'))))
@@ -48,7 +52,6 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   const asked = eventFormat(served, representationOf(call), clock);
   const format = served.kind.conversion ? storedFormat(asked) : asked;
   const kindCache = cache.kind(served.kind);
-  const replay = revision === undefined || revision === 0 || sendInitialEvents === true;
   const events = replay ? [] : kindCache.eventsAfter(revision);
   if (!events) return streamResponse([errorFrame(tooOld(revision!, kindCache))]);
   const initial = replay
@@ -105,10 +108,7 @@ function tooOld(revision: Revision, { oldestRevision }: KindCache): ApiError {
  * reads.
  */
 function currentState(selection: Selection, format: EventFormat, cache: KindCache): Iterable<Buffer> {
-  const objects: CachedObject[] = [];
-  for (const object of cache.list({ namespace: selection.namespace })) {
-    if (selects(selection, object)) objects.push(object);
-  }
+  const objects = [...selected(cache, selection)];
   return mapped(objects, (object) => format.frame('ADDED', object));
 }
 

@@ -3,9 +3,9 @@
  * result is remembered and only objects that changed since then are checked. This adds no cost to writes.
  */
 import type { CachedObject } from '../objects/cached-object.ts';
-import { jobTaskCandidates } from './job-task-index.ts';
 import type { KindCache } from './kind-cache.ts';
 import { type Selection, selects } from './selection.ts';
+import { indexLookupOf } from './task-index.ts';
 
 interface Remembered {
   /**
@@ -34,6 +34,11 @@ const memories = new WeakMap<KindCache, Map<string, Remembered>>();
 
 /** Yields the matching objects in key order. The cache must not change during the iteration. */
 export function* selected(cache: KindCache, selection: Selection): Generator<CachedObject> {
+  const few = indexLookupOf(selection)?.(cache) ?? named(cache, selection);
+  if (few) {
+    yield* few.filter((object) => selects(selection, object));
+    return;
+  }
   const known = memories.get(cache)?.get(selection.text);
   const changed = known?.kind === selection.kind ? cache.keysChangedAfter(known.changes) : undefined;
   if (known && changed) {
@@ -48,13 +53,20 @@ export function* selected(cache: KindCache, selection: Selection): Generator<Cac
     return;
   }
   const keys = new Set<string>();
-  const candidates = jobTaskCandidates(cache, selection) ?? cache.list({ namespace: selection.namespace });
-  for (const object of candidates) {
+  for (const object of cache.list({ namespace: selection.namespace })) {
     if (!selects(selection, object)) continue;
     if (keys.size <= maxKeys) keys.add(object.key);
     yield object;
   }
   remember(cache, selection, keys);
+}
+
+/** If the selection names one object, returns that object or none. */
+function named(cache: KindCache, { kind, namespace, fields }: Selection): CachedObject[] | undefined {
+  const name = fields.find(({ field, equal }) => equal && field === 'metadata.name')?.value;
+  if (name === undefined || (kind.namespaced && namespace === undefined)) return undefined;
+  const object = cache.get(namespace === undefined ? name : `${namespace}/${name}`);
+  return object ? [object] : [];
 }
 
 function remember(cache: KindCache, { text, kind }: Selection, keys: Set<string>): void {

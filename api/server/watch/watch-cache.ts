@@ -22,6 +22,7 @@ import {
   storeKey,
 } from '../objects/keys.ts';
 import { unpooled } from '../objects/object-bytes.ts';
+import { countDrift } from './cache-audit.ts';
 import { expireEventsEveryMs, KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
 
@@ -421,29 +422,9 @@ export class WatchCache {
    */
   async #audit(signal: AbortSignal): Promise<void> {
     if (!this.synced || this.isRestoring) return;
-    const cached = new Map<string, Revision>();
-    for (const [id, cache] of this.#kinds) {
-      for (const object of cache.list()) cached.set(`${registryPrefix}${id}/${object.key}`, object.revision);
-    }
     const at = this.#revision;
-    let drift = 0;
-    let after: string | undefined;
-    for (let more = true; more && !signal.aborted; ) {
-      const page = await this.#store.list(registryPrefix, {
-        revision: at,
-        limit: listPage,
-        ...(after ? { after } : {}),
-      });
-      for (const { key, modRevision } of page.items) {
-        if (parseStoreKey(key).type === 'object' && cached.get(key) !== modRevision) drift++;
-        cached.delete(key);
-      }
-      after = page.items.at(-1)?.key;
-      more = page.more;
-    }
-    if (signal.aborted || this.isRestoring) return;
-    drift += cached.size;
-    if (drift === 0) return;
+    const drift = await countDrift(this.#store, { kinds: this.#kinds, revision: at }, signal);
+    if (drift === 0 || signal.aborted || this.isRestoring) return;
     this.driftTotal += drift;
     this.#logger.error(
       { drift, revision: at },

@@ -8,6 +8,7 @@
  */
 
 import type { Clock } from '../../../lib/clock.ts';
+import { forEachInTurns } from '../../../lib/in-turns.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Revision } from '../../store/store.ts';
@@ -25,6 +26,8 @@ import { WatchQueue } from './watch-queue.ts';
  */
 const shortestBatchMs = 5;
 const longestBatchMs = 60;
+/** Raises the longest interval for a large group, such as all agents' watches of EndpointSlices. */
+const batchMsPerWatcher = 0.1;
 
 export interface WatchOptions {
   selection: Selection;
@@ -112,17 +115,22 @@ export class WatchHub implements KindListener {
     }
   }
 
-  /** Sends a bookmark at `revision` to all watchers that allow bookmarks. */
-  bookmark(revision: Revision): void {
-    const frames = new Map<string | undefined, Buffer>();
-    for (const group of this.#groups.values()) {
-      if (!group.bookmarks) continue;
-      const { shareId } = group.format;
-      const frame = frames.get(shareId) ?? bookmarkFrame(group.format, revision);
-      frames.set(shareId, frame);
-      group.pending.push(frame);
+  /**
+   * Sends a bookmark to all watchers that allow bookmarks. Thousands of watchers take several turns of the event
+   * loop, so each gets the cache's revision at its turn.
+   */
+  bookmark(cache: { readonly revision: Revision }): Promise<void> {
+    const frames = new Map<string, Buffer>();
+    const watchers = [...this.#groups.values()]
+      .filter(({ bookmarks }) => bookmarks)
+      .flatMap((group) => [...group.watchers].map((watcher) => ({ group, watcher })));
+    return forEachInTurns(watchers, ({ group, watcher }) => {
+      const id = `${group.format.shareId}/${cache.revision}`;
+      const frame = frames.get(id) ?? bookmarkFrame(group.format, cache.revision);
+      frames.set(id, frame);
       this.#flush(group);
-    }
+      watcher.push(frame);
+    });
   }
 
   /** Closes all watches after flushing their pending events. */
@@ -168,7 +176,8 @@ export class WatchHub implements KindListener {
     group.nextFlushMs = startMs + shortestBatchMs;
     setImmediate(() => {
       const tookMs = this.#clock.monotonicMs() - startMs;
-      group.nextFlushMs = startMs + Math.min(longestBatchMs, Math.max(shortestBatchMs, 2 * tookMs));
+      const longestMs = Math.max(longestBatchMs, batchMsPerWatcher * group.watchers.size);
+      group.nextFlushMs = startMs + Math.min(longestMs, Math.max(shortestBatchMs, 2 * tookMs));
     });
   }
 

@@ -32,7 +32,7 @@ export class WatchHubs {
     this.#bookmarks = new Loop({
       name: 'watch-bookmarks',
       step: async () => {
-        for (const hub of this.#hubs.values()) hub.bookmark(cache.revision);
+        for (const hub of this.#hubs.values()) await hub.bookmark(cache);
       },
       intervalMs: bookmarkIntervalMs,
       clock,

@@ -6,6 +6,8 @@
  * is disconnected. The client can then resume from its last resourceVersion or relist.
  */
 
+import { nextTurn } from '../../../lib/in-turns.ts';
+
 const maxQueuedBytes = 1024 * 1024;
 const initialChunkBytes = 64 * 1024;
 
@@ -52,7 +54,10 @@ export class WatchQueue implements AsyncIterable<Buffer> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     try {
-      yield* joined(this.#initial);
+      for (const chunk of joined(this.#initial)) {
+        yield chunk;
+        if (chunk.length >= initialChunkBytes) await nextTurn();
+      }
       for (;;) {
         if (this.#chunks.length > 0) {
           const chunks = this.#chunks;

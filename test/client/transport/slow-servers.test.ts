@@ -3,9 +3,12 @@
  * transport. A simulated server accepts connections one at a time from a bounded queue, and an abandoned
  * connection costs it as much time as any other.
  */
+
 import { expect, test } from 'vitest';
+import { formatSpread, spreadHeader } from '../../../api/kinds/nodes/agent-spread.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { knownServers } from '../../../client/access/known-servers.ts';
 import { HttpClient } from '../../../client/http-client.ts';
 import { Reflector } from '../../../client/reflector.ts';
 import { FailoverTransport } from '../../../client/transport/failover-transport.ts';
@@ -26,6 +29,8 @@ const unavailable = () => new ApiError('ServiceUnavailable', 'the connection end
 class SimulatedServer {
   handshakeMs = 1;
   isFrozen = false;
+  requests = 0;
+  headers: Record<string, string | undefined> = {};
   /** The number of connection attempts. */
   connections = 0;
   readonly watches = new Set<AbortController>();
@@ -57,11 +62,12 @@ class SimulatedServer {
       request: async (request) => {
         await acquire(request);
         idle++;
-        return { ...head, body: emptyList };
+        this.requests++;
+        return { ...head, headers: this.headers, body: emptyList };
       },
       stream: async (request) => {
         await acquire(request);
-        return { ...head, chunks: this.#watch(request) };
+        return { ...head, headers: this.headers, chunks: this.#watch(request) };
       },
       close: () => {},
     };
@@ -104,7 +110,15 @@ class SimulatedServer {
 }
 
 /** Creates three simulated servers, and clients that all connect to the first one initially. */
-async function cluster({ clients, watchesEach }: { clients: number; watchesEach: number }) {
+async function cluster({
+  clients,
+  watchesEach,
+  nodes = 0,
+}: {
+  clients: number;
+  watchesEach: number;
+  nodes?: number;
+}) {
   const clock = new VirtualClock();
   const random = seededRandom(1);
   const urls = ['https://a.test', 'https://b.test', 'https://c.test'];
@@ -113,15 +127,17 @@ async function cluster({ clients, watchesEach }: { clients: number; watchesEach:
     SimulatedServer,
     SimulatedServer,
   ];
+  for (const server of servers) server.headers = { [spreadHeader]: formatSpread(nodes) };
   const sink = { replace: () => {}, apply: () => {} };
   const reflectors = Array.from({ length: clients }).flatMap(() => {
+    const config = { server: 'https://a.test', servers: urls, namespace: 'default' };
     const transport = new FailoverTransport({
       clock,
       random,
-      config: { server: 'https://a.test', servers: urls, namespace: 'default' },
+      config,
       openTransport: ({ server = '' }) => servers[urls.indexOf(server)]!.open(),
     });
-    const client = new HttpClient({ transport });
+    const client = new HttpClient({ transport, spreadMs: () => knownServers(config).spreadMs });
     return Array.from(
       { length: watchesEach },
       () => new Reflector({ client, resource: ConfigMap, sink, clock, random, logger }),
@@ -159,5 +175,22 @@ test('watches of a frozen server resume on another within five seconds', async (
   servers[0].isFrozen = true;
   await clock.advance(5_000);
   expect(servers.map(({ watches }) => watches.size)).toEqual([0, 10, 0]);
+  await stop();
+});
+
+test('the agents of a large cluster resume their watches gradually, without a probe or a relist', async () => {
+  const { clock, servers, total, stop } = await cluster({ clients: 5, watchesEach: 8, nodes: 5000 });
+  const watching = (): number => total(({ watches }) => watches.size);
+  await clock.advance(20_000);
+  servers[0].restart();
+  await clock.advance(5_000);
+  expect(watching()).toBeLessThan(15);
+  await clock.advance(26_000);
+  expect(watching()).toBe(40);
+  expect(total(({ requests }) => requests)).toBe(40);
+
+  servers[0].isFrozen = true;
+  await clock.advance(70_000);
+  expect(servers[1].watches.size).toBe(40);
   await stop();
 });

@@ -92,6 +92,8 @@ describe('a list', () => {
 describe('a page of an old revision with a selector', () => {
   const query = 'labelSelector=no%3Dmatch&limit=1';
   let url: string;
+  /** A server that started after that revision, and therefore has to read the store. */
+  let later: TestServer;
   beforeAll(async () => {
     const { revision } = await server.store.transact({
       compares: [],
@@ -102,26 +104,29 @@ describe('a page of an old revision with a selector', () => {
       })),
     });
     url = `/api/v1/namespaces/many/configmaps?${query}&resourceVersion=${revision}`;
+    await server.post('/api/v1/namespaces/lists/configmaps', configMapDraft('newer'));
+    later = await TestServer.start({ store: server.store });
   });
+  afterAll(() => later.server.close());
   afterEach(() => void vi.restoreAllMocks());
 
   it('reads the store in large batches if nothing matches', async () => {
     const reads = vi.spyOn(server.store, 'list');
-    expect(namesOf(await server.get(url))).toEqual([]);
-    expect(reads).toHaveBeenCalledTimes(3);
+    expect(namesOf(await later.get(url))).toEqual([]);
+    expect(reads.mock.calls.filter(([prefix]) => prefix.endsWith('/many/'))).toHaveLength(3);
   });
 
   it('stops scanning when the client disconnects', async () => {
     const reads = vi.spyOn(server.store, 'list');
-    await server.get(url, { signal: AbortSignal.abort() });
-    expect(reads).toHaveBeenCalledTimes(1);
+    await later.get(url, { signal: AbortSignal.abort() });
+    expect(reads.mock.calls.filter(([prefix]) => prefix.endsWith('/many/'))).toHaveLength(1);
   });
 
   it('is filled with matching objects, and the next page continues after it', async () => {
     const matching = url.replace('no%3Dmatch', '!no').replace('limit=1', 'limit=2');
-    const first = await server.get(matching);
+    const first = await later.get(matching);
     expect(namesOf(first)).toEqual(['m0', 'm1']);
-    const second = await server.get(
+    const second = await later.get(
       `/api/v1/namespaces/many/configmaps?labelSelector=!no&limit=2&continue=${first.body.metadata.continue}`,
     );
     expect(namesOf(second)).toEqual(['m10', 'm100']);

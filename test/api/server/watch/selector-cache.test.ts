@@ -1,4 +1,5 @@
 /** The incrementally updated selector cache returns the same objects as a full scan. */
+
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { taskKind } from '../../../../api/kinds/tasks/task.ts';
@@ -6,9 +7,14 @@ import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
 import { KindCache } from '../../../../api/server/watch/kind-cache.ts';
 import { parseSelection, type Selection, selects } from '../../../../api/server/watch/selection.ts';
 import { selected } from '../../../../api/server/watch/selector-cache.ts';
+import { warmUp } from '../../../../api/server/watch/selector-warmup.ts';
 
 function task(key: string, app: string, phase = 'Running'): CachedObject {
-  const object = { metadata: { labels: { app, 'gantry.dev/job': app } }, spec: {}, status: { phase } };
+  const object = {
+    metadata: { labels: { app, 'gantry.dev/job': app } },
+    spec: { nodeName: app },
+    status: { phase },
+  };
   return new CachedObject(key, 1, Buffer.from(JSON.stringify(object)));
 }
 
@@ -17,6 +23,10 @@ const selection = (query: string, namespace?: string): Selection =>
 
 const selections = [
   selection('labelSelector=app=web'),
+  selection('fieldSelector=spec.nodeName=web'),
+  selection('fieldSelector=spec.nodeName=db,status.phase=Pending', 'a'),
+  selection('fieldSelector=metadata.name=3'),
+  selection('fieldSelector=metadata.name=3&labelSelector=app=web', 'a'),
   selection('labelSelector=app=web', 'a'),
   selection('labelSelector=app!=web&fieldSelector=status.phase=Pending'),
   selection('labelSelector=gantry.dev/job=web', 'a'),
@@ -90,4 +100,16 @@ test('a selection that is too large to cache is still complete', () => {
   const cache = new KindCache(0);
   for (let index = 0; index < 1200; index++) cache.put(task(`a/${index}`, 'web'));
   for (const _time of [1, 2]) expect([...selected(cache, selections[0]!)]).toHaveLength(1200);
+});
+
+test("after a warm-up, the list of a node's tasks parses nothing, and the next node's scans nothing", async () => {
+  const cache = new KindCache(0);
+  for (let index = 0; index < 2100; index++) cache.put(task(`a/${index}`, `n${index % 700}`));
+  const onNode = (node: string): Selection => selection(`fieldSelector=spec.nodeName=${node}`);
+  await warmUp(cache, onNode('n1'));
+  const parse = vi.spyOn(cache.get('a/5')!, 'parse');
+  expect([...selected(cache, onNode('n1'))]).toHaveLength(3);
+  const field = vi.spyOn(cache.get('a/5')!, 'field');
+  expect([...selected(cache, onNode('n2'))]).toHaveLength(3);
+  expect([parse.mock.calls, field.mock.calls]).toEqual([[], []]);
 });

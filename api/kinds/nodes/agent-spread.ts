@@ -1,0 +1,22 @@
+/**
+ * The response header with which the API servers of a large cluster slow its agents down (design 0091). Its value
+ * is the period, in milliseconds, over which the agents spread their reconnects and liveness probes. The period
+ * grows with the number of nodes, so the total rate of both does not.
+ */
+export const spreadHeader = 'gantry-spread-ms';
+
+const msPerNode = 6;
+const maxSpreadMs = 30_000;
+/** Up to this size, the jitter that every client applies is enough. */
+const smallClusterNodes = 100;
+
+/** Returns the header's value, or undefined if a cluster of this size needs none. */
+export function formatSpread(nodes: number): string | undefined {
+  return nodes > smallClusterNodes ? String(Math.min(nodes * msPerNode, maxSpreadMs)) : undefined;
+}
+
+/** Returns 0 for a missing or invalid header. */
+export function parseSpread(value: unknown): number {
+  const ms = Number(value);
+  return ms > 0 ? Math.min(ms, maxSpreadMs) : 0;
+}

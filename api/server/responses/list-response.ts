@@ -1,0 +1,96 @@
+/**
+ * Builds the response to a list in the format that the client requested.
+ *
+ * Invariant: objects are converted and serialized one chunk at a time, as the client reads. A large list
+ * therefore neither blocks other requests nor exists in memory as a whole.
+ */
+import { nextTurn } from '../../../lib/in-turns.ts';
+import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
+import type { ListMeta } from '../../meta/object-meta.ts';
+import { type ApiResponse, bytesResponse } from '../http/request.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
+import { type ResponseContext, representationOf, warningHeaders } from './object-response.ts';
+import { partialMetadata, rowOf, tableOf } from './table.ts';
+
+interface ListFormat {
+  /** The list without items. Its last field is the empty array that will hold them. */
+  empty: object;
+  item(object: CachedObject): Buffer;
+}
+
+/** The size of the objects in one chunk, before formatting. */
+const chunkBytes = 128 * 1024;
+const comma = Buffer.from(',');
+const listEnd = Buffer.from(']}\n');
+
+/** `objects` must be in the requested API version. It is iterated lazily, after this function has returned. */
+export function listResponse(
+  context: ResponseContext,
+  objects: Iterable<CachedObject>,
+  listMeta: ListMeta,
+): ApiResponse {
+  const chunks = chunksOf(formatOf(context, listMeta), objects);
+  const { done, value } = chunks.next();
+  return bytesResponse(200, done ? value : streamed(value, chunks), warningHeaders(context));
+}
+
+function formatOf(context: ResponseContext, metadata: ListMeta): ListFormat {
+  const representation = representationOf(context);
+  const { kind } = context.served;
+  switch (representation.type) {
+    case 'table': {
+      const options = { ...representation, nowMs: context.backend.clock.now(), listMeta: metadata };
+      return {
+        empty: tableOf(context.served, [], options),
+        item: (object) => jsonOf(rowOf(kind, object.parse(), options)),
+      };
+    }
+    case 'metadata': {
+      const { version } = representation;
+      return {
+        empty: {
+          kind: 'PartialObjectMetadataList',
+          apiVersion: `meta.k8s.io/${version}`,
+          metadata,
+          items: [],
+        },
+        item: (object) => jsonOf(partialMetadata(object.parse(), version)),
+      };
+    }
+    default:
+      return {
+        empty: { kind: listKindOf(kind), apiVersion: apiVersionOf(kind), metadata, items: [] },
+        item: ({ bytes }) => bytes,
+      };
+  }
+}
+
+function jsonOf(value: object): Buffer {
+  return Buffer.from(JSON.stringify(value));
+}
+
+/** Yields every chunk but the last, which it returns. */
+function* chunksOf({ empty, item }: ListFormat, objects: Iterable<CachedObject>): Generator<Buffer, Buffer> {
+  const parts = [jsonOf(empty).subarray(0, -']}'.length)];
+  let size = 0;
+  let count = 0;
+  for (const object of objects) {
+    if (count++ > 0) parts.push(comma);
+    parts.push(item(object));
+    size += object.bytes.length;
+    if (size < chunkBytes) continue;
+    yield Buffer.concat(parts.splice(0));
+    size = 0;
+  }
+  return Buffer.concat([...parts, listEnd]);
+}
+
+async function* streamed(first: Buffer, rest: Generator<Buffer, Buffer>): AsyncGenerator<Buffer> {
+  yield first;
+  for (;;) {
+    await nextTurn();
+    const { done, value } = rest.next();
+    yield value;
+    if (done) return;
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * Parses the objects of a large collection for selectors, over many turns of the event loop. Matching is
+ * synchronous and parses each object that it has not seen, which on a new server would block for seconds.
+ */
+import { forEachInTurns } from '../../../lib/in-turns.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
+import type { KindCache } from './kind-cache.ts';
+import type { Selection } from './selection.ts';
+import { indexedKind, indexLookupOf } from './task-index.ts';
+
+interface Warmup {
+  /** The value of the cache's change counter when the warm-up began. */
+  changes: number;
+  done: Promise<void>;
+}
+
+/** The number of objects that a request may have to parse in one turn. */
+const maxUnparsed = 2000;
+const warmups = new WeakMap<KindCache, WeakMap<AnyKind, Warmup>>();
+
+/** Resolves when a selection that reads all namespaces is quick to match. Concurrent callers share the work. */
+export async function warmUp(cache: KindCache, selection: Selection): Promise<void> {
+  if (cache.size <= maxUnparsed) return;
+  const kind = parsedKindOf(selection);
+  if (!kind) return;
+  const byKind = warmups.get(cache) ?? new WeakMap<AnyKind, Warmup>();
+  const last = byKind.get(kind);
+  const changed = last && cache.keysChangedAfter(last.changes);
+  if (last && changed && changed.length <= maxUnparsed) return last.done;
+  const parse = (): Promise<void> =>
+    forEachInTurns(changed ?? cache.keys, (key) => cache.get(key)?.labels(kind));
+  // An unreadable object must fail only the requests that match against it.
+  const done = Promise.resolve(last?.done)
+    .then(parse)
+    .catch(() => {});
+  warmups.set(cache, byKind.set(kind, { changes: cache.changes, done }));
+  return done;
+}
+
+function parsedKindOf(selection: Selection): AnyKind | undefined {
+  if (indexLookupOf(selection)) return indexedKind;
+  const { kind, namespace, labels, fields } = selection;
+  const parses = labels.length > 0 || fields.some(({ field }) => !field.startsWith('metadata.'));
+  return parses && namespace === undefined ? kind : undefined;
+}
