@@ -38,3 +38,13 @@ export function residentBytes(pid: number | undefined): number {
 export function proportionalBytes(pid: number): number {
   return Number(/^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1]) * 1024;
 }
+
+/** Returns the highest resident memory that the process has had, in bytes. */
+export function peakResidentBytes(pid: number | undefined): number {
+  return Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024;
+}
+
+/** Returns how many files and connections this process, and each of its children, may have open. */
+export function openFileLimit(): number {
+  return Number(/Max open files\s+(\d+)/.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
+}

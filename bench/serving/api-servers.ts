@@ -1,59 +1,115 @@
 /**
- * Measures create-to-bound throughput with several API servers on one etcd. The servers share no state, so
- * with enough cores the rate grows until the busiest process saturates one core. If the machine has fewer
- * cores, compare the CPU columns instead.
+ * Measures how many Pods are created and bound per second with several API servers on one etcd, and the CPU time
+ * of each process. On a machine with few cores, more servers cannot be faster, so it also extrapolates.
+ *
+ *   npm run bench -- api-servers [--servers 1,2,3,5] [--nodes 1000]
  */
-import { sleep, systemClock } from '../../lib/clock.ts';
-import { createScheduled, rounds } from '../kit/bound-tasks.ts';
+import { parseArgs } from 'node:util';
+import { Pod } from '../../api/kinds/resources.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { collectionPath } from '../../client/resource-path.ts';
+import {
+  boundRate,
+  type CpuPerTask,
+  containers,
+  inFlight,
+  type Measured,
+  rounds,
+  taskCount,
+  warmRounds,
+} from '../kit/bound-tasks.ts';
 import { BenchCluster, createNodes } from '../kit/control-plane.ts';
+import { requestRate } from '../kit/raw-load.ts';
 import type { Table } from '../kit/table.ts';
 
-const nodeCount = 5000;
+const coreCounts = [2, 4, 8];
+const podsPerNode = 40;
 
-export async function run(): Promise<Table> {
-  const rows: Table['rows'] = [];
-  for (const servers of [1, 2, 3, 4]) rows.push([servers, ...(await measure(servers))]);
-  return {
-    title: `Create → bound with ${nodeCount} simulated nodes on etcd, by number of API servers`,
-    columns: [
-      'API servers',
-      'tasks/s',
-      'CPU ms per task',
-      'etcd',
-      'scheduler',
-      "scheduler's API server",
-      'busiest other API server',
-    ],
-    rows,
-    notes: [
-      'With several API servers, one is dedicated to the scheduler and tasks are created through the others.',
-      'A Node.js process uses one core at most. With a core per process, 0.25 ms per task corresponds to 4,000 tasks/s.',
-    ],
-  };
+export async function run(args: string[]): Promise<Table[]> {
+  const options = {
+    servers: { type: 'string', default: '1,2,3,5' },
+    nodes: { type: 'string', default: '1000' },
+  } as const;
+  const { values } = parseArgs({ args, options });
+  const counts = values.servers.split(',').map(Number);
+  if (!counts.every((count) => Number.isInteger(count) && count > 0))
+    throw new Error(`--servers must list positive integers, such as 1,2,3, not ${values.servers}`);
+  const needed = ((1 + Math.max(...counts) + warmRounds) * taskCount) / podsPerNode;
+  if (!(Number(values.nodes) >= needed))
+    throw new Error(`--nodes must be at least ${needed} for all Pods to fit, not ${values.nodes}`);
+  const results: (Measured & { servers: number })[] = [];
+  for (const servers of counts) results.push({ servers, ...(await measure(servers, Number(values.nodes))) });
+  return [
+    {
+      title: `Measured: Pods created and bound on ${values.nodes} simulated nodes, and CPU ms per Pod`,
+      columns: [
+        'API servers',
+        'Pods/s',
+        'all processes',
+        'etcd',
+        'scheduler',
+        "scheduler's API server",
+        'busiest other API server',
+      ],
+      rows: results.map(({ servers, result, cpu }) => [servers, result, totalMs(cpu), ...processesMs(cpu)]),
+      notes: [
+        'With several API servers, one serves the scheduler and the watch, and the others create the Pods.',
+      ],
+    },
+    {
+      title: 'Extrapolated, not measured: the most Pods per second that these CPU times allow',
+      columns: ['API servers', ...coreCounts.map((cores) => `${cores} cores`)],
+      rows: results.map(({ servers, cpu }) => [
+        servers,
+        ...coreCounts.map((cores) => 1000 / Math.max(totalMs(cpu) / cores, ...processesMs(cpu))),
+      ]),
+      notes: [
+        'Assumes the same CPU time per Pod, at most one core per process, clients on other machines, and no disk limit.',
+      ],
+    },
+  ];
 }
 
-async function measure(serverCount: number): Promise<number[]> {
+function totalMs(cpu: CpuPerTask): number {
+  return [...cpu].reduce((sum, [part, ms]) => (part === 'load' ? sum : sum + ms), 0);
+}
+
+function processesMs(cpu: CpuPerTask): number[] {
+  const others = [...cpu].filter(([part]) => part.startsWith('apiserver-')).map(([, ms]) => ms);
+  return [...['etcd-0', 'scheduler', 'apiserver'].map((part) => cpu.get(part) ?? 0), Math.max(0, ...others)];
+}
+
+async function measure(serverCount: number, nodes: number): Promise<Measured> {
   const cell = await BenchCluster.start('etcd');
   try {
-    await createNodes(cell.client, nodeCount);
+    await createNodes(cell.client, nodes);
+    cell.startPart('scheduler');
     const others = [];
     while (others.length < serverCount - 1) others.push(await cell.addApiServer());
-    cell.startPart('scheduler');
-    await sleep(systemClock, 3000);
     const creating = others.length > 0 ? others : [await cell.clusterConfig()];
-    const { warm } = await rounds(
-      cell,
-      (round) => createScheduled(cell, creating, `round-${round}`),
-      // Each API server needs its own JIT warm-up but handles only a share of the tasks, so run more warm-up
-      // rounds.
-      2 * serverCount,
-    );
-    const msOf = (part: string): number => warm.cpu.get(part) ?? 0;
-    const all = [...warm.cpu.values()].reduce((sum, ms) => sum + ms, 0) - msOf('load');
-    const creators = [...warm.cpu].filter(([part]) => part.startsWith('apiserver-')).map(([, ms]) => ms);
-    const parts = [msOf('etcd-0'), msOf('scheduler'), msOf('apiserver'), Math.max(0, ...creators)];
-    return [warm.result, all, ...parts];
+    const work = (round: number): Promise<number> =>
+      boundRate(cell, `round-${round}`, () => createPods(creating, `round-${round}`), Pod);
+    // Each API server needs its own JIT warm-up, but handles only a share of the Pods.
+    return (await rounds(cell, work, serverCount)).warm;
   } finally {
     await cell.stop();
   }
+}
+
+function createPods(servers: readonly ClusterConfig[], app: string): Promise<number> {
+  const { apiVersion, kind } = Pod;
+  return requestRate({
+    servers,
+    request: (index) => ({
+      path: collectionPath(Pod, 'default'),
+      body: {
+        apiVersion,
+        kind,
+        metadata: { name: `${app}-${index}`, labels: { app } },
+        spec: { containers },
+      },
+    }),
+    count: taskCount,
+    connections: inFlight,
+  });
 }
