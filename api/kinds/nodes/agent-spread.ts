@@ -1,11 +1,11 @@
 /**
  * The response header with which the API servers of a large cluster slow its agents down (design 0091). Its value
  * is the period, in milliseconds, over which the agents spread their reconnects and liveness probes. The period
- * grows with the number of nodes, so the total rate of both does not.
+ * grows with the number of nodes, up to a limit.
  */
 export const spreadHeader = 'gantry-spread-ms';
 
-const msPerNode = 6;
+const msPerNode = 20;
 const maxSpreadMs = 30_000;
 /** Up to this size, the jitter that every client applies is enough. */
 const smallClusterNodes = 100;

@@ -81,5 +81,5 @@ it('only agents are told to spread their reconnects, and only in a large cluster
   expect(await spreadFor('system:nodes')).toBeUndefined();
   for (let at = 0; at < 101; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
-  expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['606', undefined]);
+  expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['2020', undefined]);
 });
