@@ -44,7 +44,7 @@ beforeAll(async () => {
   await startDashboard();
   await createTeam();
   browser = await startBrowser();
-  page = await browser.newPage({ ignoreHTTPSErrors: true });
+  page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage();
   page.setDefaultTimeout(90_000);
 });
 afterAll(async () => {
@@ -139,6 +139,24 @@ it('an expired token is renewed without a prompt', async () => {
     dispatchEvent(new StorageEvent('storage'));
   `);
   await expect.poll(key, patience).toMatch(/^ey/);
+  await loggedInAs('anna');
+});
+
+it('a second tab, which has no refresh token, gets its login renewed by the first', async () => {
+  const second = await page.context().newPage();
+  // The second tab must not give up because this machine is slow.
+  await second.clock.install({ time: 0 });
+  await second.clock.pauseAt(3_600_000);
+  // A tab gets no storage event for its own write, so only the second tab uses the expired token.
+  await page.evaluate(`
+    sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
+    localStorage.setItem('key', 'ended');
+  `);
+  await second.goto(address);
+  await expect.poll(key, patience).toMatch(/^ey/);
+  await second.clock.resume();
+  await second.getByRole('link', { name: 'shop', exact: true }).waitFor(patience);
+  await second.close();
   await loggedInAs('anna');
 });
 

@@ -1,7 +1,9 @@
 /**
  * The browser's side of an OpenID Connect login (dashboard/server/login-routes.ts). The login state and the
- * refresh token are in session storage, so they are discarded when the tab closes.
+ * refresh token are in session storage, so they are discarded when the tab closes. All tabs share the bearer
+ * token, so the tab that has the refresh token renews it for the others.
  */
+import { filter, firstValueFrom, fromEvent, merge, timer } from 'rxjs';
 import { jsonPost, sendRequest } from '../data/request.ts';
 import { currentKey, storeKey } from './key.ts';
 
@@ -13,6 +15,14 @@ interface Tokens {
 const begunItem = 'login';
 const renewalItem = 'renewal';
 let renewing: Promise<void> | undefined;
+/** How long another tab has to start a renewal. */
+const otherTabMs = 2000;
+
+/** Carries the bearer tokens that the server has rejected. */
+const otherTabs = new BroadcastChannel(renewalItem);
+otherTabs.onmessage = ({ data: refused }: MessageEvent<string>) => {
+  if (sessionStorage.getItem(renewalItem) !== null) void renewLogin(refused);
+};
 
 /** Redirects the browser to the provider's login page. */
 export async function beginLogin(provider: string): Promise<void> {
@@ -39,7 +49,7 @@ export async function finishLogin(): Promise<void> {
  */
 export async function renewLogin(refused: string): Promise<void> {
   if (currentKey() !== refused) return;
-  renewing ??= renew().finally(() => {
+  renewing ??= renew(refused).finally(() => {
     renewing = undefined;
   });
   await renewing;
@@ -50,13 +60,33 @@ export function logOut(): void {
   storeKey('');
 }
 
-async function renew(): Promise<void> {
-  const renewal = take<{ provider: string; key: string }>(renewalItem);
-  // Log out if the saved refresh token is missing or does not belong to the current login. Another browser
-  // tab may have logged out, or logged in as a different user.
-  if (!renewal || renewal.key !== currentKey()) return logOut();
-  const { key: _key, ...asked } = renewal;
-  await step<Tokens>('renew', asked).then((tokens) => keep(renewal.provider, tokens), logOut);
+async function renew(refused: string): Promise<void> {
+  const isReplaced = (): boolean => currentKey() !== refused;
+  const { key, ...renewal } = take<{ provider: string; key: string }>(renewalItem) ?? {
+    provider: '',
+    key: undefined,
+  };
+  // The refresh token may belong to an earlier login, if another tab has logged in since.
+  if (key !== refused) otherTabs.postMessage(refused);
+  else
+    await navigator.locks.request(renewalItem, { ifAvailable: true }, async (lock) => {
+      // A duplicated tab has the same refresh token, which the provider may accept only once.
+      if (!lock) return;
+      const tokens = await step<Tokens>('renew', renewal).catch(() => undefined);
+      if (tokens && !isReplaced()) keep(renewal.provider, tokens);
+    });
+  const replacements = fromEvent(window, 'storage').pipe(filter(isReplaced));
+  while (!isReplaced()) {
+    // Check before the wait too: a finished renewal's token takes a moment to reach this tab.
+    const wasRenewing = await isAnyTabRenewing();
+    await firstValueFrom(merge(replacements, timer(otherTabMs)));
+    if (!wasRenewing && !(await isAnyTabRenewing()) && !isReplaced()) return logOut();
+  }
+}
+
+async function isAnyTabRenewing(): Promise<boolean> {
+  const { held = [] } = await navigator.locks.query();
+  return held.some(({ name }) => name === renewalItem);
 }
 
 function keep(provider: string, { idToken: key, refreshToken }: Tokens): void {
