@@ -240,7 +240,8 @@ async function buildAll(digest) {
   try {
     await buildModules(build, draft, digest);
     await buildCachedPrograms(build, draft, digest);
-    await build({
+    const { metafile } = await build({
+      metafile: true,
       entryPoints: ['main.tsx', 'main.css', 'shell.ts', 'shell.css'].map((file) => `dashboard/web/${file}`),
       outdir: `${draft}/web`,
       bundle: true,
@@ -253,8 +254,8 @@ async function buildAll(digest) {
       jsxImportSource: 'preact',
       logLevel: 'warning',
     });
-    for (const page of ['index.html', 'shell.html'])
-      copyFileSync(`dashboard/web/${page}`, `${draft}/web/${page}`);
+    writeFileSync(`${draft}/web/index.html`, indexPage(metafile));
+    copyFileSync('dashboard/web/shell.html', `${draft}/web/shell.html`);
     keepOldChunks(draft);
     writeFileSync(`${draft}/runtime-packages.json`, JSON.stringify(runtimePackages));
     writeFileSync(`${draft}/.built`, digest);
@@ -262,6 +263,15 @@ async function buildAll(digest) {
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+}
+
+/** Returns the dashboard's page with links to the imports of its script, which saves the browser a round trip. */
+function indexPage({ outputs }) {
+  const links = Object.values(outputs)
+    .find(({ entryPoint }) => entryPoint === 'dashboard/web/main.tsx')
+    .imports.filter(({ kind }) => kind === 'import-statement')
+    .map(({ path }) => `<link rel="modulepreload" href="chunks/${path.split('/').at(-1)}">`);
+  return readFileSync('dashboard/web/index.html', 'utf8').replace('</head>', `${links.join('')}</head>`);
 }
 
 /** Returns the esbuild options for all code that runs in Node.js. */

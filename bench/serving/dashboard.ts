@@ -73,6 +73,7 @@ export function run(args: string[]): Promise<Table> {
           title: `The dashboard at ${values.nodes} nodes and ${jobs * tasksPerJob} tasks`,
           columns: [
             'page',
+            'command prints its URL, s',
             'first load, s',
             `load, s, p50 of ${loads}`,
             `change, s, p50 of ${changes}`,
@@ -81,7 +82,7 @@ export function run(args: string[]): Promise<Table> {
           ],
           rows,
           notes: [
-            'A load is a full page load until nothing is loading. The first is from a new dashboard server, which has no watches yet.',
+            'A load is a full page load until nothing is loading. The first has no cached scripts, and starts once a new `gantry dashboard` has printed its URL.',
             "A change lasts from the write request until the page shows it; for Tasks it includes the controller's work.",
           ],
         };
@@ -119,17 +120,19 @@ async function measure(
   const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
   // The Content Security Policy would block the evaluation of conditions.
   const page = await browser.newPage({ bypassCSP: true });
+  const spawnedMs = performance.now();
   const server = spawn(process.execPath, [program, 'dashboard'], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   try {
     const [, origin, key] = /(http\S+)\/#key=(\S+)/.exec(String(await once(server.stdout, 'data')))!;
+    const startSeconds = secondsSince(spawnedMs);
     await page.goto(`${origin}/main.css`);
     await page.evaluate(`localStorage.setItem('key', ${JSON.stringify(key)})`);
     const loadSeconds: number[] = [];
     for (let at = 0; at <= loads; at++) loadSeconds.push(await load(page, `${origin}/#/${path}`));
-    const loading = [loadSeconds[0]!, percentile(loadSeconds.slice(1), 0.5)];
+    const loading = [startSeconds, loadSeconds[0]!, percentile(loadSeconds.slice(1), 0.5)];
     if (!change) return [...loading, '', '', ''];
     const before = { cpu: cpuSeconds(server.pid), ms: performance.now() };
     const changeSeconds: number[] = [];

@@ -13,6 +13,7 @@ import type { HttpServer } from '../../client/transport/http-server.ts';
 import { openStream } from '../../client/transport/open-stream.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { withClientSecrets } from './client-secrets.ts';
+import { LiveEndpoint } from './live/live-endpoint.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
 import { TokenAuthenticator } from './token-authenticator.ts';
@@ -48,7 +49,8 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
     const userName = await requestOnce(config, nameOf);
     return { ...viewerWith(config, options), userName };
   }, clock);
-  const server = dashboardServer({ authenticator, files, signal, clock, open: loginPaths });
+  const live = new LiveEndpoint(clock);
+  const server = dashboardServer({ authenticator, live, files, signal, clock, open: loginPaths });
   serveLogin(server, authenticator, async () =>
     withClientSecrets(await requestOnce(await anonymousConfig(), providersOf), options.authenticationConfig),
   );

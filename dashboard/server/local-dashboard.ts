@@ -14,6 +14,7 @@ import { systemClock } from '../../lib/clock.ts';
 import { isSameSecret } from '../../lib/same-secret.ts';
 import type { Output } from '../../lib/terminal/output.ts';
 import type { Authenticator } from './authenticator.ts';
+import { LiveEndpoint } from './live/live-endpoint.ts';
 import { dashboardServer } from './routes.ts';
 import type { Viewer } from './viewer.ts';
 
@@ -33,13 +34,11 @@ export async function dashboard(
   output: Pick<Output, 'out' | 'err'>,
 ): Promise<number> {
   const secret = randomBytes(24).toString('base64url');
-  const server = dashboardServer({
-    authenticator: keyAuthenticator(viewer, secret),
-    files,
-    signal,
-    clock: systemClock,
-  });
+  const authenticator = keyAuthenticator(viewer, secret);
+  const live = new LiveEndpoint(systemClock, { idleMs: Number.POSITIVE_INFINITY });
+  const server = dashboardServer({ authenticator, live, files, signal, clock: systemClock });
   const port = await listen(server, wanted);
+  await live.preload(await authenticator.viewerOf(secret), signal);
   output.out(`Dashboard: http://${address}:${port}/#key=${secret}\n`);
   if (!signal.aborted) await once(signal, 'abort');
   await server.close();

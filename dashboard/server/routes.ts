@@ -39,8 +39,7 @@ import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
 import { type Authenticator, keyOf } from './authenticator.ts';
-import { defaultLimits, type Limits } from './live/limits.ts';
-import { LiveEndpoint } from './live/live-endpoint.ts';
+import type { LiveEndpoint } from './live/live-endpoint.ts';
 import { editPath, serveObjectRoutes } from './objects/object-routes.ts';
 import { maxActionBytes, readAction } from './read-action.ts';
 import { ResponseCache } from './response-cache.ts';
@@ -56,7 +55,8 @@ export interface DashboardServerOptions {
   clock: Clock;
   /** Additional URL paths that the dashboard serves without authentication. */
   open?: readonly string[];
-  limits?: Partial<Limits>;
+  /** Serves `/live`. The server closes it. */
+  live: LiveEndpoint;
 }
 
 /** The file name and content type of each static page, by URL path. */
@@ -132,7 +132,7 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
   server.setNotFoundHandler(({ url }) => {
     throw notShown(url);
   });
-  const live = new LiveEndpoint(setting.clock, { ...defaultLimits, ...setting.limits });
+  const { live } = setting;
   server.addHook('onClose', async () => live.close());
   onUpgrade(server, (request, socket, head) => {
     const endpoint = request.url === '/live' ? live : shellEndpoint;

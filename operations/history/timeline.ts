@@ -2,6 +2,7 @@
  * Queries the journal, which is the API server's log of changes and task events. A query selects a time
  * period, and covers either the whole cluster or specific objects.
  */
+import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
@@ -50,6 +51,7 @@ export interface Timeline {
  * limited because each object costs extra API requests.
  */
 const mostDetailed = 50;
+const concurrentReads = 6;
 
 export async function queryTimeline(
   access: ClusterAccess,
@@ -133,10 +135,10 @@ async function changesOf(
     const id = `${entry.kind}/${entry.namespace ?? ''}/${entry.name}`;
     objects.set(id, [...(objects.get(id) ?? []), entry]);
   }
-  for (const group of [...objects.values()].slice(0, mostDetailed)) {
+  const describe = async (group: JournalEntry[]): Promise<void> => {
     const [{ kind, namespace, name }] = group as [JournalEntry];
     const resource = await access.discovery.one(kind).catch(() => undefined);
-    if (!resource) continue;
+    if (!resource) return;
     const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
     let after: Version | undefined;
     for await (const version of versionsOf(access.client, located)) {
@@ -150,7 +152,9 @@ async function changesOf(
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));
       after = version;
     }
-  }
+  };
+  const groups = [...objects.values()].slice(0, mostDetailed);
+  await lastValueFrom(from(groups).pipe(mergeMap(describe, concurrentReads), toArray()));
   return texts;
 }
 

@@ -98,6 +98,19 @@ export function watchCollection(
   );
 }
 
+/** Filters only when `items` is read, because views skip most changes of a busy collection. */
+export function inNamespace({ resource, columns, items }: Collection, namespace: string): Collection {
+  return {
+    resource,
+    columns,
+    get items() {
+      const own = new Map<string, Item>();
+      for (const [key, item] of items) if (item.object.metadata.namespace === namespace) own.set(key, item);
+      return own;
+    },
+  };
+}
+
 function sizeOf(item: Item | undefined): number {
   return item ? JSON.stringify(item).length : 0;
 }

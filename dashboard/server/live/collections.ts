@@ -3,19 +3,20 @@
  *
  * Invariant: a viewer receives a collection only while the API server allows that viewer to list it.
  */
-import { catchError, exhaustMap, Observable, ReplaySubject, Subscription } from 'rxjs';
+import { catchError, exhaustMap, map, Observable, ReplaySubject, Subscription } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
-import type { Clock, Timer } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { after } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
-import { type Collection, type CollectionQuery, watchCollection } from './collection.ts';
+import { type Collection, type CollectionQuery, inNamespace, watchCollection } from './collection.ts';
 import { type Limits, mebibyte, Quota } from './limits.ts';
 import { ListPermissions } from './list-permissions.ts';
 
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
-/** How long an unused watch stays open for the next page. With a selector, it only has to outlast a re-sort. */
-const idleMs = { whole: 5 * 60_000, selected: 2000 };
+/** An unused watch with a selector only has to outlast a re-sort. Tables and polls cost the API server more. */
+const shortIdleMs = { selected: 2000, costly: 5 * 60_000 };
 
 interface Watch {
   key: string;
@@ -24,6 +25,7 @@ interface Watch {
   latest: ReplaySubject<Collection>;
   upstream: Subscription;
   subscribers: number;
+  isListed?: boolean;
 }
 
 export class Collections {
@@ -31,12 +33,14 @@ export class Collections {
   readonly #permissions: ListPermissions;
   readonly #watches = new Map<string, Watch>();
   /** The watches without subscribers, oldest first. */
-  readonly #idle = new Map<Watch, Timer>();
+  readonly #idle = new Map<Watch, Subscription>();
+  readonly #idleMs: number;
   readonly #count: Quota<Watch>;
   readonly #size: Quota<Watch>;
 
   constructor(clock: Clock, limits: Limits) {
     this.#clock = clock;
+    this.#idleMs = limits.idleMs;
     this.#permissions = new ListPermissions(clock, limits.rate);
     const stopIdle = (isInScope: (watch: Watch) => boolean): boolean => {
       const oldest = [...this.#idle.keys()].find(isInScope);
@@ -56,22 +60,31 @@ export class Collections {
     };
     return this.#permissions
       .checks(viewer, query)
-      .pipe(exhaustMap(() => this.#join(viewer, query).pipe(catchError(poll))));
+      .pipe(exhaustMap(() => this.#joinWidest(viewer, query).pipe(catchError(poll))));
   }
 
   close(): void {
     for (const watch of this.#watches.values()) this.#stop(watch);
   }
 
+  /** Reads a namespace from the viewer's own watch of all namespaces, if there is one. That saves a list. */
+  #joinWidest(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
+    const { namespace, ...everywhere } = query;
+    const wider = this.#watches.get(watchKey(viewer, everywhere));
+    if (!namespace || !wider?.isListed || wider.viewer.id !== viewer.id) return this.#join(viewer, query);
+    return this.#join(viewer, everywhere).pipe(
+      map((collection) => inNamespace(collection, namespace)),
+      catchError(() => this.#join(viewer, query)),
+    );
+  }
+
   #join(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
     return new Observable((subscriber) => {
       const watch = this.#watchFor(viewer, query);
       watch.subscribers++;
-      this.#idle.get(watch)?.cancel();
+      this.#idle.get(watch)?.unsubscribe();
       this.#idle.delete(watch);
-      subscriber.add(() =>
-        this.#leave(watch, query.labelSelector || query.fieldSelector ? idleMs.selected : idleMs.whole),
-      );
+      subscriber.add(() => this.#leave(watch, this.#idleMsOf(query)));
       const takeOver = (error: unknown): Observable<Collection> => {
         if (
           watch.viewer.id === viewer.id ||
@@ -85,18 +98,7 @@ export class Collections {
   }
 
   #watchFor(viewer: AuthenticatedViewer, query: CollectionQuery): Watch {
-    const { resource, namespace, labelSelector, fieldSelector, asTable = false } = query;
-    const type = typeOf(resource);
-    const key = JSON.stringify([
-      sharedTypes.includes(type) || viewer.id,
-      type,
-      resource.version,
-      namespace,
-      labelSelector,
-      fieldSelector,
-      asTable,
-      query.isPolled,
-    ]);
+    const key = watchKey(viewer, query);
     const known = this.#watches.get(key);
     if (known) return known;
     const latest = new ReplaySubject<Collection>(1);
@@ -105,7 +107,10 @@ export class Collections {
     this.#watches.set(key, watch);
     const onSize = (bytes: number): void => this.#size.hold(watch, bytes / mebibyte);
     watch.upstream = watchCollection(viewer.client, query, { clock: this.#clock, onSize }).subscribe({
-      next: (collection) => latest.next(collection),
+      next: (collection) => {
+        watch.isListed = true;
+        latest.next(collection);
+      },
       error: (error: unknown) => {
         this.#stop(watch);
         latest.error(error);
@@ -114,20 +119,41 @@ export class Collections {
     return watch;
   }
 
+  #idleMsOf({ resource, labelSelector, fieldSelector, asTable, isPolled }: CollectionQuery): number {
+    if (labelSelector || fieldSelector) return shortIdleMs.selected;
+    return asTable || isPolled || !resource.verbs.includes('watch') ? shortIdleMs.costly : this.#idleMs;
+  }
+
   #leave(watch: Watch, keepMs: number): void {
     if (--watch.subscribers > 0 || this.#watches.get(watch.key) !== watch) return;
     this.#idle.set(
       watch,
-      this.#clock.after(keepMs, () => this.#stop(watch)),
+      after(this.#clock, keepMs).subscribe(() => this.#stop(watch)),
     );
   }
 
   #stop(watch: Watch): void {
-    this.#idle.get(watch)?.cancel();
+    this.#idle.get(watch)?.unsubscribe();
     this.#idle.delete(watch);
     this.#watches.delete(watch.key);
     watch.upstream.unsubscribe();
     this.#count.release(watch);
     this.#size.release(watch);
   }
+}
+
+function watchKey(viewer: AuthenticatedViewer, query: CollectionQuery): string {
+  const { resource, namespace, labelSelector, fieldSelector, asTable = false, isPolled } = query;
+  const type = typeOf(resource);
+  const owner = sharedTypes.includes(type) || viewer.id;
+  return JSON.stringify([
+    owner,
+    type,
+    resource.version,
+    namespace,
+    labelSelector,
+    fieldSelector,
+    asTable,
+    isPolled,
+  ]);
 }

@@ -24,6 +24,8 @@ export const defaultLimits = {
   results: { unit: 'MiB of page content', user: 32, server: 256 },
   /** Applies to subscriptions and, separately, to permission checks. */
   rate: { burst: 2000, refillMs: 10 },
+  /** How long an unused watch of a whole collection stays open, unless its quota is needed. */
+  idleMs: 60 * 60_000,
 };
 
 export type Limits = typeof defaultLimits;

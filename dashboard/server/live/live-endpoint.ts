@@ -22,9 +22,10 @@ import type { AuthenticatedViewer } from '../authenticator.ts';
 import { fieldsIn, invalid, optionalCount } from '../request-fields.ts';
 import type { SocketEndpoint, Upgrade } from '../upgrade.ts';
 import { Collections } from './collections.ts';
-import { type Limits, mebibyte, Quota, rateLimiter, tenantOf } from './limits.ts';
+import { defaultLimits, type Limits, mebibyte, Quota, rateLimiter, tenantOf } from './limits.ts';
 import { recheckMs } from './list-permissions.ts';
 import { Outbox } from './outbox.ts';
+import { preload } from './preload.ts';
 import { readQuery } from './read-query.ts';
 import type { ViewContext } from './sources.ts';
 import { viewOf } from './views.ts';
@@ -54,7 +55,8 @@ export class LiveEndpoint implements SocketEndpoint {
     handleProtocols: () => liveProtocol,
   });
 
-  constructor(clock: Clock, limits: Limits) {
+  constructor(clock: Clock, overrides: Partial<Limits> = {}) {
+    const limits = { ...defaultLimits, ...overrides };
     this.#shared = {
       clock,
       collections: new Collections(clock, limits),
@@ -75,6 +77,10 @@ export class LiveEndpoint implements SocketEndpoint {
       browser.on('error', () => browser.terminate()).once('close', () => this.#sockets.delete(browser));
       serveTab(browser, { ...this.#shared, viewer });
     });
+  }
+
+  async preload(viewer: AuthenticatedViewer, signal: AbortSignal): Promise<void> {
+    await preload({ ...this.#shared, viewer }, signal);
   }
 
   close(): void {

@@ -14,11 +14,21 @@ import {
   switchMap,
   throttle,
 } from 'rxjs';
-import { healthOf, type Related, relatedIn, relatedKindsOf } from '../../../api/kinds/health/health.ts';
+import {
+  type Health,
+  healthOf,
+  type Related,
+  relatedIn,
+  relatedKindsOf,
+} from '../../../api/kinds/health/health.ts';
+import { isKind } from '../../../api/kinds/health/related.ts';
+import { Task } from '../../../api/kinds/resources.ts';
+import { taskHealth } from '../../../api/kinds/tasks/task-health.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { groupBy } from '../../../lib/group-by.ts';
+import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { after } from '../../../operations/watch/streams.ts';
 import { withoutProgramText } from '../../../operations/why/redaction.ts';
 import { runTypes, typeOf } from '../../protocol/kinds.ts';
@@ -102,19 +112,36 @@ export function surroundingsOf({ readable, refused }: Sources, nowMs: number): S
   const createdMs = ({ metadata }: AnyObject): number => Date.parse(metadata.creationTimestamp ?? '');
   return {
     healthOf(object) {
+      if (isKind(object, Task)) return cachedTaskHealth(object, nowMs);
       // With an incomplete index, objects that the viewer may not see would count as missing.
       const isComplete = !relatedKindsOf(object).some((kind) => refused.has(typeOf(kind)));
       const health = healthOf(
         object,
         isComplete ? (related ??= relatedIn(objectsOf(readable), nowMs)) : { nowMs },
       );
-      return health && { ...health, message: withoutProgramText(health.message) };
+      return health && redacted(health);
     },
     lastRunOf({ metadata }) {
       runs ??= groupBy(objectsOf(readable), (run) => controllerOf(run)?.uid);
       return runs.get(metadata.uid)?.reduce((last, run) => (createdMs(run) < createdMs(last) ? last : run));
     },
   };
+}
+
+function redacted(health: Health): Health {
+  return { ...health, message: withoutProgramText(health.message) };
+}
+
+const taskHealths = new WeakMap<Task, { health: Health; untilMs: number }>();
+
+/** Each change recomputes a list of thousands of tasks, of which only a few are new objects. */
+function cachedTaskHealth(task: Task, nowMs: number): Health {
+  const known = taskHealths.get(task);
+  if (known && nowMs < known.untilMs) return known.health;
+  const deadline = new NextDeadline(nowMs);
+  const health = redacted(taskHealth(task, deadline));
+  taskHealths.set(task, { health, untilMs: deadline.ms ?? Number.POSITIVE_INFINITY });
+  return health;
 }
 
 const pauseMs = { least: 100, most: 500 };
@@ -128,7 +155,7 @@ export function computed<T, Result>(
 ): OperatorFunction<T, Result> {
   return (inputs) => {
     let costMs = 0;
-    const pause = () => after(clock, Math.min(pauseMs.most, Math.max(pauseMs.least, 10 * costMs)));
+    const pause = () => after(clock, Math.min(pauseMs.most, Math.max(pauseMs.least, 5 * costMs)));
     return combineLatest([inputs, after(clock, tickMs).pipe(repeat(), startWith(undefined))]).pipe(
       throttle(pause, { leading: true, trailing: true }),
       map(([input]) => {

@@ -4,7 +4,7 @@
  *
  *   GET  /kinds                  the kinds that the cluster serves
  *   GET  /object/yaml            {yaml, editable}: the whole object, and the part that users write
- *   GET  /object/versions        its history
+ *   GET  /object/versions        its history; with brief=true, only the last few versions
  *   GET  /object/diagnosis       the answer of `gantry why`
  *   GET  /object/secret?key=…    one value of a Secret; no other route returns these
  *   POST /object/edit            EditRequest → EditReview
@@ -24,7 +24,7 @@ import { type Authenticator, keyOf } from '../authenticator.ts';
 import { fieldsIn, optionalText, requiredText } from '../request-fields.ts';
 import type { Viewer } from '../viewer.ts';
 import { editablePart, shownObject } from './shown-object.ts';
-import { recentVersions } from './versions.ts';
+import { recentVersions, versionCounts } from './versions.ts';
 
 export const editPath = '/object/edit';
 /** An edit contains the object twice, and YAML is longer than the stored JSON. */
@@ -47,7 +47,9 @@ export function serveObjectRoutes(server: HttpServer, authenticator: Authenticat
     const object = shownObject(await client.get(resource, key));
     return { yaml: toYaml(object), editable: toYaml(editablePart(object)) };
   });
-  serve('/object/versions', ({ client }, located) => recentVersions(client, located));
+  serve('/object/versions', ({ client }, located, fields) =>
+    recentVersions(client, located, versionCounts[fields['brief'] === 'true' ? 'brief' : 'full']),
+  );
   serve(
     '/object/diagnosis',
     ({ client, kinds }, { resource, key: { name, namespace } }): Promise<Diagnosis> => {

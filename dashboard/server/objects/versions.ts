@@ -8,13 +8,18 @@ import type { ObjectVersion } from '../../protocol/http.ts';
 import { imagesOf } from '../../protocol/workloads.ts';
 import { isSecret, objectDiff, shownObject } from './shown-object.ts';
 
-const maxVersions = 20;
+/** A workload's page shows only the last few versions, and each diff takes milliseconds. */
+export const versionCounts = { brief: 3, full: 20 };
 
 /** Returns the versions, newest first. */
-export async function recentVersions(client: Client, located: Located): Promise<ObjectVersion[]> {
+export async function recentVersions(
+  client: Client,
+  located: Located,
+  count: number,
+): Promise<ObjectVersion[]> {
   const versions: Version[] = [];
-  for await (const version of versionsOf(client, located)) if (versions.push(version) > maxVersions) break;
-  return versions.slice(0, maxVersions).flatMap(({ object, edit, revision }, at) => {
+  for await (const version of versionsOf(client, located)) if (versions.push(version) > count) break;
+  return versions.slice(0, count).flatMap(({ object, edit, revision }, at) => {
     const previous = versions[at + 1];
     if (!object && !previous?.object) return [];
     return {

@@ -9,19 +9,22 @@ import { RelativeTime } from '../ui/time.tsx';
 import type { ViewProps } from './kind-view.ts';
 
 interface VersionsProps extends Pick<ViewProps, 'address' | 'on'>, Partial<Pick<ViewProps, 'object'>> {
-  limit?: number;
+  isBrief?: boolean;
 }
 
-export function Versions({ address, on, object, limit }: VersionsProps) {
+export function Versions({ address, on, object, isBrief }: VersionsProps) {
   const version = object?.metadata.generation ?? object?.metadata.resourceVersion;
-  const versions = useFetched<ObjectVersion[]>(withQuery('/object/versions', address), { version });
+  const versions = useFetched<ObjectVersion[]>(
+    withQuery('/object/versions', { ...address, brief: isBrief ? 'true' : undefined }),
+    { version },
+  );
   return (
-    <Card title={limit ? 'Recent versions' : 'Versions'}>
+    <Card title={isBrief ? 'Recent versions' : 'Versions'}>
       {versions.data?.length === 0 && <Empty title="No versions are recorded" />}
       <Loaded of={versions}>
         {(all) => (
           <ol class="items">
-            {all.slice(0, limit).map(({ revision, generation, time, by, summary, images, diff }, at) => (
+            {all.map(({ revision, generation, time, by, summary, images, diff }, at) => (
               <li key={revision ?? time}>
                 <div class="row">
                   {revision && <strong>{generation ? `v${generation}` : `Revision ${revision}`}</strong>}

@@ -47,7 +47,7 @@ export const workloadView: KindView = {
       <Rollout {...props} />
       <TasksCard namespace={props.address.namespace} labelSelector={taskSelectorOf(props.object)} />
       <Containers of={templateOf(props.object)} namespace={props.address.namespace} />
-      {!progressOf(props.object).isBatch && <Versions {...props} limit={3} />}
+      {!progressOf(props.object).isBatch && <Versions {...props} isBrief />}
     </>
   ),
   Actions,

@@ -1,13 +1,19 @@
 /** Tests the subscriptions at `/live` against an in-process API server. */
 import { once } from 'node:events';
+import { firstValueFrom } from 'rxjs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding } from '../../../api/kinds/resources.ts';
+import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding, Task } from '../../../api/kinds/resources.ts';
+import { unprocessedGraceMs } from '../../../api/meta/health.ts';
 import type { Kind } from '../../../dashboard/protocol/kinds.ts';
 import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
+import type { AuthenticatedViewer } from '../../../dashboard/server/authenticator.ts';
 import { KindCatalog } from '../../../dashboard/server/kind-catalog.ts';
+import { Collections } from '../../../dashboard/server/live/collections.ts';
 import { defaultLimits, type Limits } from '../../../dashboard/server/live/limits.ts';
 import { recheckMs } from '../../../dashboard/server/live/list-permissions.ts';
 import { Outbox } from '../../../dashboard/server/live/outbox.ts';
+import { preload } from '../../../dashboard/server/live/preload.ts';
+import { viewOf } from '../../../dashboard/server/live/views.ts';
 import { ServedDashboard } from './served-dashboard.ts';
 
 let served: ServedDashboard;
@@ -89,6 +95,45 @@ test('a user of another namespace receives nothing, even from a watch that is al
   await (await served.subscribe({ view: 'problems', namespace: 'team-b' }, 'ben')).becomes({
     result: { problems: [] },
   });
+});
+
+test('a page of one namespace uses the watch of all namespaces, and shows only its own objects', async () => {
+  await restartWith({ watches: { ...defaultLimits.watches, login: 1 } });
+  await createJob('kube-system', 'other');
+  await (await served.subscribe(jobsIn())).becomes(rows('other'));
+  const pages = [
+    await served.subscribe(jobsIn('default')),
+    await served.subscribe(jobsIn('default'), 'anna'),
+  ];
+  for (const page of pages) await page.becomes(rows());
+  await createJob('default', 'own');
+  for (const page of pages) await page.becomes(rows('own'));
+});
+
+test("a task's health changes with time alone", async () => {
+  await served.cluster.client.create(Task, {
+    metadata: { namespace: 'default', name: 'waiting' },
+    spec: { schedulerName: 'absent', containers: [{ name: 'main', image: 'a' }] },
+  });
+  const tasks = await served.subscribe({ view: 'list', types: ['tasks'] });
+  await tasks.becomes({ result: { states: { Progressing: 1 } } });
+  await served.cluster.clock.advance(unprocessedGraceMs + 10_000);
+  const later = await served.subscribe({ view: 'list', types: ['tasks'] });
+  await later.becomes({ result: { states: { Unavailable: 1 } } });
+});
+
+test('after preloading, the overview lists nothing again', async () => {
+  const { client, clock } = served.cluster;
+  const viewer = { id: 'admin', client, kinds: new KindCatalog(client, clock) } as AuthenticatedViewer;
+  const context = { viewer, clock, collections: new Collections(clock, defaultLimits) };
+  const lists = vi.spyOn(client, 'stream');
+  await preload(context, new AbortController().signal);
+  expect(lists).toHaveBeenCalled();
+  lists.mockClear();
+  for (const namespace of [undefined, 'team-a'])
+    await firstValueFrom(viewOf({ view: 'problems', namespace }, context));
+  expect(lists).not.toHaveBeenCalled();
+  context.collections.close();
 });
 
 test('a revoked permission ends the updates of that user only, and a new one resumes them', async () => {

@@ -7,6 +7,7 @@ import { type HttpServer, listenOn } from '../../../client/transport/http-server
 import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { liveProtocol, type ServerMessage } from '../../../dashboard/protocol/live.ts';
 import type { Limits } from '../../../dashboard/server/live/limits.ts';
+import { LiveEndpoint } from '../../../dashboard/server/live/live-endpoint.ts';
 import { dashboardServer } from '../../../dashboard/server/routes.ts';
 import { createViewer } from '../../../dashboard/server/viewer.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -34,7 +35,7 @@ export function dashboardOn(
   return dashboardServer({
     authenticator: { originOf: () => origin, requireKey: () => {}, viewerOf },
     files: '',
-    limits,
+    live: new LiveEndpoint(lifetime.clock, limits),
     ...lifetime,
   });
 }

@@ -1,0 +1,26 @@
+/** Computes the overview before a browser asks for it. Its watches then stay open, and most pages use them. */
+import { catchError, EMPTY, lastValueFrom, merge, take, takeUntil } from 'rxjs';
+import { aborted, after } from '../../../operations/watch/streams.ts';
+import type { LiveQuery } from '../../protocol/live.ts';
+import type { ViewContext } from './sources.ts';
+import { viewOf } from './views.ts';
+
+const queries: LiveQuery[] = [
+  { view: 'problems' },
+  { view: 'list', types: ['tasks'] },
+  { view: 'list', types: ['namespaces'] },
+];
+/** Lists that take longer continue in the background. */
+const maxWaitMs = 5000;
+
+/** Never rejects: a page repeats a query that failed, and shows the error. */
+export function preload(context: ViewContext, signal: AbortSignal): Promise<unknown> {
+  const results = queries.map((query) =>
+    viewOf(query, context).pipe(
+      take(1),
+      catchError(() => EMPTY),
+    ),
+  );
+  const end = merge(after(context.clock, maxWaitMs), aborted(signal));
+  return lastValueFrom(merge(...results).pipe(takeUntil(end)), { defaultValue: undefined });
+}
