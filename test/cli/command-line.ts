@@ -111,7 +111,7 @@ function withLogs(client: Client, logs: Logs): Client {
       : oneChunk(logs.get(`${task}/${container}`) ?? '');
   };
   return new Proxy(client, {
-    get: (target, name: keyof Client) => (name === 'stream' ? stream : target[name].bind(target)),
+    get: (target, name: keyof Client) => (name === 'stream' ? stream : target[name]?.bind(target)),
   });
 }
 

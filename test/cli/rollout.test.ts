@@ -133,7 +133,7 @@ test('following a job resumes when the API server is available again', async () 
   let refusals = 12;
   const refuse = (): Promise<never> => Promise.reject(new ApiError('ServiceUnavailable', 'it restarts'));
   const restarting = new Proxy(client, {
-    get: (target, name: keyof Client) => (refusals-- > 0 ? refuse : target[name].bind(target)),
+    get: (target, name: keyof Client) => (refusals-- > 0 ? refuse : target[name]?.bind(target)),
   });
   let told = '';
   const io = { out: (text: string) => (told += text), err: () => {}, isTerminal: false, colours: false };

@@ -189,7 +189,7 @@ async function killedRepeatedly(command: (context: RotationContext) => Promise<n
       return object as never;
     };
     const client = new Proxy(plane.client, {
-      get: (target, name: keyof Client) => (name === 'patch' ? patch : target[name].bind(target)),
+      get: (target, name: keyof Client) => (name === 'patch' ? patch : target[name]?.bind(target)),
     });
     const code = await command(context({ client })).catch((error: Error) => {
       if (error.message !== 'killed') throw error;

@@ -124,7 +124,11 @@ test("a task's health changes with time alone", async () => {
 
 test('after preloading, the overview lists nothing again', async () => {
   const { client, clock } = served.cluster;
-  const viewer = { id: 'admin', client, kinds: new KindCatalog(client, clock) } as AuthenticatedViewer;
+  const viewer = {
+    id: 'admin',
+    client,
+    kinds: new KindCatalog(client, clock),
+  } as unknown as AuthenticatedViewer;
   const context = { viewer, clock, collections: new Collections(clock, defaultLimits) };
   const lists = vi.spyOn(client, 'stream');
   await preload(context, new AbortController().signal);

@@ -30,7 +30,7 @@ function processes() {
   const client = new Proxy<Client>(cluster.client, {
     get: (target, name: keyof Client) => {
       if (name === 'raw') asked++;
-      return target[name].bind(target);
+      return target[name]?.bind(target);
     },
   });
   return { clock, file, next: () => new Discovery(client, clock, file), asked: () => asked };

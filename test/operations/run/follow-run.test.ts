@@ -63,7 +63,7 @@ function follow(log: (query: URLSearchParams) => AsyncIterable<Buffer> = async f
     return query.get('stream') === 'Stdout' ? log(query) : (async function* () {})();
   };
   const client = new Proxy<Client>(cluster.client, {
-    get: (target, name: keyof Client) => (name === 'stream' ? stream : target[name].bind(target)),
+    get: (target, name: keyof Client) => (name === 'stream' ? stream : target[name]?.bind(target)),
   });
   const seen = { events: [] as RunEvent[], output: '' };
   const outcome = followRun({ client, clock: cluster.clock, signal: new AbortController().signal }, job, {

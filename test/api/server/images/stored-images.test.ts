@@ -143,7 +143,7 @@ it("a prune keeps a version in a job's history, and one that is tagged while it 
     return editor.raw(path, options);
   };
   const racing = new Proxy(editor, {
-    get: (target, name: keyof Client) => (name === 'raw' ? raw : target[name].bind(target)),
+    get: (target, name: keyof Client) => (name === 'raw' ? raw : target[name]?.bind(target)),
   });
   const { signal } = new AbortController();
   expect(await pruneStoredImages({ client: racing, namespace, signal })).toEqual([`pruned@${digestOf('8')}`]);
