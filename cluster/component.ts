@@ -58,6 +58,8 @@ export function processOf(
       // it runs, and forking is slower the more memory the process uses.
       `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
       `--max-old-space-size=${memoryMb}`,
+      // By default, V8 lets a heap with a high limit grow to four times its live size between collections.
+      '--heap-growing-percent=50',
       // Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default.
       ...(name === 'apiserver' ? [] : ['--use-openssl-ca']),
       join(dist, entry),
