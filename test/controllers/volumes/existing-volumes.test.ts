@@ -58,8 +58,10 @@ describe('a claim that binds immediately', () => {
   });
 
   it('keeps its first choice if the controller is killed between its two writes', async () => {
-    await cluster.plane.stopControllers();
     await createVolume('large', { capacity: { storage: '9Gi' } });
+    // Otherwise the first write can conflict with this status, which would use up the fault.
+    await cluster.until(async () => (await cluster.volumes())[0]?.status.phase === 'Available');
+    await cluster.plane.stopControllers();
     const faulty = new FaultyClient(cluster.plane.controllersClient());
     faulty.inject({ verb: 'update', kind: 'PersistentVolume', fault: 'crashAfter' });
     cluster.startControllers(() => faulty.client);
