@@ -328,12 +328,9 @@ function withDeadline(
         ),
       ),
     );
-    const handled = handle();
-    handled.then(resolve, reject);
-    handled.then(
-      () => deadline.cancel(),
-      () => deadline.cancel(),
-    );
+    handle()
+      .then(resolve, reject)
+      .finally(() => deadline.cancel());
   });
 }
 

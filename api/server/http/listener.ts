@@ -3,7 +3,7 @@
  * each request to `handle` and writes the response as fast as the client reads it.
  */
 
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
@@ -18,6 +18,7 @@ import { clientCertificateProblem, peerValidity } from './client-certificate.ts'
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
+import { inGroups } from './request-groups.ts';
 import { ResponseWriter } from './response-writer.ts';
 import { extractProtocolToken } from './token-protocol.ts';
 import { type StreamLimits, UpgradeHandler } from './upgrade.ts';
@@ -69,8 +70,6 @@ type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 const maxConnections = 20_000;
 /** The number of connections that may wait to be accepted. Node's default of 511 overflows in a failover. */
 const backlog = 4096;
-/** How many waiting connections the server accepts before it starts the next group of requests. */
-const acceptsPerGroup = 8;
 /**
  * The groups (certificate Organization values) of administrators, nodes and control plane components. When
  * the server reaches its connection limit, it closes some connections. It never closes the connection of a
@@ -197,33 +196,6 @@ function createServer(
   };
   server.on('request', inGroups(server, serve));
   return server;
-}
-
-/**
- * Starts all requests that arrive in one turn of the event loop together, at its end. They then take each step of
- * the pipeline one after another, while that step's code is in the CPU's caches (design 0092). By then a small
- * body has also arrived, and needs no timer and no stream.
- */
-function inGroups(server: Server, serve: RequestListener): RequestListener {
-  let waiting: Parameters<RequestListener>[] = [];
-  let hasAccepted = false;
-  server.on('connection', () => {
-    hasAccepted = true;
-  });
-  const serveAll = (turnsWaited = 0): void => {
-    // Node.js accepts one connection per turn, so the long turns of a busy server would lock out new clients.
-    if (hasAccepted && turnsWaited < acceptsPerGroup) {
-      hasAccepted = false;
-      setImmediate(() => serveAll(turnsWaited + 1));
-      return;
-    }
-    const group = waiting;
-    waiting = [];
-    for (const [raw, response] of group) serve(raw, response);
-  };
-  return (raw, response) => {
-    if (waiting.push([raw, response]) === 1) setImmediate(serveAll);
-  };
 }
 
 async function answer(handle: Handle, raw: IncomingMessage, writer: ResponseWriter): Promise<void> {

@@ -46,7 +46,7 @@ export function startObject(kind: AnyKind, draft: AnyObject): void {
     'managedFields',
     'selfLink',
   ]) {
-    if (field in metadata) delete (metadata as unknown as Record<string, unknown>)[field];
+    delete (metadata as unknown as Record<string, unknown>)[field];
   }
   if (kind.statusSubresource) delete draft.status;
 }

@@ -1,0 +1,35 @@
+/** The listener serves requests in groups, and accepts connections in between. */
+import { EventEmitter } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { inGroups } from '../../../../api/server/http/request-groups.ts';
+
+function listener() {
+  const server = new EventEmitter();
+  const served: unknown[] = [];
+  const onRequest = inGroups(server, ({ url }) => served.push(url));
+  server.on('request', onRequest);
+  return { server, served };
+}
+
+it('serves the requests of one turn at its end, in order and once', async () => {
+  const { server, served } = listener();
+  for (const url of ['/a', '/b']) server.emit('request', { url });
+  expect(served).toEqual([]);
+  await nextTurn();
+  expect(served).toEqual(['/a', '/b']);
+  server.emit('request', { url: '/c' });
+  await nextTurn();
+  expect(served).toEqual(['/a', '/b', '/c']);
+});
+
+it('delays a request by eight turns if connections keep arriving', async () => {
+  const { server, served } = listener();
+  server.emit('request', { url: '/a' });
+  let turns = 0;
+  for (; served.length === 0 && turns < 100; turns++) {
+    server.emit('connection');
+    await nextTurn();
+  }
+  expect(turns).toBe(9);
+});
