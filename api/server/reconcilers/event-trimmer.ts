@@ -4,7 +4,7 @@
  *
  * Invariant: an Event about an object that exists stays until it expires.
  */
-import { setImmediate } from 'node:timers/promises';
+import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import { names } from '../../kinds/names.ts';
@@ -29,8 +29,6 @@ interface Subject {
 
 const maxOrphanedEvents = 5_000;
 const intervalMs = 30_000;
-/** The number of Events that are examined before requests get a turn. */
-const examinedAtOnce = 1_000;
 /** The number of deletes per transaction. etcd allows 128 operations by default. */
 const removedAtOnce = 100;
 
@@ -46,12 +44,11 @@ async function removeOrphanedEvents(backing: Backing): Promise<void> {
   const events = cache.kind(names.Event);
   if (events.size <= maxOrphanedEvents) return;
   const orphans: { event: CachedObject; namespace: string; rank: number }[] = [];
-  for (const [at, event] of [...events.list()].entries()) {
-    if (at % examinedAtOnce === 0) await setImmediate();
+  await forEachInTurns([...events.list()], (event) => {
     const subject = event.fact(subjectOf);
     if (subject && isDeleted(backing, subject))
       orphans.push({ event, namespace: subject.namespace, rank: subject.isWarning ? 0 : 1 });
-  }
+  });
   orphans.sort((left, right) => left.rank - right.rank || right.event.revision - left.event.revision);
   const excess = beyondFairShare(orphans, maxOrphanedEvents).map(({ event }) => event);
   for (let at = 0; at < excess.length && !cache.isRestoring; at += removedAtOnce) {
@@ -78,6 +75,11 @@ function isDeleted(
 ): boolean {
   const served = kinds.byKind(group, version, kind);
   if (!served?.kind.namespaced) return false;
-  // Another object may have taken the name. Searching its bytes for the uid saves parsing it.
-  return !cache.kind(served.kind).get(`${namespace}/${name}`)?.bytes.includes(uid);
+  const object = cache.kind(served.kind).get(`${namespace}/${name}`);
+  // Another object may have taken the name.
+  return !object || (uid !== '' && object.fact(uidOf) !== uid);
+}
+
+function uidOf({ metadata }: AnyObject): string | undefined {
+  return metadata.uid;
 }
