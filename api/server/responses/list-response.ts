@@ -18,8 +18,8 @@ interface ListFormat {
   item(object: CachedObject): Buffer;
 }
 
-/** The size of the objects in one chunk, before formatting. */
-const chunkBytes = 128 * 1024;
+/** The size of the objects in one chunk, before formatting. The audit log records only lists of one chunk. */
+const chunkBytes = 256 * 1024;
 const comma = Buffer.from(',');
 const listEnd = Buffer.from(']}\n');
 

@@ -46,6 +46,18 @@ it.each([
   expect(parse.mock.calls.length).toBeLessThan(600);
 });
 
+it('a list below 256 KiB is one buffer, which the audit log can record', async () => {
+  const request = {
+    method: 'GET',
+    url: `${root}?limit=200`,
+    headers: {},
+    body: Buffer.alloc(0),
+    user: admin,
+  };
+  const { body } = await server.server.handle({ ...request, signal: new AbortController().signal });
+  expect(Buffer.isBuffer(body)).toBe(true);
+});
+
 it.each([`${root}?`, `${root}?labelSelector=app&`, '/api/v1/configmaps?'])(
   'the pages of %s form one snapshot without reading the store',
   async (path) => {
@@ -70,7 +82,7 @@ it.each([`${root}?`, `${root}?labelSelector=app&`, '/api/v1/configmaps?'])(
   },
 );
 
-it('only agents are told to spread their reconnects, and only in a large cluster', async () => {
+it('the server sends the reconnect period only to agents, and only in a large cluster', async () => {
   const spreadFor = async (group: string): Promise<unknown> => {
     const certificate = { commonName: 'system:node:n1', organizations: [group] };
     const request = { method: 'GET', url: '/livez', headers: {}, body: Buffer.alloc(0), certificate };
