@@ -24,6 +24,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
+import { indexBy } from '../watch/cache-index.ts';
 import { admitExternalAddresses } from './external-ips.ts';
 import { needsNodePortAllocation, withNodePorts } from './node-ports.ts';
 
@@ -95,6 +96,9 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
  */
 const maxAddresses = 2 ** 32;
 
+/** A dual-stack Service has two addresses, in either order of IP families. */
+const servicesByAddress = [0, 1].map((at) => indexBy((service) => service.fact(addressesOf)[at]));
+
 /**
  * Returns a cluster IP that no cached Service uses. The search starts at a random address, so that concurrent
  * API servers rarely choose the same one.
@@ -105,15 +109,13 @@ export function freeAddress({ cache, random }: Call['backend'], range: AddressRa
       'InsufficientStorage',
       'cannot allocate a cluster IP: the cluster has no service range for the requested IP family',
     );
-  const taken = new Set<string>();
-  for (const service of cache.kind(names.Service).list())
-    for (const address of service.fact(addressesOf)) taken.add(address);
+  const services = cache.kind(names.Service);
   // Exclude the network address and the broadcast address of the range.
   const usable = Math.min(Number(range.size) - 2, maxAddresses);
   const start = Math.floor(random.next() * usable);
   for (let step = 0; step < usable; step++) {
     const address = addressText(range.base + 1n + BigInt((start + step) % usable));
-    if (!taken.has(address)) return address;
+    if (servicesByAddress.every((index) => index(services, address).length === 0)) return address;
   }
   throw new ApiError(
     'InsufficientStorage',
