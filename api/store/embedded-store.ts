@@ -7,6 +7,7 @@
  */
 import { chmod } from 'node:fs/promises';
 import { ClassicLevel } from 'classic-level';
+import { ownBuffer } from '../../lib/own-buffer.ts';
 import { ApiError } from '../meta/api-error.ts';
 import { KeyIndex, valueInLog } from './key-index.ts';
 import { type Database, LevelLog, readAheadBytes } from './level-log.ts';
@@ -116,11 +117,8 @@ async function assertFormat(database: Database, directory: string): Promise<void
 /** Returns the form of a key's newest version that stays in memory. */
 function retainedForm(kv: KeyValue, diskOnlyPrefixes: readonly string[]): KeyValue {
   if (diskOnlyPrefixes.some((prefix) => kv.key.startsWith(prefix))) return { ...kv, value: valueInLog };
-  if (kv.value.length * 2 >= kv.value.buffer.byteLength) return kv;
-  // A small value is usually a slice of Node's buffer pool, and would keep a whole 8 KiB block alive.
-  const value = Buffer.allocUnsafeSlow(kv.value.length);
-  kv.value.copy(value);
-  return { ...kv, value };
+  const value = ownBuffer(kv.value);
+  return value === kv.value ? kv : { ...kv, value };
 }
 
 async function recover(database: Database, { diskOnlyPrefixes = [] }: EmbeddedOptions): Promise<Recovered> {

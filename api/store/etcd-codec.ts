@@ -3,6 +3,7 @@
  * numbers.
  */
 import type { IEvent, IKeyValue } from 'etcd3';
+import { ownBuffer } from '../../lib/own-buffer.ts';
 import type { KeyValue, StoreEvent } from './store.ts';
 
 /**
@@ -68,15 +69,4 @@ function endOfPrefix(prefix: Buffer): Buffer {
     return end.subarray(0, at + 1);
   }
   return Buffer.alloc(1);
-}
-
-/**
- * Copies a value out of a much larger buffer. A decoded value is a view into its whole gRPC message, so one
- * long-lived cache entry would otherwise keep a page of thousands of values in memory.
- */
-function ownBuffer(value: Buffer): Buffer {
-  if (value.byteLength * 2 >= value.buffer.byteLength) return value;
-  const own = Buffer.allocUnsafeSlow(value.byteLength);
-  value.copy(own);
-  return own;
 }

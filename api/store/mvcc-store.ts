@@ -107,10 +107,10 @@ export class MvccStore implements Store {
   }
 
   async list(prefix: string, options: ListOptions = {}): Promise<ListResult> {
-    const { revision = this.#revision, limit, after } = options;
+    const { revision = this.#revision, limit, after, keysOnly } = options;
     this.#assertReadable(revision);
     const { versions, count } = this.#index.range(prefix, { revision, limit, after });
-    const items = await this.#values(versions, revision);
+    const items = await this.#values(versions, revision, keysOnly);
     return { revision, items, more: count > items.length, count };
   }
 
@@ -189,10 +189,10 @@ export class MvccStore implements Store {
     if (revision < this.#compactRevision) throw expired(revision, this.#compactRevision);
   }
 
-  async #values(versions: readonly Version[], revision: Revision): Promise<KeyValue[]> {
+  async #values(versions: readonly Version[], revision: Revision, keysOnly = false): Promise<KeyValue[]> {
     // Copy the in-memory values first, and only then read the other values from the on-disk log. That read is
     // asynchronous, and a concurrent write could meanwhile replace the values in memory.
-    const inMemory = versions.map(({ kv }) => (kv?.value === valueInLog ? undefined : kv));
+    const inMemory = versions.map(({ kv }) => (kv?.value === valueInLog && !keysOnly ? undefined : kv));
     const others = versions.filter((_, at) => inMemory[at] === undefined);
     if (others.length === 0) return inMemory as KeyValue[];
     const fromLog = (await this.#log.read(others)).values();

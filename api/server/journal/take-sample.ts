@@ -3,7 +3,7 @@
  * running tasks.
  */
 
-import { setImmediate } from 'node:timers/promises';
+import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { Memo } from '../../../lib/memo.ts';
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -27,8 +27,6 @@ import { type Measured, rounded, type Sample } from './measured-block.ts';
  */
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
-/** The number of tasks that are sampled before requests get a turn. */
-const tasksAtOnce = 1_000;
 /**
  * The maximum number of tasks whose metrics are recorded individually. Tasks beyond this limit are still
  * included in totals, such as the total for their job.
@@ -72,20 +70,19 @@ export async function takeSample(
     if (isConditionTrue(node.status.conditions, 'Ready')) sums.add('cluster', clusterKey, measured);
   }
   let tasks = 0;
-  for (const [at, object] of [...cache.kind(names.Task).list()].entries()) {
-    if ((at + 1) % tasksAtOnce === 0) await setImmediate();
+  await forEachInTurns([...cache.kind(names.Task).list()], (object) => {
     const { node, runningUid, share } = object.fact(readTask);
     const { groups, held, counted } = share;
     for (const [thing, key] of groups) sums.add(thing, key, counted);
     sums.add('cluster', clusterKey, counted);
     if (node !== undefined) sums.add('node', node, counted);
-    if (runningUid === undefined) continue;
+    if (runningUid === undefined) return;
     // Do not add the task's measured usage to the cluster and node totals, because the usage that the node
     // reports already includes it.
     const used = usedOf(usage.get(runningUid));
     for (const [thing, key] of groups) sums.add(thing, key, used);
     if (tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
-  }
+  });
   return sums.samples();
 }
 

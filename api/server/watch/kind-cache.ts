@@ -63,8 +63,8 @@ export class KindCache {
   /** The value of `#changes` at each recent call of `expireEvents`, oldest first. */
   readonly #pastChanges: number[] = [];
   /**
-   * The cache keeps recent watch events in a ring buffer. Events at or before this revision may be missing
-   * from that buffer.
+   * The cache keeps recent watch events in a ring buffer. This is the oldest revision from which a watch can
+   * resume.
    */
   oldestRevision: Revision;
 

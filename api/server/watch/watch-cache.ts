@@ -10,6 +10,7 @@
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { ownBuffer } from '../../../lib/own-buffer.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { KeyValue, Revision, Store, StoreEvent, Watch } from '../../store/store.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -21,7 +22,6 @@ import {
   restoringKey,
   storeKey,
 } from '../objects/keys.ts';
-import { unpooled } from '../objects/object-bytes.ts';
 import { countDrift } from './cache-audit.ts';
 import { expireEventsEveryMs, KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
@@ -379,7 +379,7 @@ export class WatchCache {
     const parsed = parseStoreKey(event.type === 'put' ? event.kv.key : event.key);
     if (parsed.type === 'allocation') {
       if (event.type === 'put')
-        this.#allocations.set(parsed.node, { ...event.kv, value: unpooled(event.kv.value) });
+        this.#allocations.set(parsed.node, { ...event.kv, value: ownBuffer(event.kv.value) });
       else this.#allocations.delete(parsed.node);
     }
     if (parsed.type !== 'object') return;

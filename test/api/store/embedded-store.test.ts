@@ -51,6 +51,8 @@ describe('the embedded store', () => {
     expect(await valueAt('past/a')).not.toBe(await valueAt('past/a'));
     expect(await valueAt('now/a')).toBe(await valueAt('now/a'));
     expect((await valueAt('now/a')).buffer.byteLength).toBe(100);
+    const { items } = await store.list('past/', { keysOnly: true });
+    expect(items.map(({ key, value }) => [key, value.length])).toEqual([['past/a', 0]]);
     await store.close();
   });
 

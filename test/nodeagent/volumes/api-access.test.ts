@@ -6,7 +6,7 @@ import { ApiAccess, apiAccessMounts, hasApiAccess } from '../../../nodeagent/vol
 import { record, task } from '../../kit/nodeagent-objects.ts';
 
 const own = record(task({ spec: { serviceAccountName: 'robot' } }));
-const wish = { expirationSeconds: 1000 };
+const tokenRequest = { expirationSeconds: 1000 };
 
 let asked: { path: string; options: { body?: unknown } }[] = [];
 let isDown = false;
@@ -27,11 +27,11 @@ beforeEach(() => {
 
 describe('a service account token', () => {
   it('is requested once, bound to the task, and renewed after 80% of its lifetime', async () => {
-    expect(await access.token(own, wish)).toBe('token 1');
+    expect(await access.token(own, tokenRequest)).toBe('token 1');
     await clock.advance(799_000);
-    expect(await access.token(own, wish)).toBe('token 1');
+    expect(await access.token(own, tokenRequest)).toBe('token 1');
     await clock.advance(2_000);
-    expect(await access.token(own, wish)).toBe('token 2');
+    expect(await access.token(own, tokenRequest)).toBe('token 2');
     const { namespace, name, uid } = own.task.metadata;
     expect(asked[0]?.path).toBe(`/api/v1/namespaces/${namespace}/serviceaccounts/robot/token`);
     expect(asked[0]?.options.body).toMatchObject({
@@ -40,8 +40,8 @@ describe('a service account token', () => {
   });
 
   it('leaves the cache with its task', async () => {
-    await access.token(own, wish);
-    await access.token({ ...own, uid: 'another' }, wish);
+    await access.token(own, tokenRequest);
+    await access.token({ ...own, uid: 'another' }, tokenRequest);
     access.forget(own.uid);
     await access.renewTokens();
     expect(asked).toHaveLength(3);
@@ -50,18 +50,18 @@ describe('a service account token', () => {
   it('differs for each audience and task', async () => {
     const other = { ...own, uid: 'another' };
     const tokens = [
-      await access.token(own, wish),
-      await access.token(own, { ...wish, audience: 'vault' }),
-      await access.token(other, wish),
+      await access.token(own, tokenRequest),
+      await access.token(own, { ...tokenRequest, audience: 'vault' }),
+      await access.token(other, tokenRequest),
     ];
     expect(new Set(tokens).size).toBe(3);
   });
 
   it('is requested again after a failed request', async () => {
     isDown = true;
-    await expect(access.token(own, wish)).rejects.toThrow('nobody answers');
+    await expect(access.token(own, tokenRequest)).rejects.toThrow('nobody answers');
     isDown = false;
-    expect(await access.token(own, wish)).toBe('token 2');
+    expect(await access.token(own, tokenRequest)).toBe('token 2');
   });
 });
 

@@ -1,8 +1,9 @@
 /** Object history: which earlier versions the server records, who may read them, and how they are trimmed. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { versionPrefix } from '../../../../api/server/objects/keys.ts';
 import { removeOldRuns, removeOldVersions } from '../../../../api/server/reconcilers/history-trimmer.ts';
 import { fitTransaction } from '../../../../api/server/transactions/fit-transaction.ts';
+import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from '../test-server.ts';
 
 let server: TestServer;
@@ -133,4 +134,20 @@ it('only jobs that finished and were deleted count against the limit of runs, in
   expect(await versionsOf(`${quiet}/oldest`)).toHaveLength(2);
   for (const [name, count] of Object.entries({ 'not-finished-1': 2, reused: 1, old: 0, new: 2, newest: 2 }))
     expect((await versionsOf(`${jobs}/${name}`)) ?? [], name).toHaveLength(count);
+});
+
+it('the next pass removes the rest of a run whose removal was interrupted', async () => {
+  const store = openMemoryStore();
+  onTestFinished(() => store.close());
+  const transact = store.transact.bind(store);
+  const keysOf = (run: string): string[] =>
+    ['0', '7', 'finished-9'].map((end) => `${versionPrefix}gantry.dev/jobs/${run}/uid-${end}`);
+  for (const key of ['quiet/a', ...Array.from({ length: 50 }, (_, at) => `busy/${at}`)].flatMap(keysOf))
+    await transact({ compares: [], operations: [{ type: 'put', key, value: Buffer.alloc(1) }] });
+  // The first transaction deletes 100 keys, and so ends within a run.
+  vi.spyOn(store, 'transact').mockImplementationOnce(transact).mockRejectedValueOnce(new Error('killed'));
+  await expect(removeOldRuns(store, 2)).rejects.toThrow('killed');
+  await removeOldRuns(store, 2);
+  const { items } = await store.list(versionPrefix);
+  expect(items.map(({ key }) => key)).toEqual(['busy/49', 'quiet/a'].flatMap(keysOf));
 });
