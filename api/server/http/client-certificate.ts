@@ -14,7 +14,8 @@ export function peerValidity(socket: TLSSocket): Validity {
  * sent none.
  */
 export function clientCertificateProblem(socket: TLSSocket): string | undefined {
-  const { CN } = socket.authorized ? {} : (socket.getPeerCertificate().subject ?? {});
+  // `getPeerCertificate` returns null once the connection has closed.
+  const { CN } = socket.authorized ? {} : (socket.getPeerCertificate()?.subject ?? {});
   if (CN === undefined) return undefined;
   const { fromMs, untilMs } = peerValidity(socket);
   const subjectText = `the certificate of ${CN}`;

@@ -108,6 +108,14 @@ async function call(path: string, options: Options = {}): Promise<{ status: numb
   return { status: response.statusCode ?? 0, text };
 }
 
+it('survives an anonymous request whose connection closes before the request is handled', async () => {
+  const socket = connect({ host: '127.0.0.1', port, ca: ca.certPem }).on('error', () => {});
+  // The malformed second request makes Node.js destroy the connection at once.
+  socket.write(`GET ${configMaps} HTTP/1.1\r\nHost: localhost\r\n\r\nnot HTTP\r\n\r\n`);
+  await new Promise((resolve) => socket.resume().once('close', resolve));
+  expect((await call(configMaps, { identity: admin })).status).toBe(200);
+});
+
 describe('authentication', () => {
   it('accepts a certificate signed by the cluster CA', async () => {
     expect((await call('/api/v1/nodes', { identity: admin })).status).toBe(200);
