@@ -5,6 +5,8 @@
  * An object is mostly used just after it was written, so small caches keep its parsed and converted forms for a
  * while (design 0092). They never change a result, and are therefore safe as module-level variables.
  */
+
+import { ownBuffer } from '../../../lib/own-buffer.ts';
 import { SizedCache } from '../../../lib/sized-cache.ts';
 import type { AnyKind, View } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -18,7 +20,6 @@ import {
   encodeAtRevision,
   replaceRevision,
   storedForm,
-  unpooled,
   withRevision,
 } from './object-bytes.ts';
 
@@ -59,7 +60,8 @@ const noMetas: readonly SelectableMeta[] = [];
 export function encodeWrite(kind: EncodedKind | AnyKind, object: AnyObject, current?: CachedObject): Buffer {
   const stored = storedForm(kind, object, current && (() => current.parse()));
   const value = Buffer.from(JSON.stringify(stored));
-  const kinds = current?.kinds ?? ('schema' in kind ? [kind] : []);
+  // Each version of a custom kind has its own defaults, so the stored form does not show its selectable fields.
+  const kinds = kind.storageVersion === undefined ? (current?.kinds ?? ('schema' in kind ? [kind] : [])) : [];
   pendingWrites.set(keyOf(stored), { value, object: stored, kinds }, value.length);
   return value;
 }
@@ -129,7 +131,7 @@ export class CachedObject {
   keptInVersion(kind: AnyKind): CachedObject {
     const { view } = kind;
     if (!view || recentlyShown.get(this)?.view === view) return this.inVersion(kind);
-    const shown = new CachedObject(this.key, this.revision, unpooled(this.#shownBy(view).bytes));
+    const shown = new CachedObject(this.key, this.revision, ownBuffer(this.#shownBy(view).bytes));
     recentlyShown.set(this, { view, shown }, shown.bytes.length);
     return shown;
   }

@@ -1,4 +1,5 @@
 /** Divides a storage budget fairly among namespaces: for object history, the timeline and Events. */
+import { groupBy } from '../../../lib/group-by.ts';
 
 /**
  * Returns the highest per-namespace size limit at which all namespaces together fit in `budget` (max-min
@@ -18,13 +19,7 @@ export function fairShare(sizes: Iterable<number>, budget: number): number {
 
 /** Returns the items to drop so that at most `maxCount` remain. Each namespace keeps its first items. */
 export function beyondFairShare<T extends { namespace: string }>(items: readonly T[], maxCount: number): T[] {
-  const byNamespace = new Map<string, T[]>();
-  for (const item of items) {
-    const known = byNamespace.get(item.namespace);
-    if (known) known.push(item);
-    else byNamespace.set(item.namespace, [item]);
-  }
-  const lists = [...byNamespace.values()];
+  const lists = [...groupBy(items, ({ namespace }) => namespace).values()];
   const share = fairShare(
     lists.map(({ length }) => length),
     maxCount,

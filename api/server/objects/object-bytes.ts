@@ -45,11 +45,6 @@ export function encodeAtRevision(object: AnyObject, revision: Revision): Buffer 
   return Buffer.from(JSON.stringify(inFieldOrder(object, String(revision))));
 }
 
-/** Copies bytes out of Node's shared buffer pool, so that they can be kept. */
-export function unpooled(bytes: Buffer): Buffer {
-  return splice(bytes, { at: 0, remove: 0, insert: '' });
-}
-
 /**
  * Inserts the resourceVersion into an object's stored JSON. The returned buffer does not come from Node's
  * shared buffer pool, where one small, long-lived buffer would keep a whole 8 KiB block in memory.

@@ -346,3 +346,14 @@ describe('versions of a custom kind', () => {
     ]);
   });
 });
+
+it("a field selector sees its version's defaults after a write through another version", async () => {
+  const second = { ...cronTabVersion('v2'), storage: false };
+  second.schema.openAPIV3Schema.properties.spec.properties.color.default = 'red';
+  await define(server, cronTabDefinition({}, { versions: [cronTabVersion(), second] }));
+  const red = `${cronTabs.replace('/v1/', '/v2/')}?fieldSelector=spec.color%3Dred`;
+  await server.post(cronTabs, cronTab('a'));
+  expect((await server.get(red)).body.items).toHaveLength(1);
+  expect((await server.mergePatch(`${cronTabs}/a`, { spec: { replicas: 2 } })).status).toBe(200);
+  expect((await server.get(red)).body.items).toHaveLength(1);
+});
