@@ -14,7 +14,7 @@ export interface Editor {
 }
 
 /** Returns the time and author of a change. The author is the user and the command, such as `jane, apply`. */
-export function authorOf({ time, user, manager = '' }: Edit): Editor {
+export function authorOf({ time, user, manager = '' }: Omit<Edit, 'revision'>): Editor {
   const by = user.startsWith('system:gantry-') ? [clusterItself] : [user, commandOf(manager)];
   return { time, by: by.filter((name) => name !== '').join(', ') };
 }

@@ -4,13 +4,14 @@
  */
 import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
 import { parseTargets } from '../objects/target.ts';
 import { authorOf, changeText } from './change-summary.ts';
 import { journalOf } from './journal.ts';
-import { versionsOf } from './object-history.ts';
-import type { Version } from './recorded-versions.ts';
+import { recordedVersions, type Version } from './recorded-versions.ts';
 
 export interface TimelineQuery {
   /**
@@ -121,41 +122,46 @@ async function selectionOf(args: readonly string[], { discovery }: ClusterAccess
 }
 
 /**
- * For each journal entry that records a user's write, describes what changed and who changed it. The details
- * come from the object's version history.
+ * Describes the writes to the most recently changed objects, from their version history. An object that was only
+ * created or deleted costs no request, because its journal entries say everything.
  */
 async function changesOf(
   entries: readonly JournalEntry[],
   access: ClusterAccess,
 ): Promise<Map<JournalEntry, string>> {
   const texts = new Map<JournalEntry, string>();
-  const changed = entries.filter(({ user }) => user !== undefined);
-  const objects = new Map<string, JournalEntry[]>();
-  for (const entry of changed) {
-    const id = `${entry.kind}/${entry.namespace ?? ''}/${entry.name}`;
-    objects.set(id, [...(objects.get(id) ?? []), entry]);
-  }
+  const newestFirst = entries.filter(({ user }) => user !== undefined).reverse();
+  const objects = groupBy(newestFirst, ({ kind, namespace = '', name }) => `${kind}/${namespace}/${name}`);
   const describe = async (group: JournalEntry[]): Promise<void> => {
     const [{ kind, namespace, name }] = group as [JournalEntry];
     const resource = await access.discovery.one(kind).catch(() => undefined);
     if (!resource) return;
     const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
     let after: Version | undefined;
-    for await (const version of versionsOf(access.client, located)) {
+    const versions = await recordedVersions(access.client, located).catch(undefinedIfForbidden);
+    for (const version of versions ?? []) {
       const edit = after?.edit;
       const entry =
         // Find the journal entry for this version of the object, by timestamp and user. Several entries may
         // match. Versions are read newest first, so take the newest entry that has not been matched to a
         // version yet.
-        edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
+        edit && group.find((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
       if (edit && entry)
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));
       after = version;
     }
   };
-  const groups = [...objects.values()].slice(0, mostDetailed);
+  const groups = [...objects.values()]
+    .filter((group) => group.some(({ what }) => what === 'Changed'))
+    .slice(0, mostDetailed);
   await lastValueFrom(from(groups).pipe(mergeMap(describe, concurrentReads), toArray()));
   return texts;
+}
+
+/** A user may read the timeline without being allowed to read every object in it. */
+function undefinedIfForbidden(error: unknown): undefined {
+  if (hasReason(error, 'Forbidden')) return undefined;
+  throw error;
 }
 
 function changeBetween(before: AnyObject | undefined, after: AnyObject | undefined): string {
@@ -163,7 +169,9 @@ function changeBetween(before: AnyObject | undefined, after: AnyObject | undefin
   return isEnding ? 'deletion began' : changeText(before, after);
 }
 
-function entryDetails({ message = '', node, user, program }: JournalEntry): string {
+function entryDetails({ message = '', node, user, program, what, time }: JournalEntry): string {
+  if (user !== undefined && (what === 'Created' || what === 'Deleted'))
+    return `${what.toLowerCase()}  by ${authorOf({ time, user, manager: program }).by}`;
   const by = [user, program].filter(Boolean).join(', ');
   const mentionsNode = message.split(/[\s,:]+/).includes(node ?? '');
   return [message, !mentionsNode && node && `on ${node}`, by && `by ${by}`].filter(Boolean).join('  ');

@@ -1,6 +1,8 @@
 /** Tests `gantry timeline` for objects and nodes. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ConfigMap, Event, Node } from '../../api/kinds/resources.ts';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { ConfigMap, Event, Node, RoleBinding, Secret } from '../../api/kinds/resources.ts';
+import { queryTimeline } from '../../operations/history/timeline.ts';
+import { Discovery } from '../../operations/objects/discovery.ts';
 import { eventually } from '../kit/eventually.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -63,4 +65,32 @@ test('changes within the same second appear in order', async () => {
     'data.colour: red → green',
     'data.colour: green → blue',
   ]);
+});
+
+test('the timeline reads versions only of changed objects, and works without access to them', async () => {
+  const { client: admin, clock } = line.cluster;
+  const namespace = 'kube-public';
+  await admin.create(RoleBinding, {
+    metadata: { namespace, name: 'anna' },
+    subjects: [{ kind: 'User', name: 'anna' }],
+    roleRef: { kind: 'ClusterRole', name: 'view' },
+  });
+  for (const name of ['a', 'b', 'c']) await admin.create(Secret, { metadata: { namespace, name } });
+  await admin.delete(Secret, { namespace, name: 'b' });
+  await admin.patch(Secret, { namespace, name: 'c' }, { type: 'merge', body: { stringData: { a: 'b' } } });
+  await linesOf(`timeline secret/c -n ${namespace}`, 'Changed');
+  const client = line.cluster.clientAs({ name: 'anna', groups: ['system:authenticated'] });
+  const raw = vi.spyOn(client, 'raw');
+  const { entries } = await queryTimeline(
+    { client, namespace, discovery: new Discovery(client, clock) },
+    { targets: ['secrets'], namespace, from: clock.now() - 60_000, limit: 100 },
+  );
+  expect(entries.map(({ details }) => details.split(' ')[0])).toEqual([
+    'created',
+    'created',
+    'created',
+    'deleted',
+    'by',
+  ]);
+  expect(raw.mock.calls.filter(([path]) => path.includes('versions'))).toHaveLength(1);
 });
