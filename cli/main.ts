@@ -51,6 +51,8 @@ function exit(code: number): void {
   );
 }
 
+// If the event loop empties before the command has finished, Node.js must not report success.
+process.exitCode = exitCodes.failed;
 void runProgram(commandTable, argv.slice(2), {
   io: processOutput({ stdout, stderr }, env),
   clock: systemClock,
