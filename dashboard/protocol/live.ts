@@ -71,6 +71,8 @@ export interface ListPage {
   states: Partial<Record<HealthState, number>>;
   /** The requested types that the user may not read. */
   unreadable: string[];
+  /** The namespaces that are left out, because their objects exceed the size limit. */
+  omitted: string[];
 }
 
 export interface NodeSummary {
@@ -89,7 +91,11 @@ export interface Views {
   nodes: { query: Selection; result: NodeSummary[] };
   problems: {
     query: Pick<Selection, 'namespace'>;
-    result: { problems: Problem[]; total: number; unreadable: string[] };
+    /** `warnings` tells which custom kinds could not be checked. */
+    result: { problems: Problem[]; total: number; warnings: string[] } & Pick<
+      ListPage,
+      'unreadable' | 'omitted'
+    >;
   };
 }
 

@@ -23,6 +23,8 @@ export interface Authenticator {
    * Unauthorized if the key belongs to no user.
    */
   viewerOf(key: string): Promise<AuthenticatedViewer>;
+  /** Drops what is cached for a user who has logged out. */
+  forget?(viewer: AuthenticatedViewer): void;
 }
 
 export interface AuthenticatedViewer extends Viewer {

@@ -47,7 +47,7 @@ export class KindCatalog {
 
   /** Throws ApiError NotFound if the cluster has no such type. */
   resourceOf(type: string): Promise<ApiResource> {
-    return this.#discovery.one(type).catch(async () => (await this.#recentDiscovery()).one(type));
+    return this.#discovery.one(type).catch(async () => (await this.recentDiscovery()).one(type));
   }
 
   async locate({ type, namespace, name }: ObjectAddress): Promise<Located> {
@@ -59,7 +59,8 @@ export class KindCatalog {
     return { resource, key: { namespace, name } };
   }
 
-  #recentDiscovery(): Promise<Discovery> {
+  /** Asks the API server again, unless it was asked within the last second. */
+  recentDiscovery(): Promise<Discovery> {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#recent || nowMs >= this.#recent.untilMs)
       this.#recent = { discovery: this.#rediscover(), untilMs: nowMs + rediscoveryMs };

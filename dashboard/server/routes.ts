@@ -9,6 +9,7 @@
  *   GET  /why/<namespace>/job/<job>              the same for a job
  *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
  *   POST /actions                                runs an action (response format: action-response.ts)
+ *   POST /logout                                 stops the watches that use the token
  *   /kinds, /object/…                            see objects/object-routes.ts
  *   WebSocket /live                              lists, objects and problems as they change (protocol/live.ts)
  *   WebSocket /shell/<namespace>/<task>/<container>   an interactive shell in the container
@@ -132,11 +133,17 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
   server.setNotFoundHandler(({ url }) => {
     throw notShown(url);
   });
-  const { live } = setting;
+  const { live, authenticator } = setting;
+  server.post('/logout', async (request) => {
+    const viewer = await authenticator.viewerOf(keyOf(request));
+    await live.logOut(viewer);
+    authenticator.forget?.(viewer);
+    return {};
+  });
   server.addHook('onClose', async () => live.close());
   onUpgrade(server, (request, socket, head) => {
     const endpoint = request.url === '/live' ? live : shellEndpoint;
-    void acceptUpgrade({ request, socket, head }, endpoint, setting.authenticator);
+    void acceptUpgrade({ request, socket, head }, endpoint, authenticator);
   });
   return server;
 }
@@ -150,11 +157,11 @@ function admit(request: IncomingMessage, { authenticator, open = [] }: Dashboard
   const origin = authenticator.originOf(request);
   const [path = ''] = url.split('?', 1);
   const isOpen = open.includes(path);
-  const isAction = method === 'POST' && (isOpen || path === '/actions' || path === editPath);
+  const isAction = method === 'POST' && (isOpen || ['/actions', '/logout', editPath].includes(path));
   if (method !== 'GET' && !isAction)
     throw new ApiError(
       'MethodNotAllowed',
-      'the dashboard accepts only GET requests, and POST for actions, edits and login',
+      'the dashboard accepts only GET requests, and POST for actions, edits, login and logout',
     );
   if (!pages.has(path) && !chunkPath.test(path) && !isOpen) authenticator.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)

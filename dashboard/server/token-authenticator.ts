@@ -61,4 +61,8 @@ export class TokenAuthenticator implements Authenticator {
     }
     return viewer;
   }
+
+  forget({ id }: AuthenticatedViewer): void {
+    this.#known.delete(id);
+  }
 }

@@ -168,16 +168,10 @@ export async function listProblems({
     ),
   );
   const failures: string[] = [];
-  const custom = customKinds(await new Discovery(client, clock).all()).filter(
-    ({ namespaced }) => namespaced || namespace === undefined,
-  );
+  const custom = customKinds(await new Discovery(client, clock).all(), namespace);
   // A conversion webhook or an extension API server that is down must not hide the other problems.
   for (const kind of custom)
-    await reader
-      .read([kind])
-      .catch((error: unknown) =>
-        failures.push(safeLine(`cannot list ${kind.plural}.${kind.group}: ${messageOf(error)}`)),
-      );
+    await reader.read([kind]).catch((error: unknown) => failures.push(listFailure(kind, error)));
   const unread = problemKinds.filter((kind) => !reader.kinds.includes(kind));
   const problems = findProblems(reader.objects, clock.now(), unread).filter(
     ({ object, affected }) =>
@@ -186,10 +180,17 @@ export async function listProblems({
   return { problems, namespace, warnings: [...reader.warnings, ...failures] };
 }
 
+export function listFailure({ plural, group }: Kind, error: unknown): string {
+  return safeLine(`cannot list ${plural}.${group}: ${messageOf(error)}`);
+}
+
 /** Returns each custom kind in its preferred version. Kinds without watch, such as metrics, have no health. */
-function customKinds(served: readonly ApiResource[]): Kind[] {
+export function customKinds(served: readonly ApiResource[], namespace: string | undefined): ApiResource[] {
   const builtinGroups = new Set(Object.values(names).map(({ group }) => group));
-  const custom = served.filter(({ group, verbs }) => !builtinGroups.has(group) && verbs.includes('watch'));
+  const custom = served.filter(
+    ({ group, verbs, namespaced }) =>
+      !builtinGroups.has(group) && verbs.includes('watch') && (namespaced || namespace === undefined),
+  );
   return [...groupBy(custom, ({ plural, group }) => `${plural}.${group}`).values()].map(
     ([preferred]) => preferred!,
   );

@@ -161,7 +161,9 @@ it('a second tab, which has no refresh token, gets its login renewed by the firs
 });
 
 it('logging out clears the stored credentials, and a pasted token logs in again', async () => {
+  const logout = page.waitForResponse(`${address}logout`);
   await page.getByRole('button', { name: 'Log out' }).click();
+  expect((await logout).status()).toBe(200);
   expect([await key(), await page.evaluate('sessionStorage.length')]).toEqual([null, 0]);
   await page.getByLabel('Token').fill('guessed');
   await page.getByLabel('Token').press('Enter');

@@ -19,6 +19,8 @@ export interface CollectionQuery extends Selection {
   asTable?: boolean;
   /** Whether to list repeatedly instead of watching. */
   isPolled?: boolean;
+  /** The namespaces to leave out. */
+  omitted?: readonly string[];
 }
 
 export interface Item {
@@ -31,6 +33,8 @@ export interface Collection {
   columns: TableColumn[];
   /** The objects by namespace and name. The map is updated in place. */
   items: ReadonlyMap<string, Item>;
+  /** The namespaces that are left out, because the collection would be too large. */
+  omitted: readonly string[];
 }
 
 interface Listing {
@@ -54,7 +58,8 @@ export function watchCollection(
   query: CollectionQuery,
   { clock, onSize }: { clock: Clock; onSize: (bytes: number) => void },
 ): Observable<Collection> {
-  const { resource } = query;
+  const { resource, omitted = [] } = query;
+  const selected = { ...query, fieldSelector: fieldSelectorOf(query) };
   const { apiVersion, kind } = resource;
   const canWatch = !query.isPolled && resource.verbs.includes('watch');
   const itemOf = ({ object, cells }: Item): Item => ({
@@ -68,7 +73,7 @@ export function watchCollection(
       received += length;
       onSize(Math.max(bytes, received));
     });
-    const listed = await (query.asTable ? listTable : listObjects)(client, query, reader);
+    const listed = await (query.asTable ? listTable : listObjects)(client, selected, reader);
     bytes = received;
     return listed;
   });
@@ -76,7 +81,7 @@ export function watchCollection(
     switchMap(({ columns, rows, changes }) => {
       onSize(bytes);
       const items = new Map(rows.map((row) => [keyOf(row.object), itemOf(row)]));
-      const collection = { resource, columns, items };
+      const collection = { resource, columns, items, omitted };
       const updates = changes.pipe(
         map(({ type, row }) => {
           const key = keyOf(row.object);
@@ -98,11 +103,17 @@ export function watchCollection(
   );
 }
 
+export function fieldSelectorOf({ fieldSelector, omitted = [] }: CollectionQuery): string | undefined {
+  const terms = [fieldSelector, ...omitted.map((name) => `metadata.namespace!=${name}`)];
+  return terms.filter(Boolean).join(',') || undefined;
+}
+
 /** Filters only when `items` is read, because views skip most changes of a busy collection. */
 export function inNamespace({ resource, columns, items }: Collection, namespace: string): Collection {
   return {
     resource,
     columns,
+    omitted: [],
     get items() {
       const own = new Map<string, Item>();
       for (const [key, item] of items) if (item.object.metadata.namespace === namespace) own.set(key, item);

@@ -3,23 +3,42 @@
  *
  * Invariant: a viewer receives a collection only while the API server allows that viewer to list it.
  */
-import { catchError, exhaustMap, map, Observable, ReplaySubject, Subscription } from 'rxjs';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import {
+  catchError,
+  concatWith,
+  EMPTY,
+  exhaustMap,
+  map,
+  Observable,
+  of,
+  ReplaySubject,
+  Subscription,
+  switchMap,
+  takeWhile,
+} from 'rxjs';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { after } from '../../../operations/watch/streams.ts';
+import { after, request } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import { type Collection, type CollectionQuery, inNamespace, watchCollection } from './collection.ts';
-import { type Limits, mebibyte, Quota } from './limits.ts';
+import { largestNamespace } from './largest-namespace.ts';
+import { type Limits, mebibyte, Quota, tenantOf } from './limits.ts';
 import { ListPermissions } from './list-permissions.ts';
 
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
 /** An unused watch with a selector only has to outlast a re-sort. Tables and polls cost the API server more. */
 const shortIdleMs = { selected: 2000, costly: 5 * 60_000 };
+const maxOmittedNamespaces = 10;
+/** How long a watch leaves out namespaces before it tries the whole collection again. */
+const omissionMs = 10 * 60_000;
 
 interface Watch {
   key: string;
+  /** The current query, which may leave out namespaces. */
+  query: CollectionQuery;
+  bytes: number;
   /** The viewer whose credentials and quota the watch uses. */
   viewer: AuthenticatedViewer;
   latest: ReplaySubject<Collection>;
@@ -35,12 +54,14 @@ export class Collections {
   /** The watches without subscribers, oldest first. */
   readonly #idle = new Map<Watch, Subscription>();
   readonly #idleMs: number;
+  readonly #maxUserBytes: number;
   readonly #count: Quota<Watch>;
   readonly #size: Quota<Watch>;
 
   constructor(clock: Clock, limits: Limits) {
     this.#clock = clock;
     this.#idleMs = limits.idleMs;
+    this.#maxUserBytes = limits.objects.user * mebibyte;
     this.#permissions = new ListPermissions(clock, limits.rate);
     const stopIdle = (isInScope: (watch: Watch) => boolean): boolean => {
       const oldest = [...this.#idle.keys()].find(isInScope);
@@ -63,6 +84,13 @@ export class Collections {
       .pipe(exhaustMap(() => this.#joinWidest(viewer, query).pipe(catchError(poll))));
   }
 
+  /** Stops the watches of a login. Idle watches of its user stop too, because they may use its earlier tokens. */
+  logOut({ id, userName }: AuthenticatedViewer): void {
+    for (const watch of [...this.#watches.values()])
+      if (watch.viewer.id === id || (watch.viewer.userName === userName && watch.subscribers === 0))
+        this.#fail(watch, new ApiError('Unauthorized', 'the user has logged out'));
+  }
+
   close(): void {
     for (const watch of this.#watches.values()) this.#stop(watch);
   }
@@ -73,8 +101,10 @@ export class Collections {
     const wider = this.#watches.get(watchKey(viewer, everywhere));
     if (!namespace || !wider?.isListed || wider.viewer.id !== viewer.id) return this.#join(viewer, query);
     return this.#join(viewer, everywhere).pipe(
+      takeWhile(({ omitted }) => !omitted.includes(namespace)),
       map((collection) => inNamespace(collection, namespace)),
-      catchError(() => this.#join(viewer, query)),
+      catchError(() => EMPTY),
+      concatWith(this.#join(viewer, query)),
     );
   }
 
@@ -102,21 +132,65 @@ export class Collections {
     const known = this.#watches.get(key);
     if (known) return known;
     const latest = new ReplaySubject<Collection>(1);
-    const watch: Watch = { key, viewer, latest, upstream: Subscription.EMPTY, subscribers: 0 };
+    const watch: Watch = {
+      key,
+      query,
+      bytes: 0,
+      viewer,
+      latest,
+      upstream: Subscription.EMPTY,
+      subscribers: 0,
+    };
     this.#count.hold(watch, 1);
     this.#watches.set(key, watch);
-    const onSize = (bytes: number): void => this.#size.hold(watch, bytes / mebibyte);
-    watch.upstream = watchCollection(viewer.client, query, { clock: this.#clock, onSize }).subscribe({
+    this.#start(watch, of([]));
+    return watch;
+  }
+
+  /** Starts or restarts a watch, once `omissions` has emitted the namespaces to leave out. */
+  #start(watch: Watch, omissions: Observable<readonly string[]>): void {
+    watch.upstream.unsubscribe();
+    watch.bytes = 0;
+    this.#size.release(watch);
+    const onSize = (bytes: number): void => this.#resize(watch, bytes);
+    const watchWithout = (omitted: readonly string[]): Observable<Collection> => {
+      watch.query = { ...watch.query, omitted };
+      return watchCollection(watch.viewer.client, watch.query, { clock: this.#clock, onSize });
+    };
+    watch.upstream = omissions.pipe(switchMap(watchWithout)).subscribe({
       next: (collection) => {
         watch.isListed = true;
-        latest.next(collection);
+        watch.latest.next(collection);
       },
-      error: (error: unknown) => {
-        this.#stop(watch);
-        latest.error(error);
-      },
+      error: (error: unknown) => this.#fail(watch, error),
     });
-    return watch;
+  }
+
+  /** If the user's quota is full, shrinks their largest watch. One tenant could otherwise break their pages. */
+  #resize(watch: Watch, bytes: number): void {
+    watch.bytes = bytes;
+    try {
+      this.#size.hold(watch, bytes / mebibyte);
+    } catch (error) {
+      const own = [...this.#watches.values()].filter(
+        ({ viewer }) => tenantOf(viewer) === tenantOf(watch.viewer),
+      );
+      const isUserFull = own.reduce((sum, other) => sum + other.bytes, 0) > this.#maxUserBytes;
+      const largest = own.reduce((most, other) => (other.bytes > most.bytes ? other : most), watch);
+      if (!isUserFull || !canOmitNamespace(largest.query)) throw error;
+      this.#omitLargestNamespace(largest);
+      // This only ends the read that was just replaced. No subscriber receives the error.
+      if (largest === watch) throw error;
+      this.#resize(watch, bytes);
+    }
+  }
+
+  #omitLargestNamespace(watch: Watch): void {
+    const { viewer, query } = watch;
+    const largest = request((signal) => largestNamespace(viewer.client, query, signal));
+    this.#start(watch, largest.pipe(map((name) => (query.omitted ?? []).concat(name ?? []))));
+    const tryWhole = (): void => (watch.subscribers > 0 ? this.#start(watch, of([])) : this.#stop(watch));
+    watch.upstream.add(after(this.#clock, omissionMs).subscribe(tryWhole));
   }
 
   #idleMsOf({ resource, labelSelector, fieldSelector, asTable, isPolled }: CollectionQuery): number {
@@ -132,6 +206,11 @@ export class Collections {
     );
   }
 
+  #fail(watch: Watch, error: unknown): void {
+    this.#stop(watch);
+    watch.latest.error(error);
+  }
+
   #stop(watch: Watch): void {
     this.#idle.get(watch)?.unsubscribe();
     this.#idle.delete(watch);
@@ -140,6 +219,11 @@ export class Collections {
     this.#count.release(watch);
     this.#size.release(watch);
   }
+}
+
+/** A page with a field selector, such as that of a node, adds up its objects and so needs them all. */
+function canOmitNamespace({ resource, namespace, fieldSelector, omitted = [] }: CollectionQuery): boolean {
+  return resource.namespaced && !namespace && !fieldSelector && omitted.length < maxOmittedNamespaces;
 }
 
 function watchKey(viewer: AuthenticatedViewer, query: CollectionQuery): string {

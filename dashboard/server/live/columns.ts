@@ -29,6 +29,7 @@ import { cronTypes, typeOf, workloadTypes } from '../../protocol/kinds.ts';
 import type { Cell } from '../../protocol/live.ts';
 import { imagesOf, progressOf, workloadKindText } from '../../protocol/workloads.ts';
 import type { Collection, Item } from './collection.ts';
+import { shortText } from './short-texts.ts';
 
 /** What a cell can know about other objects. */
 export interface Surroundings {
@@ -139,8 +140,6 @@ export interface Column {
   cellOf: (item: Item, surroundings: Surroundings) => Cell;
 }
 
-const maxCellLength = 1000;
-
 export function columnsOf({ resource, columns }: Collection): Column[] {
   const own = ownColumns.get(typeOf(resource));
   if (own)
@@ -161,5 +160,5 @@ function tableCell(value: unknown): Cell {
 }
 
 function shortened(cell: Cell): Cell {
-  return typeof cell === 'string' && cell.length > maxCellLength ? `${cell.slice(0, maxCellLength)}…` : cell;
+  return typeof cell === 'string' ? shortText(cell) : cell;
 }

@@ -17,7 +17,7 @@ const heapShare = (parts: number): number =>
   Math.floor(getHeapStatistics().heap_size_limit / mebibyte / parts);
 
 export const defaultLimits = {
-  // A page needs up to 50 watches. A login has 256 connections, and its permission checks need some of them.
+  // A page needs up to 100 watches. A login has 256 connections, and its permission checks need some of them.
   watches: { unit: 'watches', login: 200, user: 1000, server: 5000 },
   // Sizes are measured as JSON. Parsed objects take more, so most of the heap stays in reserve.
   objects: { unit: 'MiB of watched objects', user: heapShare(12), server: heapShare(4) },

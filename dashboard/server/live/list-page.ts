@@ -10,6 +10,7 @@ import type { Cell, ListPage, ListQuery, Row } from '../../protocol/live.ts';
 import { runningContainers } from '../../protocol/workloads.ts';
 import type { Collection, Item } from './collection.ts';
 import { type Column, columnsOf, type Surroundings } from './columns.ts';
+import { withShortTexts } from './short-texts.ts';
 
 interface Entry {
   type: string;
@@ -22,7 +23,7 @@ type SortKey = string | number;
 
 export function listPage(
   collections: readonly Collection[],
-  query: ListQuery,
+  { omitted, ...query }: ListQuery & Pick<ListPage, 'omitted'>,
   surroundings: Surroundings,
 ): Omit<ListPage, 'unreadable'> {
   const { search = '', state, limit = 50 } = query;
@@ -31,7 +32,9 @@ export function listPage(
     .flatMap((collection) => {
       const [type, columns] = [typeOf(collection.resource), columnsOf(collection)];
       return [...collection.items.values()]
-        .filter(({ object }) => isSelected(object, query))
+        .filter(
+          ({ object }) => isSelected(object, query) && !omitted.includes(object.metadata.namespace ?? ''),
+        )
         .map((item): Entry => ({ type, item, columns, health: surroundings.healthOf(item.object) }));
     })
     .filter((entry) => words.length === 0 || hasWords(entry, words, surroundings));
@@ -45,7 +48,8 @@ export function listPage(
   );
   return {
     columns: columnsOf(collections[0]!).map(({ name }) => name),
-    rows: shown.map((entry) => rowOf(entry, surroundings)),
+    rows: withShortTexts(shown.map((entry) => rowOf(entry, surroundings))),
+    omitted,
     offset,
     total: matching.length,
     states: Object.fromEntries(counts.filter(([, count]) => count > 0)),

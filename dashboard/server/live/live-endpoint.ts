@@ -44,8 +44,7 @@ interface TabContext extends ViewContext {
 export class LiveEndpoint implements SocketEndpoint {
   readonly protocol = liveProtocol;
   readonly #shared: Omit<TabContext, 'viewer'>;
-  /** The tenant of each open socket. */
-  readonly #sockets = new Map<WebSocket, string>();
+  readonly #sockets = new Map<WebSocket, AuthenticatedViewer>();
   // Browsers never send pings, and answers to them would bypass the outbox.
   readonly #server = new WebSocketServer({
     noServer: true,
@@ -67,13 +66,15 @@ export class LiveEndpoint implements SocketEndpoint {
 
   accept({ request, socket, head }: Upgrade, viewer: AuthenticatedViewer): void {
     const tenant = tenantOf(viewer);
-    if ([...this.#sockets.values()].filter((other) => other === tenant).length >= maxSocketsPerTenant)
+    if (
+      [...this.#sockets.values()].filter((other) => tenantOf(other) === tenant).length >= maxSocketsPerTenant
+    )
       throw new ApiError(
         'TooManyRequests',
         `${maxSocketsPerTenant} dashboard tabs are open; close some of them`,
       );
     this.#server.handleUpgrade(request, socket, head, (browser) => {
-      this.#sockets.set(browser, tenant);
+      this.#sockets.set(browser, viewer);
       browser.on('error', () => browser.terminate()).once('close', () => this.#sockets.delete(browser));
       serveTab(browser, { ...this.#shared, viewer });
     });
@@ -81,6 +82,15 @@ export class LiveEndpoint implements SocketEndpoint {
 
   async preload(viewer: AuthenticatedViewer, signal: AbortSignal): Promise<void> {
     await preload({ ...this.#shared, viewer }, signal);
+  }
+
+  /** Closes the sockets and the watches of a login. Another browser that has the same token reconnects. */
+  async logOut(viewer: AuthenticatedViewer): Promise<void> {
+    const own = [...this.#sockets].filter(([, { id }]) => id === viewer.id);
+    await Promise.all(
+      own.map(([browser]) => new Promise((resolve) => browser.once('close', resolve).terminate())),
+    );
+    this.#shared.collections.logOut(viewer);
   }
 
   close(): void {

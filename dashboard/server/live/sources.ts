@@ -105,6 +105,11 @@ export function objectsOf(collections: readonly Collection[]): AnyObject[] {
   return collections.flatMap(({ items }) => Array.from(items.values(), ({ object }) => object));
 }
 
+/** A view must leave these namespaces out of all its collections, or it would report their objects as missing. */
+export function omittedNamespaces(collections: readonly Collection[]): string[] {
+  return [...new Set(collections.flatMap(({ omitted }) => omitted))].sort();
+}
+
 /** The indexes are built on first use, because a list may be empty while its related collections are large. */
 export function surroundingsOf({ readable, refused }: Sources, nowMs: number): Surroundings {
   let related: Related | undefined;

@@ -7,11 +7,14 @@ import { findProblems, problemKinds } from '../../../operations/why/problems.ts'
 import { typeOf } from '../../protocol/kinds.ts';
 import { type LiveQuery, nameSelector, type Views } from '../../protocol/live.ts';
 import { hasOwnColumns } from './columns.ts';
+import { watchCustomResources } from './custom-resources.ts';
 import { mebibyte } from './limits.ts';
 import { listPage } from './list-page.ts';
+import { maxTextLength, withShortTexts } from './short-texts.ts';
 import {
   computed,
   objectsOf,
+  omittedNamespaces,
   surroundingsOf,
   type ViewContext,
   watchRelated,
@@ -35,8 +38,9 @@ const list: View<'list'> = (query, context) => {
   return combineLatest([watchTypes(context, types, scope), watchRelated(context, types, namespace)]).pipe(
     computed(context.clock, ([{ readable, refused }, related]) => {
       if (readable.length === 0) throw refused.get(types[0]!);
+      const omitted = omittedNamespaces([...readable, ...related.readable]);
       return {
-        ...listPage(readable, query, surroundingsOf(related, context.clock.now())),
+        ...listPage(readable, { ...query, omitted }, surroundingsOf(related, context.clock.now())),
         unreadable: [...refused.keys()],
       };
     }),
@@ -91,23 +95,40 @@ const nodes: View<'nodes'> = (selection, context) =>
   );
 
 const problems: View<'problems'> = ({ namespace }, context) =>
-  watchTypes(context, problemKinds.map(typeOf), { namespace }).pipe(
-    computed(context.clock, ({ readable, refused }) => {
+  combineLatest([
+    watchTypes(context, problemKinds.map(typeOf), { namespace }),
+    watchCustomResources(context, namespace),
+  ]).pipe(
+    computed(context.clock, ([{ readable, refused }, custom]) => {
       if (refused.has('jobs') && refused.has('tasks')) throw refused.get('jobs');
       const unreadable = problemKinds.filter((kind) => refused.has(typeOf(kind)));
-      const found = findProblems(objectsOf(readable), context.clock.now(), unreadable).filter(
+      const collections = [...readable, ...custom.flatMap(({ collection }) => collection ?? [])];
+      const omitted = omittedNamespaces(collections);
+      const checked = objectsOf(collections).filter(
+        ({ metadata }) => !omitted.includes(metadata.namespace ?? ''),
+      );
+      const found = findProblems(checked, context.clock.now(), unreadable).filter(
         (problem) =>
           namespace === undefined ||
           [problem, ...problem.affected].some((link) => link.object.namespace === namespace),
       );
       return {
-        problems: found.slice(0, maxProblems).map(({ affected, ...problem }) => ({
-          ...problem,
-          affected: affected.slice(0, maxAffected),
-          affectedCount: affected.length,
-        })),
+        problems: found.slice(0, maxProblems).map(({ affected, remedies, ...problem }) =>
+          withShortTexts({
+            ...problem,
+            affected: affected.slice(0, maxAffected),
+            affectedCount: affected.length,
+            // A shortened command would not work. The object's page shows the whole one.
+            remedies: remedies.filter(({ command }) => command.length <= maxTextLength),
+          }),
+        ),
         total: found.length,
-        unreadable: unreadable.filter(({ namespaced }) => namespaced || namespace === undefined).map(typeOf),
+        unreadable: unreadable
+          .filter(({ namespaced }) => namespaced || namespace === undefined)
+          .map(typeOf)
+          .concat(custom.flatMap(({ forbidden }) => forbidden ?? [])),
+        omitted,
+        warnings: custom.flatMap(({ warning }) => warning ?? []),
       };
     }),
   );

@@ -10,6 +10,7 @@ import { Empty, Loaded } from '../ui/panels.tsx';
 import { Status } from '../ui/status.tsx';
 import { Table, type TableColumn } from '../ui/table.tsx';
 import { countText } from '../ui/units.ts';
+import { OmittedNamespaces } from './omitted-namespaces.tsx';
 import { rowColumns } from './row-columns.tsx';
 
 export interface ListProps {
@@ -109,6 +110,7 @@ function List({
       {page && page.total > limit && (
         <Pager page={page} limit={limit} onOffset={(offset) => change({ offset: String(offset) })} />
       )}
+      {page && <OmittedNamespaces names={page.omitted} />}
       {page && page.unreadable.length > 0 && (
         <p class="quiet">You do not have permission to list {page.unreadable.join(', ')}.</p>
       )}

@@ -56,6 +56,8 @@ export async function renewLogin(refused: string): Promise<void> {
 }
 
 export function logOut(): void {
+  // If this request fails, the server stops the user's watches after an idle hour.
+  sendRequest('/logout', { ...jsonPost({}), keepalive: true }, currentKey()).catch(() => {});
   sessionStorage.removeItem(renewalItem);
   storeKey('');
 }

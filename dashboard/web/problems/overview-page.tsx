@@ -6,6 +6,7 @@ import type { ListQuery } from '../../protocol/live.ts';
 import { useLive } from '../data/live.ts';
 import { withQuery } from '../data/request.ts';
 import { ObjectList } from '../lists/object-list.tsx';
+import { OmittedNamespaces } from '../lists/omitted-namespaces.tsx';
 import { useNamespace } from '../state/preferences.ts';
 import { addressOf } from '../state/routing.ts';
 import { ObjectLink } from '../ui/object-link.tsx';
@@ -35,11 +36,18 @@ export function OverviewPage() {
         }
       >
         <Loaded of={found}>
-          {({ problems, total, unreadable }) => (
+          {({ problems, total, unreadable, omitted, warnings }) => (
             <>
+              <OmittedNamespaces names={omitted} />
+              {warnings.map((warning) => (
+                <Notice key={warning} type="warning">
+                  The list may be incomplete: {warning}
+                </Notice>
+              ))}
               {total === 0 && (
                 <Notice type="success">
-                  No problems found in {namespace ? `namespace ${namespace}` : 'the cluster'}.
+                  No problems found in {omitted.length + warnings.length > 0 && 'the rest of '}
+                  {namespace ? `namespace ${namespace}` : 'the cluster'}.
                 </Notice>
               )}
               <ol class="items">

@@ -2,7 +2,15 @@
 import { once } from 'node:events';
 import { firstValueFrom } from 'rxjs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding, Task } from '../../../api/kinds/resources.ts';
+import {
+  ClusterRole,
+  ConfigMap,
+  CustomResourceDefinition,
+  Job,
+  Namespace,
+  RoleBinding,
+  Task,
+} from '../../../api/kinds/resources.ts';
 import { unprocessedGraceMs } from '../../../api/meta/health.ts';
 import type { Kind } from '../../../dashboard/protocol/kinds.ts';
 import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
@@ -14,6 +22,8 @@ import { recheckMs } from '../../../dashboard/server/live/list-permissions.ts';
 import { Outbox } from '../../../dashboard/server/live/outbox.ts';
 import { preload } from '../../../dashboard/server/live/preload.ts';
 import { viewOf } from '../../../dashboard/server/live/views.ts';
+import { listProblems } from '../../../operations/why/problems.ts';
+import { eventuallyPasses } from '../../kit/eventually.ts';
 import { ServedDashboard } from './served-dashboard.ts';
 
 let served: ServedDashboard;
@@ -140,6 +150,60 @@ test('after preloading, the overview lists nothing again', async () => {
   context.collections.close();
 });
 
+test('the overview has the custom resources of gantry why, with short texts, for those who may list them', async () => {
+  const { client, clock } = served.cluster;
+  const overview = await served.subscribe({ view: 'problems' });
+  await overview.becomes({ result: { problems: [] } });
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
+  await client.create(CustomResourceDefinition, {
+    metadata: { name: 'caches.example.com' },
+    spec: {
+      group: 'example.com',
+      scope: 'Namespaced',
+      names: { kind: 'Cache', plural: 'caches' },
+      versions: [{ name: 'v1', served: true, storage: true, schema }],
+    },
+  });
+  const long = 'x'.repeat(50_000);
+  const status = { conditions: [{ type: 'Ready', status: 'False', reason: long, message: long }] };
+  const body = { apiVersion: 'example.com/v1', kind: 'Cache', metadata: { name: 'pages' }, status };
+  await eventuallyPasses(async () => {
+    await client.raw('/apis/example.com/v1/namespaces/team-a/caches', { method: 'POST', body });
+  });
+  await clock.advance(10_000);
+  const { object, cause } = (await listProblems({ client, clock })).problems[0]!;
+  await overview.becomes({ result: { problems: [{ object, cause }], warnings: [] } });
+  const list = await served.subscribe({ view: 'list', types: ['caches.example.com'] });
+  await list.becomes(rows('pages'));
+  for (const { messages } of [overview, list])
+    expect(JSON.stringify(messages.at(-1)).length).toBeLessThan(10_000);
+  await served.grant('anna', 'view', 'team-a');
+  await (await served.subscribe({ view: 'problems', namespace: 'team-a' }, 'anna')).becomes({
+    result: { problems: [], unreadable: expect.arrayContaining(['caches.example.com']) },
+  });
+});
+
+test('logging out stops the watches of that user only, and another user takes over a shared one', async () => {
+  const { cluster } = served;
+  await served.grant('anna', 'view');
+  const client = cluster.clientAs({ name: 'anna', groups: ['system:authenticated'] });
+  const watches = vi.spyOn(client, 'watch');
+  vi.spyOn(cluster, 'clientAs').mockReturnValueOnce(client);
+  const anna = await served.subscribe({ ...jobsIn('default'), types: ['jobs', 'deployments.apps'] }, 'anna');
+  await anna.becomes(rows());
+  const admin = await served.subscribe(jobsIn('default'));
+  await admin.becomes(rows());
+  const open = (): number => watches.mock.calls.filter(([, options]) => !options?.signal?.aborted).length;
+  await served.request('/logout', { user: 'ben', body: {} });
+  await served.request('/logout', { user: 'anna', body: {}, from: 'http://other.test' });
+  expect(open()).toBe(2);
+  await served.request('/logout', { user: 'anna', body: {} });
+  expect(open()).toBe(0);
+  await createJob('default', 'later');
+  await admin.becomes(rows('later'));
+  expect([...anna.messages, ...admin.messages].filter(({ error }) => error)).toEqual([]);
+});
+
 test('a revoked permission ends the updates of that user only, and a new one resumes them', async () => {
   await served.grant('anna', 'view');
   const anna = await served.subscribe(jobsIn('default'), 'anna');
@@ -247,6 +311,47 @@ test.each(['objects', 'results'] as const)('the size of %s is limited for each u
   await served.cluster.client.delete(ConfigMap, { namespace: 'default', name: 'b' });
   await served.cluster.clock.advance(recheckMs);
   await anna.becomes(total(1));
+});
+
+test('a list of all namespaces leaves out a namespace while its objects do not fit', async () => {
+  await restartWith({ objects: { ...defaultLimits.objects, user: 1 } });
+  const { client, clock } = served.cluster;
+  const metadata = { namespace: 'kube-system', name: 'small', labels: { large: 'no' } };
+  await client.create(ConfigMap, { metadata });
+  for (const name of 'ab') await createLargeMap(name);
+  const query = { view: 'list', types: ['configmaps'], labelSelector: 'large' };
+  const all = await served.subscribe(query);
+  await all.becomes({ result: { rows: [{ name: 'small' }], omitted: ['default'] } });
+  const own = await served.subscribe({ ...query, namespace: 'default' });
+  await own.becomes(overLimit('watched objects'));
+  own.socket.close();
+  await once(own.socket, 'close');
+  for (const name of 'ab') await client.delete(ConfigMap, { namespace: 'default', name });
+  for (let seconds = 0; seconds < 600; seconds += 20) {
+    await clock.advance(20_000);
+    // A round trip lets the socket answer the server's heartbeats.
+    await served.request('/unknown');
+  }
+  await all.becomes({ result: { omitted: [] } });
+  expect(all.messages.filter(({ error }) => error)).toEqual([]);
+});
+
+test('the overview leaves out the largest namespace, even if another kind fills the limit', async () => {
+  await restartWith({ objects: { ...defaultLimits.objects, user: 0.25 } });
+  const { client } = served.cluster;
+  const metadata = (namespace: string, bytes: number) => ({
+    namespace,
+    name: 'a',
+    annotations: { note: 'x'.repeat(bytes) },
+  });
+  const spec = { schedulerName: 'absent', containers: [{ name: 'main', image: 'a' }] };
+  await client.create(Task, { metadata: metadata('default', 200_000), spec });
+  const overview = await served.subscribe({ view: 'problems' });
+  await overview.becomes({ result: { omitted: [] } });
+  await client.create(Job, { metadata: metadata('kube-system', 100_000), spec: { template: { spec } } });
+  await overview.becomes({ result: { omitted: ['default'] } });
+  await (await served.subscribe(jobsIn())).becomes(rows('a'));
+  expect(overview.messages.filter(({ error }) => error)).toEqual([]);
 });
 
 test('the objects view ends at its size limit, and reports the total', async () => {
