@@ -68,7 +68,7 @@ export async function sendOutbound(url: URL, request: OutboundRequest = {}): Pro
 }
 
 function tlsOptions({ tls, ca }: OutboundRequest): object {
-  return tls ?? (ca === undefined ? { secureContext: systemSecureContext() } : { ca });
+  return tls ?? (ca ? { ca } : { secureContext: systemSecureContext() });
 }
 
 /** A DNS lookup cannot be canceled, so the request stops waiting for it instead. */

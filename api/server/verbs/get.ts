@@ -19,6 +19,7 @@ import { kindId, storeKey } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
+import { warmUpTaskIndex } from '../watch/selector-warmup.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { configAtRevision } from '../writes/config-history.ts';
 import { formerRevisionError, historyStartTime, readOf } from '../writes/former-namespaces.ts';
@@ -62,6 +63,8 @@ export async function readObject(call: Call): Promise<CachedObject> {
   const mayDisclose = !undisclosedKinds.includes(`${kind.group}/${kind.plural}`);
   if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
+    // A node's access to these kinds depends on its tasks.
+    if (!mayDisclose) await warmUpTaskIndex(call.backend.cache.kind(names.Task));
     const { namespace, name = '' } = path;
     const refusal = nodeDenialReason(user, kind, {
       verb: 'get',

@@ -19,10 +19,17 @@ const maxUnparsed = 2000;
 const warmups = new WeakMap<KindCache, WeakMap<AnyKind, Warmup>>();
 
 /** Resolves when a selection that reads all namespaces is quick to match. Concurrent callers share the work. */
-export async function warmUp(cache: KindCache, selection: Selection): Promise<void> {
-  if (cache.size <= maxUnparsed) return;
-  const kind = parsedKindOf(selection);
-  if (!kind) return;
+export function warmUp(cache: KindCache, selection: Selection): Promise<void> {
+  return parseAs(cache, parsedKindOf(selection));
+}
+
+/** Resolves when the tasks of a node are quick to find. */
+export function warmUpTaskIndex(tasks: KindCache): Promise<void> {
+  return parseAs(tasks, indexedKind);
+}
+
+async function parseAs(cache: KindCache, kind: AnyKind | undefined): Promise<void> {
+  if (!kind || cache.size <= maxUnparsed) return;
   const byKind = warmups.get(cache) ?? new WeakMap<AnyKind, Warmup>();
   const last = byKind.get(kind);
   const changed = last && cache.keysChangedAfter(last.changes);

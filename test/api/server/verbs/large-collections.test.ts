@@ -6,7 +6,7 @@ import { spreadHeader } from '../../../../api/kinds/nodes/agent-spread.ts';
 import { CachedObject, encodeWrite } from '../../../../api/server/objects/cached-object.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import type { Operation } from '../../../../api/store/store.ts';
-import { admin, TestServer } from '../test-server.ts';
+import { admin, nodeUser, TestServer } from '../test-server.ts';
 
 let server: TestServer;
 const root = '/api/v1/namespaces/large/configmaps';
@@ -94,4 +94,24 @@ it('the server sends the reconnect period only to agents, and only in a large cl
   for (let at = 0; at < 101; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
   expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['2020', undefined]);
+});
+
+it("a node's first read of a ConfigMap parses the tasks over several turns of the event loop", async () => {
+  const tasks = Array.from({ length: 2100 }, (_, at): Operation => {
+    const task = {
+      metadata: { namespace: 'large', name: `t${at}` },
+      spec: { containers: [] },
+      status: { phase: 'Pending' },
+    };
+    return {
+      type: 'put',
+      key: storeKey(names.Task, `large/t${at}`),
+      value: Buffer.from(JSON.stringify(task)),
+    };
+  });
+  await write(...tasks);
+  const turn = vi.fn();
+  setImmediate(() => setImmediate(turn));
+  expect((await server.get(`${root}/m100`, { user: nodeUser('n1') })).status).toBe(403);
+  expect(turn).toHaveBeenCalled();
 });
