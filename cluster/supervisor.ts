@@ -54,7 +54,9 @@ export interface RunningComponent extends ProcessIdentity {
   startedAtMs?: number;
 }
 
-const checkEveryMs = 500;
+/** The exit of a child process wakes the supervisor. Only polling shows the exit of an adopted component. */
+const checkEveryMs = 5000;
+const checkAdoptedEveryMs = 500;
 const restartBackoff = { baseMs: 200, maxMs: 10_000 };
 /** A component's restart backoff resets after it has run for this long. */
 const healthyAfterMs = 10_000;
@@ -69,6 +71,8 @@ const graceMs = 5000;
 interface ComponentState {
   part: Component;
   running?: RunningComponent;
+  /** Whether an earlier supervisor started the running process. */
+  isAdopted?: boolean;
   restarts: number;
   startedMs: number;
   /**
@@ -175,7 +179,7 @@ export class Supervisor {
       failures: 0,
       retryAtMs: 0,
     };
-    return running && isAlive(running) ? { ...state, running } : state;
+    return running && isAlive(running) ? { ...state, running, isAdopted: true } : state;
   }
 
   async #check(): Promise<number> {
@@ -193,10 +197,11 @@ export class Supervisor {
     let nextMs = checkEveryMs;
     for (const state of this.#states.values()) {
       this.#endFrozen(state, nowMs);
+      if (state.isAdopted) nextMs = Math.min(nextMs, checkAdoptedEveryMs);
       if (state.running && isAlive(state.running)) continue;
       if (state.running) this.#died(state, nowMs);
       if (state.retryAtMs <= nowMs) changed = this.#launch(state, nowMs, execa) || changed;
-      else nextMs = Math.min(nextMs, state.retryAtMs - nowMs);
+      if (!state.running) nextMs = Math.min(nextMs, state.retryAtMs - nowMs);
     }
     if (changed) this.#isUnsaved = true;
     if (this.#isUnsaved) await this.#save();
@@ -229,6 +234,7 @@ export class Supervisor {
     state.retryAtMs = nowMs + (state.failures === 1 ? 0 : backoffMs(restartBackoff, state.failures - 1));
     this.#logger.warn({ part: part.name, pid: running?.pid, failures: state.failures }, 'component exited');
     state.restarts++;
+    state.isAdopted = false;
     delete state.running;
   }
 

@@ -68,6 +68,8 @@ describe('the supervisor', () => {
   });
 
   it('restarts a component that stays frozen for a minute', needs(linux), async () => {
+    // The second supervisor adopts the component, and therefore checks it twice a second.
+    await (await supervise(part('a', 'sleep 1000'))).stop();
     await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     signal(first, 'SIGSTOP');
