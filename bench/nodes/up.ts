@@ -1,13 +1,15 @@
 /**
  * Measures `gantry up` until the quickstart job runs, and `gantry down`, as whole commands.
  *
- *   npm run bench -- up [--runs 5] [--nodes 1,3] [--stores embedded,etcd]
+ *   npm run bench -- up [--runs 5] [--nodes 1,3] [--stores embedded,etcd] [--commit COMMIT]
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { clusterHome } from '../../cluster/local/cluster-home.ts';
+import { buildCommit } from '../kit/commit-build.ts';
 import { gantry, partsOf, quickstart } from '../kit/local-cluster.ts';
 import { childCpuSeconds, cpuSeconds } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
@@ -18,26 +20,26 @@ export async function run(args: string[]): Promise<Table> {
     runs: { type: 'string', default: '5' },
     nodes: { type: 'string', default: '1,3' },
     stores: { type: 'string', default: 'embedded,etcd' },
+    commit: { type: 'string' },
   } as const;
-  const { runs, nodes, stores } = parseArgs({ args, options }).values;
+  const { runs, nodes, stores, commit } = parseArgs({ args, options }).values;
   rmSync(join(gantry, '../.code-cache'), { recursive: true, force: true });
-  const rows: Table['rows'] = [['embedded, no code cache', 1, ...(await upAndDown(['--nodes', '1']))]];
+  const builds = [{ name: 'working tree', program: gantry }];
+  if (commit !== undefined) builds.push({ name: commit, program: join(await buildCommit(commit), 'gantry') });
+  const rows: Table['rows'] = [
+    ['no code cache', 'embedded', 1, ...(await upAndDown(gantry, ['--nodes', '1']))],
+  ];
   for (const store of stores.split(','))
     for (const count of nodes.split(',')) {
       const flags = ['--nodes', count, ...(store === 'etcd' ? ['--etcd'] : [])];
-      const results: number[][] = [];
-      for (let index = 0; index < Number(runs); index++) results.push(await upAndDown(flags));
-      const medians = [0, 1, 2].map((column) =>
-        percentile(
-          results.map((result) => result[column]!),
-          0.5,
-        ),
-      );
-      rows.push([store, count, ...medians]);
+      const trials = builds.map((build) => ({ ...build, results: [] as number[][] }));
+      for (let index = 0; index < Number(runs); index++)
+        for (const { program, results } of trials) results.push(await upAndDown(program, flags));
+      for (const { name, results } of trials) rows.push([name, store, count, ...mediansOf(results)]);
     }
   return {
     title: `gantry up -f manifests/quickstart.yaml, and gantry down (medians of ${runs} runs)`,
-    columns: ['store', 'nodes', 'up, s', 'CPU time of up, s', 'down, s'],
+    columns: ['build', 'store', 'nodes', 'up, s', 'CPU time of up, s', 'down, s'],
     rows,
     notes: [
       'The first row is one run, as after an installation. CPU time covers the command and all components.',
@@ -45,12 +47,17 @@ export async function run(args: string[]): Promise<Table> {
   };
 }
 
-async function upAndDown(flags: string[]): Promise<number[]> {
+function mediansOf(results: readonly number[][]): number[] {
+  const columns = [0, 1, 2].map((column) => results.map((result) => result[column]!));
+  return columns.map((values) => percentile(values, 0.5));
+}
+
+async function upAndDown(program: string, flags: string[]): Promise<number[]> {
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
   const env = { GANTRY_HOME: join(scratch, 'home'), KUBECONFIG: join(scratch, 'kubeconfig') };
   const figures: number[] = [];
   try {
-    const up = await timeCommand([gantry, 'up', '--name', 'bench', '-f', quickstart, ...flags], env);
+    const up = await timeCommand([program, 'up', '--name', 'bench', '-f', quickstart, ...flags], env);
     const { supervisor, parts } = partsOf(
       clusterHome('bench', { home: scratch, gantryHome: env.GANTRY_HOME, isRoot: true }),
     );
@@ -60,7 +67,7 @@ async function upAndDown(flags: string[]): Promise<number[]> {
       pids.reduce((sum, pid) => sum + cpuSeconds(pid) + childCpuSeconds(pid), up.cpuSeconds),
     );
   } finally {
-    figures.push((await timeCommand([gantry, 'down', '--name', 'bench'], env)).seconds);
+    figures.push((await timeCommand([program, 'down', '--name', 'bench'], env)).seconds);
     rmSync(scratch, { recursive: true, force: true });
   }
   return figures;

@@ -96,11 +96,8 @@ async function startDecidingParts(cell: BenchCluster): Promise<void> {
   for (const part of decidingParts) cell.startPart(part);
   const usage = meterProcesses('Start of the controllers and the scheduler', [...cell.processes]);
   await createWithRetry(client, Deployment, deploymentOf(key, 1));
-  const bound = (): Promise<number> =>
-    client.list(Pod, { namespace: key.namespace, fieldSelector: 'spec.nodeName!=' }).then(
-      ({ items }) => items.length,
-      () => 0,
-    );
+  const bound = async (): Promise<number> =>
+    (await client.list(Pod, { namespace: key.namespace, fieldSelector: 'spec.nodeName!=' })).items.length;
   await reach('bound Pods of a new Deployment', 1, bound).finally(() => progress(formatTable(usage())));
   await client.delete(Deployment, key);
 }

@@ -1,5 +1,7 @@
 /** Reports the progress of a long benchmark on stderr, and waits for its steps. */
+
 import { sleep, systemClock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 
 export function progress(text: string): void {
   console.error(`[${Math.round(process.uptime())} s] ${text}`);
@@ -14,7 +16,10 @@ export async function reach(
   const startMs = performance.now();
   let best = { count: 0, seconds: 0 };
   for (let polls = 1; ; polls++) {
-    const now = await count();
+    const now = await Promise.resolve(count()).catch((error: unknown) => {
+      progress(`cannot count ${what}: ${messageOf(error)}`);
+      return best.count;
+    });
     const seconds = (performance.now() - startMs) / 1000;
     if (now >= wanted || polls % 20 === 0) progress(`${what}: ${now} of ${wanted}`);
     if (now >= wanted) return seconds;
