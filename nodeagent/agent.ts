@@ -11,12 +11,14 @@
  * Task object is marked for deletion, has finished, or no longer exists. An object counts as nonexistent only
  * if it is missing from a complete task list, and that list came from the node's own cluster.
  */
+
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { EventRecorder } from '../client/event-recorder.ts';
 import { Informer } from '../client/informer.ts';
+import { allDone } from '../lib/all-done.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { InFlightLimit } from '../lib/in-flight-limit.ts';
 import { Loop } from '../lib/loop.ts';
@@ -26,7 +28,6 @@ import type { KnownCluster } from './known-cluster.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import type { TaskProbeCounts } from './stats/probe-metrics.ts';
 import { shouldReportUsage } from './stats/usage-report.ts';
-import { allDone } from './task/all-done.ts';
 import { type Eviction, liveCid, newRecord, type TaskRecord } from './task/task-record.ts';
 import type { TaskRecords } from './task/task-records.ts';
 import { TaskRunner } from './task/task-runner.ts';

@@ -26,6 +26,7 @@ function writesToJournal(): boolean {
 }
 
 const machine = superviseMachine(home, {
+  // This module runs as a bundle in dist/programs.
   installation: { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) },
   isRoot: process.getuid?.() === 0,
   hasLogs: !writesToJournal(),

@@ -6,10 +6,12 @@
  * The command removes only resources that are listed in the cluster's state files. It terminates a process
  * only if both the PID and the start time match the saved values.
  */
+
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
@@ -106,6 +108,6 @@ async function removeIfEmpty(directory: string): Promise<void> {
 }
 
 async function removeNetwork({ nodes, bridge }: ClusterRecord): Promise<void> {
-  await Promise.all(nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []).map(removeNamespace));
+  await allDone(nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []).map(removeNamespace));
   if (bridge) await removeBridge(bridge);
 }

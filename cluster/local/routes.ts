@@ -3,9 +3,11 @@
  * host's route to the Service CIDR. The kernel deletes a route when its interface goes down, so the
  * supervisor restores missing routes.
  */
+
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { parseRange, rangeText } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -105,7 +107,7 @@ export function routeTables(networks: Networks): RouteTable[] {
 
 /** Adds or replaces all of the cluster's routes. Idempotent. */
 export async function ensureRoutes(networks: Networks): Promise<void> {
-  await Promise.all(routeTables(networks).map(putRoutes));
+  await allDone(routeTables(networks).map(putRoutes));
 }
 
 async function putRoutes({ node, gateways }: RouteTable): Promise<void> {

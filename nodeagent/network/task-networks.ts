@@ -10,12 +10,14 @@
  * Invariant: after an agent crash at any step, `ensure` recreates the network and `remove` cleans up
  * everything.
  */
+
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { NetworkRates } from '../../api/kinds/tasks/bandwidth.ts';
 import type { ContainerPort } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { allDone } from '../../lib/all-done.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
@@ -23,7 +25,6 @@ import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
-import { allDone } from '../task/all-done.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, familySyntax } from './ip-family.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';

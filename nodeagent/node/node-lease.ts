@@ -99,13 +99,14 @@ export class NodeLease {
     this.taken = new Promise((resolve) => {
       this.#take = resolve;
     });
-    // Renew four times per lease duration. Each attempt times out when the next one is due.
+    // Renew four times per lease duration.
     const intervalMs = (leaseDurationSeconds * 1000) / 4;
     const { announcer } = options;
     const step = async (): Promise<number> => {
       const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
-      // In a large cluster, an attempt must outlast the queue of TLS handshakes after a failover.
+      // An attempt times out when the next one is due. In a large cluster, it must also outlast the queue of
+      // TLS handshakes after a failover.
       const timeoutMs = Math.max(pauseMs, (options.client.spreadMs?.() ?? 0) / 3);
       const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());

@@ -7,6 +7,7 @@
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { plainVariables } from '../hooks/environment.ts';
@@ -15,7 +16,6 @@ import type { NodeFacts } from '../node/node-facts.ts';
 import type { ContainerVariables, TaskAddress } from '../probes/handler.ts';
 import { type ProbeCount, TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { allDone } from './all-done.ts';
 import { stopForNewImage } from './image-change.ts';
 import { LifecycleHooks } from './lifecycle-hooks.ts';
 import { PortCheck } from './port-check.ts';

@@ -7,6 +7,7 @@
  * unmounted or the machine is replaced. The tasks that use it then wait instead of starting with empty data.
  * The fact that the directory was created is recorded on the PersistentVolume object, not on the node.
  */
+
 import { chmod, lstat, mkdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
@@ -21,11 +22,11 @@ import {
 import { type SizeLimit, sizeLimitAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
-import { allDone } from '../task/all-done.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { checkImageSurplus } from './image-surplus.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';

@@ -7,6 +7,7 @@
  * Invariant: a volume's data is deleted only if the volume is being deleted and has reclaim policy Delete.
  * The volume's finalizer is removed only after the data has been deleted.
  */
+
 import { join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned, localVolumeFinalizer } from '../../api/kinds/storage/volume-names.ts';
@@ -15,13 +16,13 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
+import { allDone } from '../../lib/all-done.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { ClaimUsage } from '../stats/claim-usage.ts';
 import type { DiskUsage } from '../stats/disk-usage.ts';
-import { allDone } from '../task/all-done.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
 import { SizeReports } from './size-reports.ts';
 import { enforceCapacity, type MountedVolumes } from './volume-capacity.ts';

@@ -2,12 +2,13 @@
  * Manages a task's directory on the node, `<volumes>/<uid>/`, and the mounts below that directory. The
  * directory is removed when the task terminates. Removal is idempotent.
  */
+
 import { readdir, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { allDone } from '../../lib/all-done.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { runStartCommand } from '../start-command.ts';
-import { allDone } from '../task/all-done.ts';
 
 export function volumeDirectoryIn(rootDirectory: string): string {
   return join(rootDirectory, 'volumes');

@@ -4,16 +4,17 @@
  * Invariant: the directory appears only when it is complete, and is never written again. No container can
  * therefore reach the files while the agent writes them.
  */
+
 import { chmod, lstat, mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { ArchiveEntry } from '../../lib/archive/entry.ts';
 import { extractEntries } from '../../lib/archive/extract.ts';
 import { readTar } from '../../lib/archive/tar-reader.ts';
-import { allDone } from '../task/all-done.ts';
 import { removeFiles } from './task-directory.ts';
 
 /** Leaves room for the headers of the entries, and bounds the data that may follow the last one. */
