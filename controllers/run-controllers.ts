@@ -11,6 +11,7 @@ import type { SharedInformers } from '../client/shared-informers.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
+import { addControllers } from './add-controllers.ts';
 import { alertDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
 import {
   cronJobAlertController,
@@ -249,8 +250,8 @@ export async function runControllers(options: RunOptions): Promise<void> {
     ...controllers(options, new ProviderCalls({ directory, signal })).filter(({ name }) => isChosen(name)),
     ...(isChosen(garbageCollectorName) ? collectors : []),
   ];
-  for (const definition of wanted) runtime.add(definition);
-  await runWithNodes(runtime, options);
+  await addControllers(runtime, wanted, { clock, signal });
+  await (signal.aborted ? runtime.stop({ graceMs: 0 }) : runWithNodes(runtime, options));
   await customKinds.stop();
 }
 
