@@ -65,14 +65,16 @@ export class ServerLink {
     this.#probeTimeout = probeTimeout;
     this.#transport = openTransport(options);
     this.#probeTransport = openTransport({ ...options, maxConnections: 1 });
+    const patienceMs = (): number => this.#patienceMs(options.spreadMs?.() ?? 0);
     this.#liveness = new LivenessMonitor({
       clock,
       probe: (signal) =>
         this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
-      timeoutMs: () => probeTimeout.nextMs(),
-      quietMs: () => this.#quietMs(options.spreadMs?.() ?? 0),
+      timeoutMs: () => Math.max(probeTimeout.nextMs(), patienceMs()),
+      quietMs: () => Math.max(this.#waiting === 0 ? quietStreamMs : quietMs, patienceMs()),
       onUnresponsive: () => {
         probeTimeout.missed();
+        this.#answeredMs = Number.NEGATIVE_INFINITY;
         const silent = new ServerUnresponsive(`${new URL(options.server).host} is not responding`);
         for (const exchange of this.#exchanges) exchange.abort(silent);
         options.onUnresponsive();
@@ -105,12 +107,13 @@ export class ServerLink {
     this.#probeTransport.close();
   }
 
-  #quietMs(spreadMs: number): number {
-    if (this.#waiting === 0) return Math.max(quietStreamMs, spreadMs);
+  /** Returns how long an agent of a large cluster waits before a probe, and then for the probe's response. */
+  #patienceMs(spreadMs: number): number {
+    if (this.#waiting === 0) return spreadMs;
     // A lease renewal must leave a frozen server in time. The next server, however, is slow because of the other
     // agents' handshakes, and a probe would add one.
     const isInUse = this.#clock.monotonicMs() - this.#answeredMs < inUseMs;
-    return Math.max(quietMs, spreadMs / (isInUse ? 10 : 2));
+    return spreadMs / (isInUse ? 10 : 2);
   }
 
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {

@@ -106,8 +106,9 @@ export class NodeLease {
       const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
       // An attempt times out when the next one is due. In a large cluster, it must also outlast the queue of
-      // TLS handshakes after a failover.
-      const timeoutMs = Math.max(pauseMs, (options.client.spreadMs?.() ?? 0) / 3);
+      // TLS handshakes after a failover. Otherwise, the server would only complete abandoned handshakes.
+      const isRetry = this.#lease === undefined;
+      const timeoutMs = Math.max(pauseMs, (options.client.spreadMs?.() ?? 0) / (isRetry ? 1 : 3));
       const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
       return pauseMs;

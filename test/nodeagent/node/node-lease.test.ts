@@ -5,6 +5,7 @@ import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { sleep } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { NodeLease } from '../../../nodeagent/node/node-lease.ts';
 
@@ -52,6 +53,25 @@ it('a renewal without a response times out in time for the next one, so the leas
   const { lease } = new Agent('10.0.0.11:10250', flaky);
   const beganMs = clock.now();
   await clock.advance(19_000);
+  const { spec } = await client.get(Lease, key);
+  expect(Date.parse(spec.renewTime ?? '')).toBeGreaterThan(beganMs);
+  await lease.stop();
+});
+
+it('in a large cluster, a retry waits long enough for an overloaded server', async () => {
+  const { client, clock } = cluster;
+  const slow: Client = {
+    ...interceptClient(client, {}),
+    spreadMs: () => 30_000,
+    update: async (resource, object, options) => {
+      await sleep(clock, 20_000, options?.signal);
+      if (options?.signal?.aborted) throw new ApiError('Timeout', 'given up');
+      return client.update(resource, object, options);
+    },
+  };
+  const { lease } = new Agent('10.0.0.11:10250', slow);
+  const beganMs = clock.now();
+  await clock.advance(38_000);
   const { spec } = await client.get(Lease, key);
   expect(Date.parse(spec.renewTime ?? '')).toBeGreaterThan(beganMs);
   await lease.stop();
