@@ -2,7 +2,7 @@
  * The kinds that the garbage collector watches, which can change while it runs. An object is enqueued in these
  * cases:
  * - Its ownership metadata changes, and it is terminating or one of its owners is not in the caches.
- * - One of its owners is deleted.
+ * - One of its owners is deleted, or the kind of that owner is removed.
  * - It is terminating, and one of its dependents changes.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
@@ -45,12 +45,15 @@ export class CollectedKinds {
     });
     informer.onChange((change) => {
       if (!concernsOwnership(change)) return;
-      if (change.type === 'deleted') this.#enqueueDependents(change.object);
+      if (change.type === 'deleted') this.#enqueueDependents(change.object, { isDeleted: true });
       else if (this.#mayNeedWork(change.object)) enqueue(keyOf(change.object));
       if (change.type === 'updated') this.#enqueueTerminatingOwners(change.old);
       this.#enqueueTerminatingOwners(change.object);
     });
-    return () => this.#kinds.delete(id);
+    return () => {
+      this.#kinds.delete(id);
+      for (const owner of informer.cache.list()) this.#enqueueDependents(owner, { isDeleted: false });
+    };
   }
 
   /** Returns undefined for an unknown kind. The collector must not assume that such an owner is deleted. */
@@ -68,17 +71,20 @@ export class CollectedKinds {
     return [...this.#kinds.values()].flatMap(({ informer }) => informer.cache.ownedBy(owner));
   }
 
-  #mayNeedWork(object: KubeObject): boolean {
-    const { deletionTimestamp, ownerReferences = [] } = object.metadata;
-    if (deletionTimestamp !== undefined) return blockingFinalizer(object) !== undefined;
-    return ownerReferences.some((owner) => !this.cachedOwner(owner, object));
+  hasUncachedOwner(child: KubeObject): boolean {
+    return (child.metadata.ownerReferences ?? []).some((owner) => !this.cachedOwner(owner, child));
   }
 
-  #enqueueDependents(owner: KubeObject): void {
+  #mayNeedWork(object: KubeObject): boolean {
+    if (object.metadata.deletionTimestamp !== undefined) return blockingFinalizer(object) !== undefined;
+    return this.hasUncachedOwner(object);
+  }
+
+  #enqueueDependents(owner: KubeObject, { isDeleted }: { isDeleted: boolean }): void {
     for (const { informer, enqueue } of this.#kinds.values()) {
       if (informer.cache.size === 0) continue;
       for (const child of informer.cache.ownedBy(owner)) {
-        this.deletedOwners.set(referenceId(ownerReference(owner), child), true);
+        if (isDeleted) this.deletedOwners.set(referenceId(ownerReference(owner), child), true);
         enqueue(keyOf(child));
       }
     }

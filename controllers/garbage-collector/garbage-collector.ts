@@ -62,9 +62,9 @@ export async function collect(object: KubeObject, collection: Collection): Promi
       ? await evaluateOwner(object, finalizer, collection)
       : await evaluateDependent(object, collection);
     await applyAction(action, object, collection);
-    // The kind of an owner may be defined later, so look again, with backoff.
-    const isUndecided = object.metadata.ownerReferences?.some((owner) => !collection.kinds.resourceOf(owner));
-    return isUndecided ? { requeueAfterMs: 0 } : undefined;
+    // No watch event may ever report the deletion of an owner that is not cached, so check again, with backoff.
+    const isKept = action.type === 'keep' && object.metadata.deletionTimestamp === undefined;
+    return isKept && collection.kinds.hasUncachedOwner(object) ? { requeueAfterMs: 0 } : undefined;
   } catch (error) {
     if (hasReason(error, 'Conflict')) return { requeueAfterMs: retryMs };
     throw error;

@@ -13,13 +13,13 @@ export async function ownerStateOf(
   child: KubeObject,
   { client, kinds }: { client: Client; kinds: CollectedKinds },
 ): Promise<OwnerState> {
+  if (kinds.cachedOwner(owner, child)) return 'present';
   // If an informer relists during the request below, the result is discarded together with this map.
   const { deletedOwners } = kinds;
   const reference = referenceId(owner, child);
   if (deletedOwners.get(reference)) return 'absent';
   const resource = kinds.resourceOf(owner);
   if (!resource) return 'unknown';
-  if (kinds.cachedOwner(owner, child)) return 'present';
   const live = await client.get(resource, keyOfOwner(owner, resource, child)).catch(undefinedIfNotFound);
   if (live?.metadata.uid === owner.uid) return 'present';
   deletedOwners.set(reference, true);

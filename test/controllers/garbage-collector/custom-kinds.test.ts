@@ -6,9 +6,10 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { ConfigMap, CustomResourceDefinition, Namespace } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
+import { interceptClient } from '../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { CronTab } from '../../../docs/examples/crontab-controller.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -96,6 +97,25 @@ test('a new CustomResourceDefinition costs one list, and restarts no controller'
   });
   await vi.waitFor(() => expect(lists('Widget')).toBe(1), patience);
   expect(['CronTab', 'CustomResourceDefinition', 'Deployment'].map(lists)).toEqual([1, 1, 1]);
+});
+
+test('a dependent is deleted although the cache never showed its owner', async () => {
+  await plane.stopControllers();
+  const owner = await createCronTab('owner');
+  const metadata = { namespace: 'default', name: 'child', ownerReferences: [ownerReference(owner)] };
+  await plane.client.create(ConfigMap, { metadata });
+  let reads = 0;
+  const client = interceptClient(plane.controllersClient(), {
+    async call({ verb, resource }, proceed) {
+      if (resource?.kind !== CronTab.kind) return proceed();
+      if (verb === 'list') throw new ApiError('ServiceUnavailable', 'the list failed');
+      return proceed().finally(() => reads++);
+    },
+  });
+  plane.startControllers(() => client);
+  await vi.waitFor(() => expect(reads).toBeGreaterThan(0), patience);
+  await plane.client.delete(CronTab, owner.metadata);
+  await vi.waitFor(() => expectGone(plane.client.get(ConfigMap, metadata)), patience);
 });
 
 test('deleting a namespace deletes its custom objects', async () => {
