@@ -32,8 +32,12 @@ export interface ObjectReader<T extends KubeObject> {
    * unknown index.
    */
   by(index: string, value: string): T[];
-  /** Returns the number of objects that `by` would return, in constant time. */
-  count(index: string, value: string): number;
+  /** Returns the number of objects that `by` would return, in constant time. A reader need not implement it. */
+  count?(index: string, value: string): number;
+}
+
+export function countBy<T extends KubeObject>(reader: ObjectReader<T>, index: string, value: string): number {
+  return reader.count?.(index, value) ?? reader.by(index, value).length;
 }
 
 interface Index<T> {

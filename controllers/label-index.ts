@@ -4,7 +4,7 @@
  */
 import type { Labels, Requirement } from '../api/meta/label-selector.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
-import type { ObjectReader } from '../client/object-cache.ts';
+import { countBy, type ObjectReader } from '../client/object-cache.ts';
 
 export const labelIndex = 'labels';
 export const selectorIndex = 'selector';
@@ -29,7 +29,7 @@ export function possiblySelected<T extends KubeObject>(
   required: Labels | undefined,
 ): T[] {
   const [rarest] = keysOf(namespace, required).sort(
-    (left, right) => cache.count(labelIndex, left) - cache.count(labelIndex, right),
+    (left, right) => countBy(cache, labelIndex, left) - countBy(cache, labelIndex, right),
   );
   return rarest === undefined ? cache.list(namespace) : cache.by(labelIndex, rarest);
 }

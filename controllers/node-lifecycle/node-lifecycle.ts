@@ -11,6 +11,7 @@ import type { Client } from '../../client/client.ts';
 import type { Informers } from '../../client/controller.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import type { Informer } from '../../client/informer.ts';
+import { countBy } from '../../client/object-cache.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -116,7 +117,7 @@ function tasksByNode(tasks: Informer<Task>): ClusterView['tasks'] {
   tasks.addIndex(nodeIndex, nodeIndexKeys);
   tasks.onChange(({ object: { spec } }) => {
     if (spec.nodeName === undefined) return;
-    if (tasks.cache.count(nodeIndex, spec.nodeName) > 0) nodes.add(spec.nodeName);
+    if (countBy(tasks.cache, nodeIndex, spec.nodeName) > 0) nodes.add(spec.nodeName);
     else nodes.delete(spec.nodeName);
   });
   return { keys: () => nodes, get: (node) => tasks.cache.by(nodeIndex, node) };

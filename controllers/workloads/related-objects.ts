@@ -4,7 +4,7 @@ import { Job, type Node, type Resource, type Task } from '../../api/kinds/resour
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { KeyMapping } from '../../client/controller.ts';
-import type { ObjectReader } from '../../client/object-cache.ts';
+import { countBy, type ObjectReader } from '../../client/object-cache.ts';
 
 /**
  * Returns a function that maps a task to the `namespace/name` of its workload, such as a DaemonSet. The
@@ -32,5 +32,5 @@ export function supportsNetworks({ status }: Node): boolean {
  * network could get stuck on one of them.
  */
 export function allNodesSupportNetworks(nodes: ObjectReader<Node>): boolean {
-  return nodes.size > 0 && nodes.count(networksIndex, networksIndex) === nodes.size;
+  return nodes.size > 0 && countBy(nodes, networksIndex, networksIndex) === nodes.size;
 }
