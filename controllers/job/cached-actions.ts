@@ -53,7 +53,8 @@ interface Expectation {
 
 /**
  * Remembers which tasks each job should have after the controller's last actions. Once the cache shows
- * exactly these, it is safe to resize a ReplicaSet from the cache, as with the expectations of Kubernetes' controllers.
+ * exactly these, it is safe to resize a ReplicaSet from the cache, as with the expectations of Kubernetes'
+ * controllers.
  */
 export class ExpectedTasks {
   readonly #jobs = new RecentMap<string | undefined, Expectation>(maxRemembered);

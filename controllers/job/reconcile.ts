@@ -287,12 +287,15 @@ async function conclude(
 }
 
 /** Returns whether the new status holds nothing that must be saved at once, or that a rollout waits for. */
-function isOnlyProgress(job: Job, status: Job['status']): boolean {
+export function isOnlyProgress(job: Job, status: Job['status']): boolean {
   const { spec, status: before } = job;
   const ownConditions = ({ conditions = [] }: Job['status']): Condition[] =>
     conditions.filter(({ type }) => !kstatusTypes.includes(type));
   if (!isPlainWorkload(job) || before.startTime !== status.startTime) return false;
   if (!sameConditionsHold(ownConditions(before), ownConditions(status))) return false;
+  // The cause of an outage cannot be recomputed once the task has been replaced.
+  if (!sameJson(before.outages, status.outages) || before.problem?.reason !== status.problem?.reason)
+    return false;
   if (spec.update.replicaSets)
     return isUpdating(status) && spec.update.replicaSets.some(({ replicas }) => replicas > 0);
   return !isFinished(job) && status.succeeded === before.succeeded && status.failed === before.failed;

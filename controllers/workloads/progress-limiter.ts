@@ -2,9 +2,11 @@
  * Limits the rate of a controller's status writes that only report progress, such as one more pending pod.
  * When thousands of workloads change at once, most of these would be overwritten within seconds (design 0089).
  *
- * Invariant: no write is postponed by more than `maxDelayMs`. The state affects only timing.
+ * Invariant: no write is postponed by more than `maxDelayMs`, or because of writes in another namespace. The
+ * state affects only timing.
  */
 import type { Condition } from '../../api/meta/conditions.ts';
+import { splitKey } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext, Result } from '../../client/controller.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 
@@ -12,10 +14,12 @@ const burst = 50;
 const intervalMs = 100;
 const maxDelayMs = 10_000;
 const maxPostponed = 50_000;
+const maxNamespaces = 4096;
 
 export class ProgressLimiter {
-  /** The monotonic time of the latest turn that was given out. */
-  #lastTurnMs = Number.NEGATIVE_INFINITY;
+  /** For each namespace, the monotonic time of the last write that was scheduled. */
+  readonly #lastTurnsMs = new RecentMap<string | undefined, number>(maxNamespaces);
+  /** For each object with a postponed write, the monotonic time at which that write is due. */
   readonly #turnsMs = new RecentMap<string, number>(maxPostponed);
 
   /**
@@ -25,7 +29,7 @@ export class ProgressLimiter {
   postpone({ key, clock }: Pick<ReconcileContext, 'key' | 'clock'>, isProgress: boolean): Result | undefined {
     const nowMs = clock.monotonicMs();
     const knownMs = this.#turnsMs.get(key);
-    const turnMs = isProgress ? (knownMs ?? this.#nextTurnMs(nowMs)) : nowMs;
+    const turnMs = isProgress ? (knownMs ?? this.#nextTurnMs(splitKey(key).namespace, nowMs)) : nowMs;
     if (turnMs <= nowMs) {
       this.#turnsMs.delete(key);
       return undefined;
@@ -34,10 +38,12 @@ export class ProgressLimiter {
     return { requeueAfterMs: turnMs - nowMs };
   }
 
-  #nextTurnMs(nowMs: number): number {
-    const turnMs = Math.max(this.#lastTurnMs, nowMs - burst * intervalMs) + intervalMs;
-    this.#lastTurnMs = Math.min(turnMs, nowMs + maxDelayMs);
-    return this.#lastTurnMs;
+  #nextTurnMs(namespace: string | undefined, nowMs: number): number {
+    const lastMs = this.#lastTurnsMs.get(namespace) ?? Number.NEGATIVE_INFINITY;
+    const freeMs = Math.max(lastMs, nowMs - burst * intervalMs) + intervalMs;
+    const turnMs = Math.min(freeMs, nowMs + maxDelayMs);
+    this.#lastTurnsMs.set(namespace, turnMs);
+    return turnMs;
   }
 }
 

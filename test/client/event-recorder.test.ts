@@ -175,7 +175,9 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     recorder.record(object, { ...made, reason: 'Lost' });
     await clock.advance(300_000);
     expect(recorder.dropped).toBe(1);
+    const attempts = faulty.calls.length;
     await clock.advance(30_000);
+    expect(faulty.calls).toHaveLength(attempts);
     expect(recorder).toMatchObject({ idle: true, dropped: 1 });
   });
 

@@ -15,3 +15,10 @@ test('progress beyond a burst waits for at most 10 seconds, and a result never w
   await clock.advance(1000);
   expect(delayOf(999)).toBe(0);
 });
+
+test('a busy namespace does not delay the progress of another', () => {
+  const [limiter, clock] = [new ProgressLimiter(), new VirtualClock()];
+  for (let index = 0; index < 100; index++) limiter.postpone({ key: `busy/job-${index}`, clock }, true);
+  expect(limiter.postpone({ key: 'busy/web', clock }, true)).toBeDefined();
+  expect(limiter.postpone({ key: 'quiet/web', clock }, true)).toBeUndefined();
+});

@@ -1,12 +1,12 @@
 /** Counts the requests that workloads cost, and tests the actions that the job controller takes from its cache. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { BatchJob, Deployment, Task } from '../../../api/kinds/resources.ts';
+import { BatchJob, Deployment, Job, Task } from '../../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { type ClientCall, interceptClient } from '../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { batchJobController } from '../../../controllers/batch-job/reconcile.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
-import { jobController } from '../../../controllers/job/reconcile.ts';
+import { isOnlyProgress, jobController } from '../../../controllers/job/reconcile.ts';
 import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
 
@@ -86,6 +86,7 @@ test('a Job completes without a read', async () => {
   await createJob(key.name, 1);
   await completed();
   expect(calls.filter(({ writes }) => !writes)).toEqual([]);
+  // One write creates the Gantry Job and one its task. Then both Jobs report up to four states of the task.
   expect(calls.length).toBeLessThanOrEqual(10);
 });
 
@@ -98,6 +99,19 @@ test('postponed progress is reported without a further change', async () => {
   await cluster.api.clock.advance(200);
   expect(await active()).toBeLessThan(70);
   await cluster.api.until(async () => (await active()) === 70, { stepMs: 1000, limitMs: 25_000 });
+});
+
+test('a new problem or outage is never postponed', async () => {
+  await cluster.runControllers(controllers());
+  await createJob(key.name, 86_400);
+  await cluster.api.until(() => cluster.created.size === 1);
+  const job = await cluster.api.client.get(Job, key);
+  const mayWait = (change: Partial<Job['status']>): boolean =>
+    isOnlyProgress(job, { ...job.status, ...change });
+  const cause = { reason: 'Evicted', message: 'the node is low on memory' };
+  expect(mayWait({ readyReplicas: 1 })).toBe(true);
+  expect(mayWait({ outages: { count: 1, ...cause } })).toBe(false);
+  expect(mayWait({ problem: { state: 'Degraded', since: '2030-01-01T00:00:00Z', ...cause } })).toBe(false);
 });
 
 test.each(['crashBefore', 'crashAfter'] as const)(
