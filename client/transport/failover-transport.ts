@@ -33,6 +33,7 @@ export class FailoverTransport implements Transport {
   readonly #probeTimeout: ProbeTimeout;
   readonly #servers: KnownServers;
   readonly #links = new Map<string, ServerLink>();
+  #lastWatch: Promise<unknown> = Promise.resolve();
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -48,7 +49,18 @@ export class FailoverTransport implements Transport {
     return this.#withFailover(request, (link, sent) => link.request(sent));
   }
 
+  /**
+   * An agent of a large cluster opens one watch at a time. The server's speed then sets the pace, and its queue
+   * of TLS handshakes stays short enough for the lease renewals (design 0091).
+   */
   stream(request: TransportRequest): Promise<TransportStream> {
+    if (this.#servers.spreadMs === 0 || !/[?&]watch=true/.test(request.path)) return this.#stream(request);
+    const opened = this.#lastWatch.then(() => this.#stream(request));
+    this.#lastWatch = opened.catch(() => {});
+    return opened;
+  }
+
+  #stream(request: TransportRequest): Promise<TransportStream> {
     return this.#withFailover(
       request,
       (link, sent) => link.stream(sent),

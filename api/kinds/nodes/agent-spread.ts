@@ -5,7 +5,7 @@
  */
 export const spreadHeader = 'gantry-spread-ms';
 
-const msPerNode = 20;
+const msPerNode = 60;
 const maxSpreadMs = 30_000;
 /** Up to this size, the jitter that every client applies is enough. */
 const smallClusterNodes = 100;

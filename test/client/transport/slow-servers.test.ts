@@ -206,3 +206,20 @@ test('the agents of a large cluster keep their place in a long queue of handshak
   expect(total(({ connections }) => connections) - before).toBeLessThan(45);
   await stop();
 });
+
+test('an agent of a large cluster opens one watch at a time', async () => {
+  const { clock, servers, stop } = await cluster({ clients: 1, watchesEach: 8, nodes: 101 });
+  const [server] = servers;
+  const before = server.connections;
+  server.handshakeMs = 1500;
+  server.restart();
+  let mostWaiting = 0;
+  for (let step = 0; step < 80; step++) {
+    await clock.advance(250);
+    mostWaiting = Math.max(mostWaiting, server.connections - before - server.watches.size);
+  }
+  expect(server.watches.size).toBe(8);
+  // The second connection is that of the probes.
+  expect(mostWaiting).toBeLessThanOrEqual(2);
+  await stop();
+});

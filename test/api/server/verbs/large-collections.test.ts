@@ -93,7 +93,7 @@ it('the server sends the reconnect period only to agents, and only in a large cl
   expect(await spreadFor('system:nodes')).toBeUndefined();
   for (let at = 0; at < 101; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
-  expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['2020', undefined]);
+  expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['6060', undefined]);
 });
 
 it("a node's first read of a ConfigMap parses the tasks over several turns of the event loop", async () => {
