@@ -36,7 +36,7 @@ export function withSizing(
   const own = [recommended, sized];
   const others = (status.conditions ?? []).filter(({ type }) => !own.includes(type));
   if (!resources || resources.mode === 'Off')
-    return others.length === status.conditions?.length ? status.conditions : others;
+    return others.length === (status.conditions?.length ?? 0) ? status.conditions : others;
   const wanted = [
     recommendedCondition(job),
     ...(isAutoSized(job) && status.recommendation ? [sizedCondition(job, plan, refusal)] : []),

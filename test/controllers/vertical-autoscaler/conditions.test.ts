@@ -1,4 +1,4 @@
-/** Tests the RightSized condition of a job that also scales horizontally on resource usage. */
+/** Tests the conditions that the vertical autoscaler sets on a job. */
 import { expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -22,4 +22,9 @@ it('the condition names the resources that the job scales on, instead of reporti
   expect(conditionOf(sizedWith(['cpu', 'memory'], byCpu), 'RightSized')?.message).toContain(
     'cpu and memory requests because',
   );
+});
+
+it('a new job without a sizing policy gets no list of conditions, which would cost a write', () => {
+  const job = { spec: {}, status: {} } as unknown as Job;
+  expect(withSizing(job, { plan: { resizes: [], waiting: [] }, refusal: undefined }, 0)).toBeUndefined();
 });

@@ -8,6 +8,7 @@ import { batchJobController } from '../../../controllers/batch-job/reconcile.ts'
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
 import { isOnlyProgress, jobController } from '../../../controllers/job/reconcile.ts';
 import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
+import { verticalAutoscalerController } from '../../../controllers/vertical-autoscaler/reconcile.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
 
 const key = { namespace: 'default', name: 'web' };
@@ -17,6 +18,7 @@ const controllers = () => [
   replicaSetController(),
   batchJobController(),
   jobController(),
+  verticalAutoscalerController(),
 ];
 
 let cluster: SimulatedCluster;
