@@ -40,8 +40,8 @@ export interface SliceOwner {
 
 /**
  * Returns the actions that bring the EndpointSlices of `owner` to the desired state. `slices` must include
- * those with the owner's labels or name prefix. Slices that belonged to an earlier object with the same
- * name as `owner` are deleted. Deletions come last, so that no endpoint is temporarily missing.
+ * those with the owner's labels or name prefix. Slices that belonged to an earlier object with the same name as `owner`
+ * are deleted. Deletions come last, so that no endpoint is temporarily missing.
  */
 export function decideEndpoints(
   owner: SliceOwner,

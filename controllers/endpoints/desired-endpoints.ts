@@ -53,14 +53,12 @@ export function desiredEndpointGroups(
 const bothFamilies: readonly Family[] = [4, 6];
 
 /**
- * Returns the endpoints of a job's ready tasks. Each endpoint has the task's container ports, and its hostname
- * is the task index. DNS names such as `0.web.default.task.…` resolve to these endpoints. Other tasks have no
- * DNS records, so listing them would only cause writes, which every node receives.
+ * Returns the endpoints of a job's tasks. Each endpoint has the task's container ports, and its hostname is
+ * the task index. DNS names such as `0.web.default.task.…` resolve to these endpoints.
  */
 export function desiredJobEndpointGroups(tasks: readonly Task[]): EndpointGroup[] {
-  const ready = tasks.filter(isReady);
   return bothFamilies.flatMap((family) =>
-    grouped(ready, family, (task, address) => ({
+    grouped(tasks, family, (task, address) => ({
       ports: ownPortsOf(task),
       endpoint: { ...endpointOf({}, task, address), hostname: String(task.spec.index ?? 0) },
     })),

@@ -48,11 +48,6 @@ import { writeSlices } from './slice-writes.ts';
 const whenEndpointFieldsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !sameJson(endpointFields(change.old), endpointFields(change.object));
 
-const affectsTaskNames: Predicate<Job> = (change) =>
-  change.type === 'updated'
-    ? generationChanged(change) || change.object.spec.distributed !== undefined
-    : hasTaskNames(change.object);
-
 /**
  * How long to batch changes. A reconcile reads all tasks of the Service or job, and many of them may change
  * at once.
@@ -78,7 +73,7 @@ export const endpointsController = controller(Service)
   .reconcile(reconcileService);
 
 export const jobEndpointsController = controller(Job)
-  .when(affectsTaskNames)
+  .when((change) => generationChanged(change) || change.object.spec.distributed !== undefined)
   .owns(EndpointSlice)
   .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
   .index(EndpointSlice, byPrefix, prefixesOf)

@@ -187,11 +187,6 @@ test("a job's endpoints use the task indexes as hostnames and the container port
   ]);
 });
 
-test("a task that is not ready does not change its job's endpoints", () => {
-  const withStarting = desiredJobEndpointGroups([task('a'), task('b', { ready: false })]);
-  expect(withStarting).toEqual(desiredJobEndpointGroups([task('a')]));
-});
-
 describe('slices', () => {
   const many = (count: number): Task[] => Array.from({ length: count }, (_, index) => task(`t${index}`));
 
