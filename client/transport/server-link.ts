@@ -24,6 +24,8 @@ const quietMs = 1_000;
 const quietStreamMs = 2_000;
 /** A server that has answered no request for this long may be one that the client has just failed over to. */
 const inUseMs = 60_000;
+/** With the 30 s before it, the probe of a silent server ends when an informer would give up its watch. */
+const longestPatientProbeMs = 15_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
@@ -70,7 +72,7 @@ export class ServerLink {
       clock,
       probe: (signal) =>
         this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
-      timeoutMs: () => Math.max(probeTimeout.nextMs(), patienceMs()),
+      timeoutMs: () => Math.max(probeTimeout.nextMs(), Math.min(patienceMs(), longestPatientProbeMs)),
       quietMs: () => Math.max(this.#waiting === 0 ? quietStreamMs : quietMs, patienceMs()),
       onUnresponsive: () => {
         probeTimeout.missed();

@@ -190,7 +190,7 @@ test('the agents of a large cluster resume their watches gradually, without a pr
   expect(total(({ requests }) => requests)).toBe(40);
 
   servers[0].isFrozen = true;
-  await clock.advance(70_000);
+  await clock.advance(77_000);
   expect(servers[1].watches.size).toBe(40);
   await stop();
 });
