@@ -6,7 +6,7 @@
  */
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
-import type { ListMeta } from '../../meta/object-meta.ts';
+import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { type ResponseContext, representationOf, warningHeaders } from './object-response.ts';
@@ -23,26 +23,33 @@ const chunkBytes = 256 * 1024;
 const comma = Buffer.from(',');
 const listEnd = Buffer.from(']}\n');
 
-/** `objects` must be in the requested API version. It is iterated lazily, after this function has returned. */
+/**
+ * `objects` must be in the requested API version, unless `isStored` is set. They are then converted one at a time,
+ * such as from Task to Pod, and mostly after this function has returned.
+ */
 export function listResponse(
   context: ResponseContext,
   objects: Iterable<CachedObject>,
-  listMeta: ListMeta,
+  { isStored = false, ...listMeta }: ListMeta & { isStored?: boolean },
 ): ApiResponse {
-  const chunks = chunksOf(formatOf(context, listMeta), objects);
+  const chunks = chunksOf(formatOf(context, listMeta, isStored), objects);
   const { done, value } = chunks.next();
   return bytesResponse(200, done ? value : streamed(value, chunks), warningHeaders(context));
 }
 
-function formatOf(context: ResponseContext, metadata: ListMeta): ListFormat {
+function formatOf(context: ResponseContext, metadata: ListMeta, isStored: boolean): ListFormat {
   const representation = representationOf(context);
   const { kind } = context.served;
+  const shown = (object: CachedObject): CachedObject => (isStored ? object.inVersion(kind) : object);
+  // Convert a view directly, which saves serializing the result and parsing it again.
+  const parsed = (object: CachedObject): AnyObject =>
+    isStored && kind.view ? kind.view.show(object.parse()) : shown(object).parse();
   switch (representation.type) {
     case 'table': {
       const options = { ...representation, nowMs: context.backend.clock.now(), listMeta: metadata };
       return {
         empty: tableOf(context.served, [], options),
-        item: (object) => jsonOf(rowOf(kind, object.parse(), options)),
+        item: (object) => jsonOf(rowOf(kind, parsed(object), options)),
       };
     }
     case 'metadata': {
@@ -54,13 +61,13 @@ function formatOf(context: ResponseContext, metadata: ListMeta): ListFormat {
           metadata,
           items: [],
         },
-        item: (object) => jsonOf(partialMetadata(object.parse(), version)),
+        item: (object) => jsonOf(partialMetadata(parsed(object), version)),
       };
     }
     default:
       return {
         empty: { kind: listKindOf(kind), apiVersion: apiVersionOf(kind), metadata, items: [] },
-        item: ({ bytes }) => bytes,
+        item: (object) => shown(object).bytes,
       };
   }
 }

@@ -4,7 +4,6 @@
  * collection, or older than the cache's events.
  */
 
-import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import type { ListMeta } from '../../meta/object-meta.ts';
 import { numberOf } from '../../meta/query-values.ts';
@@ -42,9 +41,9 @@ interface PageRequest {
 
 export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
-  const { kind } = call.served;
-  const shown = kind.conversion ? await converted(call, objects) : shownAs(kind, objects);
-  return listResponse(call, shown, listMetaOf(objects, page));
+  const listMeta = listMetaOf(objects, page);
+  if (call.served.kind.conversion) return listResponse(call, await converted(call, objects), listMeta);
+  return listResponse(call, objects, { ...listMeta, isStored: true });
 }
 
 async function converted(call: Call, objects: readonly CachedObject[]): Promise<CachedObject[]> {
@@ -52,11 +51,6 @@ async function converted(call: Call, objects: readonly CachedObject[]): Promise<
   const selection = parseSelection(served.kind, path.namespace, query);
   const all = await backend.converter.readAll(served.kind, objects, request.signal);
   return all.filter((object) => selectsConverted(selection, object));
-}
-
-/** Lazily converts listed objects to the requested API version or kind (such as Task to Pod). */
-function* shownAs(kind: AnyKind, objects: readonly CachedObject[]): Generator<CachedObject> {
-  for (const object of objects) yield object.inVersion(kind);
 }
 
 function listMetaOf(
