@@ -18,7 +18,7 @@ beforeEach(() => {
   clock = new VirtualClock();
   const raw = async (path: string, options = {}): Promise<unknown> => {
     asked.push({ path, options });
-    if (isDown) throw new Error('nobody answers');
+    if (isDown) throw new Error('the API server is down');
     return { status: { token: `token ${asked.length}` } };
   };
   const server = 'https://10.0.0.1:6443';
@@ -59,7 +59,7 @@ describe('a service account token', () => {
 
   it('is requested again after a failed request', async () => {
     isDown = true;
-    await expect(access.token(own, tokenRequest)).rejects.toThrow('nobody answers');
+    await expect(access.token(own, tokenRequest)).rejects.toThrow('the API server is down');
     isDown = false;
     expect(await access.token(own, tokenRequest)).toBe('token 2');
   });

@@ -17,7 +17,8 @@ describe('the directory of a claim', () => {
   let claims: ClaimDirectories;
   const volume = () => client.get(PersistentVolume, { name: 'pvc-1' });
   const open = (as = claims) => as.open(path);
-  const away = (): Promise<never> => Promise.reject(new ApiError('ServiceUnavailable', 'nobody answers'));
+  const away = (): Promise<never> =>
+    Promise.reject(new ApiError('ServiceUnavailable', 'the API server is down'));
   const claimsWith = (changes: Partial<Client> = {}) =>
     new ClaimDirectories({
       rootDirectory,
@@ -63,7 +64,7 @@ describe('the directory of a claim', () => {
 
   it('is mounted without the API server if it exists, but is not created without it', async () => {
     const cutOff = claimsWith({ list: away, patch: away });
-    await expect(open(cutOff)).rejects.toThrow('nobody answers');
+    await expect(open(cutOff)).rejects.toThrow('the API server is down');
     mkdirSync(path, { recursive: true });
     expect(await open(cutOff)).toBe(path);
   });

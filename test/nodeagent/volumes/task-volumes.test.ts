@@ -23,7 +23,8 @@ function volumesWith(read: () => Promise<ConfigData | undefined>): TaskVolumes {
   const configs: Pick<ConfigSource, 'read'> = { read };
   return new TaskVolumes({ volumeDirectory } as NodeFacts, own, configs);
 }
-const away = (): Promise<never> => Promise.reject(new ApiError('ServiceUnavailable', 'nobody answers'));
+const away = (): Promise<never> =>
+  Promise.reject(new ApiError('ServiceUnavailable', 'the API server is down'));
 
 it("a container restarts with its task's existing files even if the new agent cannot reach the API server", async () => {
   await volumesWith(async () => new Map([['key', Buffer.from('value')]])).mount('c-0', mounts);
@@ -32,7 +33,7 @@ it("a container restarts with its task's existing files even if the new agent ca
 });
 
 it('a container does not start if its files were never fetched', async () => {
-  await expect(volumesWith(away).mount('c-0', mounts)).rejects.toThrow('nobody answers');
+  await expect(volumesWith(away).mount('c-0', mounts)).rejects.toThrow('the API server is down');
 });
 
 it.each([
