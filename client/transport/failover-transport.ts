@@ -10,6 +10,7 @@ import { Readable } from 'node:stream';
 import { parseSpread, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
 import { ResponseLost } from './https-exchange.ts';
@@ -33,7 +34,7 @@ export class FailoverTransport implements Transport {
   readonly #probeTimeout: ProbeTimeout;
   readonly #servers: KnownServers;
   readonly #links = new Map<string, ServerLink>();
-  #lastWatch: Promise<unknown> = Promise.resolve();
+  readonly #opening = new KeyedQueue();
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -55,9 +56,7 @@ export class FailoverTransport implements Transport {
    */
   stream(request: TransportRequest): Promise<TransportStream> {
     if (this.#servers.spreadMs === 0 || !/[?&]watch=true/.test(request.path)) return this.#stream(request);
-    const opened = this.#lastWatch.then(() => this.#stream(request));
-    this.#lastWatch = opened.catch(() => {});
-    return opened;
+    return this.#opening.run('watch', () => this.#stream(request));
   }
 
   #stream(request: TransportRequest): Promise<TransportStream> {

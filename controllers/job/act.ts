@@ -12,6 +12,7 @@ import { Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../client/client.ts';
+import { allDone } from '../../lib/all-done.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type Events, taskEvents } from '../workloads/owner-events.ts';
@@ -114,7 +115,7 @@ async function changeReplicaSets(
     groups.set(name, group);
     group.actions.push(action);
   }
-  await allOrFirstError(
+  await allDone(
     [...groups].map(async ([name, group]) => {
       const set = replicaSetNamed(job, name);
       await changeTasks(
@@ -140,7 +141,7 @@ async function deleteTasks(
   try {
     for (let from = 0; from < deletions.length; from += deletesAtOnce) {
       const batch = deletions.slice(from, from + deletesAtOnce);
-      await allOrFirstError(
+      await allDone(
         batch.map(async ({ task, reason }) => {
           if (reason === 'ScaledDown') await markClaimsForDeletion(job, task, context.client);
           const outcome = await deleteTask(task, reason, context.client);
@@ -286,7 +287,7 @@ async function createBatch(
   // transaction for the whole batch failed. The transaction fails if a task already exists, the quota does
   // not cover all of the tasks, or the request is too large.
   const created: CreateTask[] = [];
-  await allOrFirstError(
+  await allDone(
     batch.map(async (action) => {
       if (await createTask(job, action, client)) created.push(action);
     }),
@@ -342,15 +343,6 @@ export function draftOf(stored: Job, action: CreateTask): Draft<Task> {
   const job = releasedVersion(stored);
   const before = action.isBefore ? previousVersion(job) : undefined;
   return withIndexEnv(taskDraft(before ?? jobFor(job, action.index), action), action.variables);
-}
-
-/**
- * Waits for all promises to settle, so that no request is still in flight when the caller continues, then
- * throws the first error.
- */
-async function allOrFirstError(work: readonly Promise<void>[]): Promise<void> {
-  const results = await Promise.allSettled(work);
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
 const namesShown = 5;

@@ -6,6 +6,8 @@ export interface ScanOptions {
   revision?: Revision;
   /** If set, only keys that sort after this key are returned. */
   after?: string;
+  /** If true, the store may leave the values empty. */
+  keysOnly?: boolean;
 }
 
 const pageSize = 500;
@@ -13,12 +15,13 @@ const pageSize = 500;
 export async function* scanPrefix(
   store: Pick<Store, 'list'>,
   prefix: string,
-  { revision, after }: ScanOptions = {},
+  { revision, after, keysOnly = false }: ScanOptions = {},
 ): AsyncGenerator<KeyValue> {
   const at = revision === undefined ? {} : { revision };
   for (let last = after; ; ) {
     const page = await store.list(prefix, {
       limit: pageSize,
+      keysOnly,
       ...at,
       ...(last === undefined ? {} : { after: last }),
     });

@@ -4,11 +4,11 @@
  * a total is too large, the oldest versions are deleted from the namespaces that use the most.
  */
 import { Loop } from '../../../lib/loop.ts';
-import type { KeyValue, Revision, Store } from '../../store/store.ts';
+import type { KeyValue, Revision } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { beyondFairShare, fairShare } from '../objects/fair-share.ts';
 import { namespaceOfVersion, versionPrefix, versionsPrefix } from '../objects/keys.ts';
-import { scanPrefix } from '../objects/scan-prefix.ts';
+import { type ScanOptions, scanPrefix } from '../objects/scan-prefix.ts';
 import { deletedRunPrefix, runKinds } from '../writes/versions.ts';
 
 export interface HistoryLimits {
@@ -65,11 +65,8 @@ export class HistoryTrimmer {
 /** Deletes the whole history of finished and deleted runs, until at most `maxRuns` have one. */
 export async function removeOldRuns(store: Backing['store'], maxRuns: number): Promise<void> {
   const runs: { namespace: string; revision: Revision; keys: string[] }[] = [];
-  const keysOnly: Pick<Store, 'list'> = {
-    list: (prefix, options) => store.list(prefix, { ...options, keysOnly: true }),
-  };
   for (const kind of runKinds)
-    for await (const versions of objectsOf(keysOnly, versionsPrefix(kind)))
+    for await (const versions of objectsOf(store, versionsPrefix(kind), { keysOnly: true }))
       for (const [at, { key, modRevision }] of versions.entries()) {
         const prefix = deletedRunPrefix(key);
         if (prefix === undefined) continue;
@@ -130,11 +127,12 @@ function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | un
 
 /** Yields the past versions of objects from the store, as one array per object. */
 async function* objectsOf(
-  store: Pick<Store, 'list'>,
+  store: Backing['store'],
   prefix: string = versionPrefix,
+  options: ScanOptions = {},
 ): AsyncGenerator<KeyValue[]> {
   let versions: KeyValue[] = [];
-  for await (const version of scanPrefix(store, prefix)) {
+  for await (const version of scanPrefix(store, prefix, options)) {
     if (versions[0] && objectOf(versions[0]) !== objectOf(version)) {
       yield versions;
       versions = [];

@@ -1,3 +1,6 @@
+/** Limits the number of concurrent calls. */
+import { allDone } from '../../../lib/all-done.ts';
+
 /**
  * Runs `act` on all items with at most `width` calls in flight. Rejects with the first error after all
  * running calls have finished.
@@ -11,6 +14,5 @@ export async function mapConcurrently<T>(
   const workers = Array.from({ length: Math.min(width, items.length) }, async () => {
     for (const [index, item] of queue) await act(item, index);
   });
-  const failed = (await Promise.allSettled(workers)).find((result) => result.status === 'rejected');
-  if (failed) throw failed.reason;
+  await allDone(workers);
 }
