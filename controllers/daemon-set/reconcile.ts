@@ -3,7 +3,7 @@
  * ControllerRevision for each pod template, and reports the pods' state in the DaemonSet's status.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
+import { ControllerRevision, DaemonSet, type Job, Node } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import { asKnownTo, jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
@@ -15,12 +15,13 @@ type JobSpec = NonNullable<Draft<Job>['spec']>;
 export const daemonSetController = () =>
   workloadController(DaemonSet, {
     name: 'daemon-set',
+    watchesNodes: true,
     reconcile: reconcileDaemonSet,
   });
 
 async function reconcileDaemonSet(
   set: DaemonSet,
-  { cache, client, job, nodes, haveNetworks, facts }: WorkloadContext,
+  { cache, client, job, haveNetworks, facts }: WorkloadContext,
 ): Promise<Desired<DaemonSet> | undefined> {
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
@@ -29,7 +30,7 @@ async function reconcileDaemonSet(
   // fix that. Stop here. The watch event for that write triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
-  const status = daemonSetStatus(set, { facts, nodes, hash });
+  const status = daemonSetStatus(set, { facts, nodes: cache(Node).list(), hash });
   const spec = desiredJobSpec(set, hash, { job, haveNetworks });
   const inUse = new Set([hash, ...facts.map(({ task }) => task.metadata.labels?.[revisionLabel])]);
   const unused = revisions.filter(({ metadata }) => !inUse.has(metadata.labels?.[revisionLabel]));

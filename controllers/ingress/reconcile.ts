@@ -90,7 +90,13 @@ export const ingressController = () => {
       () => allIngressesKey,
       ({ object }) => keyOf(object) === jobKey,
     )
-    .reads(Node)
+    .watches(
+      Node,
+      () => allIngressesKey,
+      (change) =>
+        change.type === 'updated' &&
+        !isDeepStrictEqual(change.old.status.addresses, change.object.status.addresses),
+    )
     .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
     .options({ name: 'ingress', concurrency: 1, gatherMs: 100 })
     .reconcileKey((_key, context) => reconcileAll(context, memory));

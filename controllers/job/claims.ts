@@ -18,7 +18,7 @@ import { type KubeObject, type OwnerReference, ownerReference } from '../../api/
 import type { Client } from '../../client/client.ts';
 import type { ReconcileContext, Result } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
+import { isApiRejection, isWritten } from '../ignoring-changes.ts';
 import type { Events } from '../workloads/owner-events.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
@@ -127,22 +127,27 @@ export async function expandClaims(
 
 /**
  * Adds the job to the owners of its existing PersistentVolumeClaims, or removes it from them, according to
- * claimRetention.whenDeleted.
+ * claimRetention.whenDeleted. The job controller does not watch claims, so a conflict returns a retry.
  */
-export async function syncClaimOwners(job: Job, { cache, client }: ReconcileContext): Promise<void> {
+export async function syncClaimOwners(
+  job: Job,
+  { cache, client }: ReconcileContext,
+): Promise<Result | undefined> {
   const { volumeClaimTemplates = [] } = job.spec.identity ?? {};
   const { namespace } = job.metadata;
   const first = firstIndex(job);
+  let retry: Result | undefined;
   for (const { metadata } of volumeClaimTemplates) {
     for (let index = first; index < first + desiredTaskCount(job); index++) {
       const name = claimNameOf(metadata.name, taskName(job, index, 0));
       const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
       if (!claim || isBeingDeleted(claim)) continue;
       const settled = ownedBy(claim, job, ownersWithJob(job));
-      if (!isDeepStrictEqual(settled, claim))
-        await ignoringChanges(() => client.update(PersistentVolumeClaim, settled));
+      if (isDeepStrictEqual(settled, claim)) continue;
+      if (!(await isWritten(() => client.update(PersistentVolumeClaim, settled)))) retry = afterChange;
     }
   }
+  return retry;
 }
 
 function ownersWithJob(job: Job): OwnerReference[] {

@@ -126,8 +126,10 @@ export async function reconcileJob(
       (await actOnLive(job, context, memory)));
   if (!decided) return undefined;
   if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
-  await syncClaimOwners(job, context);
-  const retry = await expandClaims(job, { cache, client, events: withOwnerEvents(events, job) });
+  const retry = sooner(
+    await syncClaimOwners(job, context),
+    await expandClaims(job, { cache, client, events: withOwnerEvents(events, job) }),
+  );
   const result = sooner(await conclude(decided, context, memory), retry);
   if (decided.error) throw decided.error;
   const isNoOp = !isQuiet && decided.decision.actions.length === 0;

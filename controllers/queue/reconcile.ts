@@ -93,9 +93,9 @@ export const queueController = controller(Queue)
   .watches(Job, all, whenItCounts)
   .watches(Task, all, (change) => whenTaskCounts(change) || whenUnqueuedChanges(change))
   .watches(Namespace, all)
+  .watches(PriorityClass, all)
   .index(Task, queueIndex, byLabel(queueLabel))
   .index(Task, unqueuedIndex, (task) => (isUnqueued(task) ? [task.metadata.namespace ?? ''] : []))
-  .reads(PriorityClass)
   .options({ name: 'queue', concurrency: 1, gatherMs })
   .reconcileKey((_key, context) => reconcileQueues(context));
 

@@ -14,7 +14,7 @@ import {
   generationChanged,
   type ReconcileContext,
 } from '../../client/controller.ts';
-import { ignoringChanges } from '../ignoring-changes.ts';
+import { ignoringChanges, isWritten } from '../ignoring-changes.ts';
 import { decideTaintEvictions, evicts } from './decide.ts';
 
 const againMs = 250;
@@ -45,9 +45,9 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
     const timeAdded = timestamp(clock.now());
     const dated = taints.map((taint) => (evicts(taint) ? { timeAdded, ...taint } : taint));
     // Write the time at which each NoExecute taint was added, and then return. The watch event for this Node
-    // update triggers another reconcile.
-    await ignoringChanges(() => client.update(Node, { ...node, spec: { ...node.spec, taints: dated } }));
-    return undefined;
+    // update triggers another reconcile. A conflicting status update does not, so a conflict needs a retry.
+    const update = () => client.update(Node, { ...node, spec: { ...node.spec, taints: dated } });
+    return (await isWritten(update)) ? undefined : { requeueAfterMs: againMs };
   }
   const { name } = node.metadata;
   const { now, nextMs } = decideTaintEvictions(node, cache(Task).by(nodeIndex, name), clock.now());

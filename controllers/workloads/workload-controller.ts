@@ -7,7 +7,7 @@ import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import { ControllerRevision, Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
 import type { Condition } from '../../api/meta/conditions.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import {
   type ControllerDefinition,
@@ -18,6 +18,7 @@ import {
 } from '../../client/controller.ts';
 import { sameJson } from '../../lib/json.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { affectsPlacement } from '../job/node-watch.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
 import { selectorIndex } from '../label-index.ts';
@@ -53,7 +54,6 @@ interface Workload extends KubeObject {
 export interface WorkloadContext extends ReconcileContext {
   /** The Gantry Job that runs the workload's pods, or undefined if it has not been created yet. */
   job: Job | undefined;
-  nodes: readonly Node[];
   /** Whether every node can give tasks their own network. */
   haveNetworks: boolean;
   /** The state of the workload's pods. As in Kubernetes, a terminating pod is ready until it reports otherwise. */
@@ -68,6 +68,8 @@ export interface Desired<T extends Workload> {
 
 interface Work<T extends Workload> {
   name: string;
+  /** Whether the status depends on the nodes' labels and taints. */
+  watchesNodes?: boolean;
   /**
    * Maintains the workload's revisions, and returns its job and status. Returns undefined if it has to wait
    * for a revision. Not called for workloads that are being deleted.
@@ -77,10 +79,13 @@ interface Work<T extends Workload> {
 
 export function workloadController<T extends Workload>(
   resource: Resource<T>,
-  { name, reconcile }: Work<T>,
+  { name, watchesNodes, reconcile }: Work<T>,
 ): ControllerDefinition {
   const pacer = new ReconcilePacer();
-  return controller(resource)
+  const builder = controller(resource);
+  if (watchesNodes)
+    builder.watches(Node, (_node, { cache }) => cache(resource).list().map(keyOf), affectsPlacement);
+  return builder
     .owns(Job)
     .index(Node, networksIndex, networksOf)
     .watches(Task, ownersOfJob(resource))
@@ -127,11 +132,9 @@ export function whenFactsChange(facts: readonly TaskFacts[], nowMs: number): Res
 function workloadContextOf(workload: KubeObject, context: ReconcileContext): WorkloadContext {
   const { cache, clock } = context;
   const [job] = cache(Job).ownedBy(workload);
-  const nodes = cache(Node).list();
   return {
     ...context,
     job,
-    nodes,
     haveNetworks: allNodesSupportNetworks(cache(Node)),
     facts: job ? podFacts(job, cache(Task).ownedBy(job), clock.now()) : [],
   };

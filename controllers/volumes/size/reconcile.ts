@@ -9,6 +9,7 @@ import { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../
 import { claimKeysOfVolume, isProvisioned } from '../../../api/kinds/storage/volume-names.ts';
 import { almostFullCondition, grownFromAnnotation } from '../../../api/kinds/storage/volume-size.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
 import { formatBytes } from '../../../api/meta/quantity.ts';
 import { controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -21,7 +22,12 @@ const retryMs = 30_000;
 
 export const claimSizeController = controller(PersistentVolumeClaim)
   .watches(PersistentVolume, claimKeysOfVolume)
-  .reads(StorageClass)
+  .watches(StorageClass, ({ metadata }, { cache }) =>
+    cache(PersistentVolumeClaim)
+      .list()
+      .filter(({ spec }) => spec.storageClassName === metadata.name)
+      .map(keyOf),
+  )
   .options({ name: 'claim-size' })
   .reconcile(async (claim, context) => {
     const volume = context.cache(PersistentVolume).get(claim.spec.volumeName ?? '');
