@@ -3,6 +3,7 @@
  * Requires kube-controller-manager.
  */
 
+import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Namespace, Node } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -28,6 +29,8 @@ const toleratingTemplate = (tolerationSeconds: number) => {
 interface LossScenario extends Scenario {
   /** Waits for the expected state after the node is lost. */
   after: (stage: Stage) => Promise<unknown>;
+  /** Makes Kubernetes recompute a status that it may have left stale. Gantry gets no such help. */
+  resync?: (stage: Stage) => Promise<unknown>;
 }
 
 const scenarios: readonly LossScenario[] = [
@@ -76,11 +79,13 @@ const scenarios: readonly LossScenario[] = [
       await stage.until('DaemonSet', 'web', { numberAvailable: 3 });
     },
     after: (stage) => stage.until('DaemonSet', 'web', { numberAvailable: 2 }),
+    // Kubernetes taints the node and marks its pods concurrently, and ignores a NoSchedule taint that comes last.
+    resync: (stage) => stage.patch('DaemonSet', 'web', { metadata: { labels: { resync: randomUUID() } } }),
   },
 ];
 
 describe('when a node is lost', needs(program('kube-controller-manager')), () => {
-  let clusters: ComparedCluster[];
+  let clusters: [gantry: ComparedCluster, kubernetes: ComparedCluster];
   const everywhere = (act: (cluster: ComparedCluster) => Promise<unknown>) => Promise.all(clusters.map(act));
   const cordon = (unschedulable: boolean) =>
     everywhere(async ({ client }) => {
@@ -115,16 +120,20 @@ describe('when a node is lost', needs(program('kube-controller-manager')), () =>
 
   it.concurrent.each(scenarios.map((scenario, at) => [scenario.name, scenario, `s${at}`] as const))(
     '%s',
-    async (_name, { after, differs }, namespace) => {
+    async (_name, { after, resync, differs }, namespace) => {
       await everywhere(({ client }) => after(new Stage(client, namespace)));
       if (differs !== undefined) return;
-      await vi.waitFor(async () => {
-        // Compare only the workloads. In Gantry, a pod on an unreachable node is Unknown and remains until
-        // its node reports on it.
-        const states = clusters.map(async ({ client }) => (await endStateOf(client, namespace)).workloads);
-        const [ours, theirs] = await Promise.all(states);
-        expect(ours).toEqual(theirs);
-      }, patience);
+      await vi.waitFor(
+        async () => {
+          await resync?.(new Stage(clusters[1].client, namespace));
+          // Compare only the workloads. In Gantry, a pod on an unreachable node is Unknown and remains until
+          // its node reports on it.
+          const states = clusters.map(async ({ client }) => (await endStateOf(client, namespace)).workloads);
+          const [ours, theirs] = await Promise.all(states);
+          expect(ours, JSON.stringify({ ours, theirs })).toEqual(theirs);
+        },
+        { ...patience, interval: 250 },
+      );
     },
   );
 });
