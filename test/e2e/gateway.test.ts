@@ -152,7 +152,9 @@ spec:
 
 it('requests are routed according to the rules', async () => {
   await eventuallyPasses(async () => expect((await ask('/')).text).toBe('web'));
-  expect((await ask('/', { version: 'next' })).text).toBe('next');
+  await eventuallyPasses(async () => {
+    expect((await ask('/', { version: 'next' })).text).toBe('next');
+  });
   const split = await Promise.all(Array.from({ length: 30 }, () => ask('/split/inner/')));
   expect([...new Set(split.map(({ text }) => text))].sort()).toEqual(['next', 'web']);
   expect(await ask('/cgi-bin/headers')).toMatchObject({

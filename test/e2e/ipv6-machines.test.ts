@@ -56,9 +56,13 @@ it('tasks run on both machines and reach each other and Services over IPv6', asy
   expect(task.status.addresses).toEqual([expect.stringContaining(':')]);
   const service = await read<Service>('service', 'web');
   expect(service.spec.ipFamilies).toEqual(['IPv6']);
+  const ask = () => first.ask(`http://[${service.spec.clusterIP}]/`);
   const seen = new Set<string | undefined>();
   await eventuallyPasses(async () => {
-    seen.add(await first.ask(`http://[${service.spec.clusterIP}]/`));
+    const answer = await ask();
+    // A request fails until the node has the Service's rules and the task listens.
+    expect(answer).toBeDefined();
+    seen.add(answer);
     expect([...seen].sort()).toEqual(['web-0-0', 'web-1-0']);
   });
   const url = `http://[${task.status.addresses?.[0]}]:8080/`;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 describe('the newest kubectl on a running cluster', () => {
@@ -34,6 +34,7 @@ describe('the newest kubectl on a running cluster', () => {
 
   it('waits, and gets tables of jobs, tasks and nodes', async () => {
     await kubectl('wait', 'gj/web', '--for=condition=Available', '--timeout=60s');
+    await kubectl('wait', 'gj/web', '--for=jsonpath={.status.readyReplicas}=3', '--timeout=60s');
     const table = await kubectl('get', 'gj,gt,nodes');
     expect(table).toMatch(/job\.gantry\.dev\/web\s+Service\s+3\/3\s+Running/);
     expect(table).toMatch(/task\.gantry\.dev\/web-0-0\s+1\/1\s+Running/);
@@ -50,8 +51,10 @@ describe('the newest kubectl on a running cluster', () => {
   });
 
   it('describes a job, a task and a node', async () => {
-    expect(await kubectl('describe', 'gj', 'web')).toMatch(/SuccessfulCreate/);
-    expect(await kubectl('describe', 'gt', 'web-0-0')).toMatch(/Scheduled/);
+    await eventuallyPasses(async () => {
+      expect(await kubectl('describe', 'gj', 'web')).toMatch(/SuccessfulCreate/);
+      expect(await kubectl('describe', 'gt', 'web-0-0')).toMatch(/Scheduled/);
+    });
     expect(await kubectl('describe', 'node', 'n1')).toMatch(/Allocatable:/);
   });
 

@@ -1,6 +1,6 @@
 /** Tests DaemonSets, Deployments, StatefulSets and batch/v1 Jobs with kubectl, on one real cluster. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually, patience } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses, patience } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('workloads');
@@ -78,7 +78,9 @@ describe('rollouts', () => {
     const isDone = (): Promise<string> => kubectl('rollout status sts/diary --timeout=60s');
     await isDone();
     const peer = 'exec diary-0 -- wget -qO- http://diary-2.diary:8080/pages';
-    expect(await kubectl(peer)).toBe('diary-2 writes');
+    await eventuallyPasses(async () => {
+      expect(await kubectl(peer)).toBe('diary-2 writes');
+    });
     const containers = [{ name: 'httpd', image: 'missing', imagePullPolicy: 'Never' }];
     await kubectl(`patch sts/diary -p ${JSON.stringify({ spec: { template: { spec: { containers } } } })}`);
     await kubectl('wait pod/diary-2 --for=jsonpath={.spec.containers[0].image}=missing --timeout=60s');
@@ -86,7 +88,9 @@ describe('rollouts', () => {
     expect(await kubectl('get sts diary -o jsonpath={.status.readyReplicas}')).toBe('2');
     await kubectl('rollout undo sts/diary');
     await isDone();
-    expect(await kubectl(peer)).toBe('diary-2 writes\ndiary-2 writes');
+    await eventuallyPasses(async () => {
+      expect(await kubectl(peer)).toBe('diary-2 writes\ndiary-2 writes');
+    });
   });
 });
 

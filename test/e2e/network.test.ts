@@ -80,6 +80,10 @@ it("a bridge is removed in a network namespace that shows the host's /sys", asyn
 
 describe('a service', () => {
   it('is reachable by name from a task with its own network, on any node', async () => {
+    await eventually(
+      'the Service responds',
+      async () => (await inVisitor('wget', '-q', '-O', '-', 'http://shop/')) !== '',
+    );
     const seen = new Set<string>();
     await eventuallyPasses(async () => {
       seen.add((await inVisitor('wget', '-q', '-O', '-', 'http://shop/')).trim());
@@ -215,7 +219,7 @@ describe('a service', () => {
       expect(stderr).toContain('Connection refused');
     });
     await cluster.succeed('scale', 'job/shop', '--replicas=2');
-    await cluster.succeed('wait', 'job/shop', '--for=condition=Available', '--timeout=60s');
+    await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
   });
 });
 
@@ -604,7 +608,7 @@ describe('a dual-stack service', () => {
     const seen = new Set<string>();
     await eventuallyPasses(async () => {
       const { stdout } = await (task
-        ? cluster.gantry(['exec', task, '--', 'curl', '-gsS', '-m', '2', url])
+        ? cluster.succeed('exec', task, '--', 'curl', '-gsS', '-m', '2', url)
         : execa('curl', ['-gsS', '-m', '2', url]));
       seen.add(stdout.trim());
       expect(seen.size).toBe(2);
@@ -707,6 +711,10 @@ describe('a task with its own network', () => {
           const address = `http://0.${to}.default.task.network/`;
           expect(await inTask(from, 'wget', '-q', '-O', '-', address)).toBe(`${to}-0-0`);
         });
+    await eventually(
+      'the Service responds',
+      async () => (await inTask('near-0-0', 'wget', '-q', '-O', '-', 'http://own/')) !== '',
+    );
     const seen = new Set<string>();
     await eventuallyPasses(async () => {
       seen.add((await inTask('near-0-0', 'wget', '-q', '-O', '-', 'http://own/')).trim());
@@ -899,8 +907,9 @@ exec haproxy -db -f /tmp/cfg`;
       const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
       return status.loadBalancer?.ingress?.[0]?.ip;
     });
-    await eventuallyPasses(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-0$/));
-    await cluster.succeed('wait', 'job/fast', '--for=condition=Available', '--timeout=60s');
+    for (const task of ['fast-0-0', 'fast-1-0'])
+      await eventuallyPasses(async () => expect((await ask(address))[1]).toBe(task));
+    await cluster.succeed('wait', 'job/fast', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
 
     const answers: Promise<[number, string]>[] = [];
     let isOver = false;

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Event, Node, Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
-import { eventually } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('shutdown');
@@ -68,15 +68,17 @@ it('a node that shuts down becomes not ready and terminates its tasks band by ba
   signal(agent, 'SIGPWR');
   await eventually('n1 says so', async () => (await readiness('n1')) === 'False NodeShutdown');
   await everyJobRunsOn('n2');
-  const events = await cluster.json<{ items: Event[] }>(
-    'get',
-    'events',
-    '--field-selector=reason=NodeShutdown',
-  );
-  const told = events.items.map(
-    ({ lastTimestamp = '', involvedObject }) => `${lastTimestamp} ${involvedObject.name}`,
-  );
-  expect(told.sort().map((line) => line.split(' ')[1])).toEqual(['spare-0-0', 'sums-0-0', 'web-0-0']);
+  await eventuallyPasses(async () => {
+    const events = await cluster.json<{ items: Event[] }>(
+      'get',
+      'events',
+      '--field-selector=reason=NodeShutdown',
+    );
+    const told = events.items.map(
+      ({ lastTimestamp = '', involvedObject }) => `${lastTimestamp} ${involvedObject.name}`,
+    );
+    expect(told.sort().map((line) => line.split(' ')[1])).toEqual(['spare-0-0', 'sums-0-0', 'web-0-0']);
+  });
   // The agent keeps running to report the shutdown. A restarted agent, as after a reboot, reports ready
   // again.
   expect(cluster.parts.parts['node-n1']?.pid).toBe(agent.pid);

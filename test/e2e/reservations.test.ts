@@ -3,6 +3,7 @@
  * cores each.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('reserve');
@@ -35,6 +36,8 @@ async function start(name: string, { type = 'Service', replicas, cpu, reservatio
 
 const available = (name: string, timeout: string) =>
   cluster.succeed('wait', `job/${name}`, '--for=condition=Available', `--timeout=${timeout}`);
+const allReady = (name: string, count: number) =>
+  cluster.succeed('wait', `job/${name}`, `--for=jsonpath={.status.readyReplicas}=${count}`, '--timeout=90s');
 
 it('a reservation holds capacity in a full cluster for tasks with its label', async () => {
   const input = JSON.stringify({
@@ -46,24 +49,32 @@ it('a reservation holds capacity in a full cluster for tasks with its label', as
   expect(await cluster.gantry(['apply', '-f', '-'], { input })).toMatchObject({ exitCode: 0 });
   await cluster.succeed('wait', 'rsv/night', '--for=condition=Accepted', '--timeout=30s');
   await start('filler', { replicas: 6, cpu: 8 });
-  await available('filler', '30s');
+  await allReady('filler', 6);
   await start('stranger', { cpu: 8 });
   await start('guest', { cpu: 16, reservation: 'night' });
   await available('guest', '30s');
-  const { stdout } = await cluster.succeed('get', 'rsv', 'night');
-  expect(stdout).toMatch(/night\s+Kept\s+1\/1\s+cpu 16\s+1/);
-  expect((await cluster.succeed('why', 'job/stranger')).stdout).toContain('insufficient cpu');
+  await eventuallyPasses(async () => {
+    const { stdout } = await cluster.succeed('get', 'rsv', 'night');
+    expect(stdout).toMatch(/night\s+Kept\s+1\/1\s+cpu 16\s+1/);
+    expect((await cluster.succeed('why', 'job/stranger')).stdout).toContain('insufficient cpu');
+  });
   await cluster.succeed('delete', 'job/filler', 'job/guest', 'job/stranger', 'rsv/night', '--timeout=30s');
 });
 
 it('a service task is moved to make space for a large task that would otherwise never fit', async () => {
+  // The two tasks get a node each only if both nodes are empty.
+  await eventuallyPasses(async () =>
+    expect((await cluster.succeed('get', 'tasks', '-o', 'name')).stdout).toBe(''),
+  );
   await start('web', { replicas: 2, cpu: 12 });
-  await available('web', '30s');
+  await allReady('web', 2);
   await start('large', { cpu: 24 });
   await cluster.succeed('wait', 'job/large', '--for=jsonpath={.status.pending}=1', '--timeout=30s');
-  expect((await cluster.succeed('why', 'job/large')).stdout).toMatch(
-    /it starts within \d minutes, when task\/web-\d-0 has moved to another node/,
-  );
+  await eventuallyPasses(async () => {
+    expect((await cluster.succeed('why', 'job/large')).stdout).toMatch(
+      /it starts within \d minutes, when task\/web-\d-0 has moved to another node/,
+    );
+  });
   await available('large', '100s');
   await available('web', '30s');
 });

@@ -56,8 +56,10 @@ it('a service scales up on the request rate that its tasks report', async () => 
   } finally {
     await load.end();
   }
-  const { stdout } = await cluster.succeed('get', 'events');
-  expect(stdout).toContain('requests_per_second was ');
+  await eventuallyPasses(async () => {
+    const { stdout } = await cluster.succeed('get', 'events');
+    expect(stdout).toContain('requests_per_second was ');
+  });
 }, 200_000);
 
 it('an autoscaled service cannot be scaled manually', async () => {

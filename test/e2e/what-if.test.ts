@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const huge = `apiVersion: gantry.dev/v1
@@ -43,9 +43,11 @@ describe('what-if on a cluster of three nodes', () => {
       'the task',
       async () => (await cluster.gantry(['get', 'task', 'huge-0-0'])).exitCode === 0,
     );
-    const { stdout } = await cluster.succeed('why', 'task/huge-0-0');
-    expect(stdout).toMatch(/\nCause: task huge-0-0 is not scheduled: .*insufficient cpu/);
-    expect(stdout).toMatch(/3 +NodeResourcesFit +insufficient cpu/);
+    await eventuallyPasses(async () => {
+      const { stdout } = await cluster.succeed('why', 'task/huge-0-0');
+      expect(stdout).toMatch(/\nCause: task huge-0-0 is not scheduled: .*insufficient cpu/);
+      expect(stdout).toMatch(/3 +NodeResourcesFit +insufficient cpu/);
+    });
     const { counterfactuals } = await cluster.json<Why>('why', 'huge-0-0');
     const [, cpu = ''] = /^if it requested cpu <= (\S+)$/.exec(counterfactuals[0]?.text ?? '') ?? [];
     expect(cpu).not.toBe('');
