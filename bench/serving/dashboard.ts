@@ -19,6 +19,7 @@ import { percentile, type Table } from '../kit/table.ts';
 
 const tasksPerNode = 10;
 const tasksPerJob = 100;
+const firstLoads = 3;
 const loads = 5;
 const changes = 6;
 const changePauseMs = 700;
@@ -74,7 +75,8 @@ export function run(args: string[]): Promise<Table> {
           columns: [
             'page',
             'command prints its URL, s',
-            'first load, s',
+            `first load, s, p50 of ${firstLoads}`,
+            'max',
             `load, s, p50 of ${loads}`,
             `change, s, p50 of ${changes}`,
             'max',
@@ -82,7 +84,7 @@ export function run(args: string[]): Promise<Table> {
           ],
           rows,
           notes: [
-            'A load is a full page load until nothing is loading. The first has no cached scripts, and starts once a new `gantry dashboard` has printed its URL.',
+            'A load is a full page load until nothing is loading. Each first load has a new browser context without cached scripts, and starts once a new `gantry dashboard` has printed its URL.',
             "A change lasts from the write request until the page shows it; for Tasks it includes the controller's work.",
           ],
         };
@@ -112,11 +114,46 @@ async function startJobs(client: Client, jobs: number): Promise<void> {
   await sleep(systemClock, 200 * jobs);
 }
 
+/** A browser page that has the key of a new `gantry dashboard`, but has not loaded it yet. */
+interface Visit {
+  page: Page;
+  origin: string;
+  serverPid: number | undefined;
+  startSeconds: number;
+}
+
 async function measure(
-  { client, env }: LocalCluster,
+  cluster: LocalCluster,
   browser: Browser,
-  { path, change, changed }: Scenario,
+  scenario: Scenario,
 ): Promise<(string | number)[]> {
+  const startSeconds: number[] = [];
+  const firstSeconds: number[] = [];
+  const laterSeconds: number[] = [];
+  let changeCells: (string | number)[] = [];
+  for (let round = 1; round <= firstLoads; round++)
+    await onNewDashboard(cluster, browser, async (visit) => {
+      const address = `${visit.origin}/#/${scenario.path}`;
+      startSeconds.push(visit.startSeconds);
+      firstSeconds.push(await load(visit.page, address));
+      if (round < firstLoads) return;
+      for (let at = 0; at < loads; at++) laterSeconds.push(await load(visit.page, address));
+      changeCells = await measureChanges(cluster.client, visit, scenario);
+    });
+  return [
+    percentile(startSeconds, 0.5),
+    percentile(firstSeconds, 0.5),
+    Math.max(...firstSeconds),
+    percentile(laterSeconds, 0.5),
+    ...changeCells,
+  ];
+}
+
+async function onNewDashboard(
+  { env }: LocalCluster,
+  browser: Browser,
+  use: (visit: Visit) => Promise<void>,
+): Promise<void> {
   const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
   // The Content Security Policy would block the evaluation of conditions.
   const page = await browser.newPage({ bypassCSP: true });
@@ -130,27 +167,32 @@ async function measure(
     const startSeconds = secondsSince(spawnedMs);
     await page.goto(`${origin}/main.css`);
     await page.evaluate(`localStorage.setItem('key', ${JSON.stringify(key)})`);
-    const loadSeconds: number[] = [];
-    for (let at = 0; at <= loads; at++) loadSeconds.push(await load(page, `${origin}/#/${path}`));
-    const loading = [startSeconds, loadSeconds[0]!, percentile(loadSeconds.slice(1), 0.5)];
-    if (!change) return [...loading, '', '', ''];
-    const before = { cpu: cpuSeconds(server.pid), ms: performance.now() };
-    const changeSeconds: number[] = [];
-    for (let at = 0; at < changes; at++) {
-      await sleep(systemClock, changePauseMs);
-      const [isOn, startMs] = [at % 2 === 0, performance.now()];
-      await change(client, isOn);
-      await page.waitForFunction(`${changed}.test(document.body.textContent) === ${isOn}`, undefined, {
-        polling: 20,
-      });
-      changeSeconds.push(secondsSince(startMs));
-    }
-    const share = (cpuSeconds(server.pid) - before.cpu) / secondsSince(before.ms);
-    return [...loading, percentile(changeSeconds, 0.5), Math.max(...changeSeconds), 100 * share];
+    await use({ page, origin: origin!, serverPid: server.pid, startSeconds });
   } finally {
     server.kill();
     await page.close();
   }
+}
+
+async function measureChanges(
+  client: Client,
+  { page, serverPid }: Visit,
+  { change, changed }: Scenario,
+): Promise<(string | number)[]> {
+  if (!change) return ['', '', ''];
+  const before = { cpu: cpuSeconds(serverPid), ms: performance.now() };
+  const changeSeconds: number[] = [];
+  for (let at = 0; at < changes; at++) {
+    await sleep(systemClock, changePauseMs);
+    const [isOn, startMs] = [at % 2 === 0, performance.now()];
+    await change(client, isOn);
+    await page.waitForFunction(`${changed}.test(document.body.textContent) === ${isOn}`, undefined, {
+      polling: 20,
+    });
+    changeSeconds.push(secondsSince(startMs));
+  }
+  const share = (cpuSeconds(serverPid) - before.cpu) / secondsSince(before.ms);
+  return [percentile(changeSeconds, 0.5), Math.max(...changeSeconds), 100 * share];
 }
 
 async function load(page: Page, address: string): Promise<number> {
