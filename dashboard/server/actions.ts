@@ -210,6 +210,8 @@ export async function allowedActions(
   const [type = '', name = ''] = target.split('/');
   const resource = await kinds.resourceOf(type).catch(undefinedIfNotFound);
   if (!resource) return [];
+  // Several actions need the same permission.
+  const reviews = new Map<string, Promise<boolean>>();
   const allowed = Object.entries(actionsOf(type)).map(async ([action, { creates, verb, subresource }]) => {
     if (!resource.verbs.includes(verb)) return [];
     const kind = creates ?? resource;
@@ -221,17 +223,23 @@ export async function allowedActions(
       ...(subresource === undefined ? {} : { subresource }),
       ...(namespace === undefined ? {} : { namespace }),
     };
-    const review = (await client.raw('/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', {
-      method: 'POST',
-      body: {
-        apiVersion: 'authorization.k8s.io/v1',
-        kind: 'SelfSubjectAccessReview',
-        spec: { resourceAttributes: attributes },
-      },
-    })) as { status: { allowed: boolean } };
-    return review.status.allowed ? [action] : [];
+    const key = JSON.stringify(attributes);
+    if (!reviews.has(key)) reviews.set(key, isAllowed(client, attributes));
+    return (await reviews.get(key)) ? [action] : [];
   });
   return (await Promise.all(allowed)).flat();
+}
+
+async function isAllowed(client: ActionContext['client'], resourceAttributes: object): Promise<boolean> {
+  const review = (await client.raw('/apis/authorization.k8s.io/v1/selfsubjectaccessreviews', {
+    method: 'POST',
+    body: {
+      apiVersion: 'authorization.k8s.io/v1',
+      kind: 'SelfSubjectAccessReview',
+      spec: { resourceAttributes },
+    },
+  })) as { status: { allowed: boolean } };
+  return review.status.allowed;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { catchError, concat, EMPTY, filter, map, type Observable, of, repeat, switchMap } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
+import { matchesLabels, type Requirement } from '../../../api/meta/label-selector.ts';
 import { type AnyObject, keyOf } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { collectionPath, withQuery } from '../../../client/resource-path.ts';
@@ -109,14 +110,21 @@ export function fieldSelectorOf({ fieldSelector, omitted = [] }: CollectionQuery
 }
 
 /** Filters only when `items` is read, because views skip most changes of a busy collection. */
-export function inNamespace({ resource, columns, items }: Collection, namespace: string): Collection {
+export function narrowed(
+  { resource, columns, items }: Collection,
+  namespace: string,
+  labels: readonly Requirement[],
+): Collection {
   return {
     resource,
     columns,
     omitted: [],
     get items() {
       const own = new Map<string, Item>();
-      for (const [key, item] of items) if (item.object.metadata.namespace === namespace) own.set(key, item);
+      items.forEach((item, key) => {
+        const { metadata } = item.object;
+        if (metadata.namespace === namespace && matchesLabels(labels, metadata.labels)) own.set(key, item);
+      });
       return own;
     },
   };

@@ -17,11 +17,12 @@ import {
   takeWhile,
 } from 'rxjs';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { parseLabelSelector } from '../../../api/meta/label-selector.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { after, request } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
-import { type Collection, type CollectionQuery, inNamespace, watchCollection } from './collection.ts';
+import { type Collection, type CollectionQuery, narrowed, watchCollection } from './collection.ts';
 import { largestNamespace } from './largest-namespace.ts';
 import { type Limits, mebibyte, Quota, tenantOf } from './limits.ts';
 import { ListPermissions } from './list-permissions.ts';
@@ -95,14 +96,15 @@ export class Collections {
     for (const watch of this.#watches.values()) this.#stop(watch);
   }
 
-  /** Reads a namespace from the viewer's own watch of all namespaces, if there is one. That saves a list. */
+  /** Filters the viewer's own watch of all namespaces and labels, if there is one. That saves a list. */
   #joinWidest(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
-    const { namespace, ...everywhere } = query;
+    const { namespace, labelSelector = '', ...everywhere } = query;
     const wider = this.#watches.get(watchKey(viewer, everywhere));
     if (!namespace || !wider?.isListed || wider.viewer.id !== viewer.id) return this.#join(viewer, query);
+    const labels = parseLabelSelector(labelSelector);
     return this.#join(viewer, everywhere).pipe(
       takeWhile(({ omitted }) => !omitted.includes(namespace)),
-      map((collection) => inNamespace(collection, namespace)),
+      map((collection) => narrowed(collection, namespace, labels)),
       catchError(() => EMPTY),
       concatWith(this.#join(viewer, query)),
     );

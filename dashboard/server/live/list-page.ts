@@ -5,6 +5,7 @@ import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { type Health, healthStates } from '../../../api/meta/health.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import { isQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
+import { groupBy } from '../../../lib/group-by.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { Cell, ListPage, ListQuery, Row } from '../../protocol/live.ts';
 import { runningContainers } from '../../protocol/workloads.ts';
@@ -43,9 +44,8 @@ export function listPage(
   const lastOffset = Math.max(0, Math.ceil(matching.length / Math.max(1, limit)) - 1) * limit;
   const offset = Math.min(query.offset ?? 0, lastOffset);
   const shown = limit === 0 ? [] : sorted(matching, query, surroundings).slice(offset, offset + limit);
-  const counts = healthStates.map(
-    (one) => [one, found.filter(({ health }) => health?.state === one).length] as const,
-  );
+  const byState = groupBy(found, ({ health }) => health?.state);
+  const counts = healthStates.map((one) => [one, byState.get(one)?.length ?? 0] as const);
   return {
     columns: columnsOf(collections[0]!).map(({ name }) => name),
     rows: withShortTexts(shown.map((entry) => rowOf(entry, surroundings))),

@@ -40,16 +40,14 @@ export class ListPermissions {
     }).pipe(repeat());
   }
 
-  #current(
-    viewer: AuthenticatedViewer,
-    { resource, namespace, labelSelector, fieldSelector }: CollectionQuery,
-  ): Check {
+  #current(viewer: AuthenticatedViewer, { resource, namespace, fieldSelector }: CollectionQuery): Check {
     const nowMs = this.#clock.monotonicMs();
     for (const [old, { untilMs }] of this.#checks) {
       if (untilMs > nowMs && this.#checks.size < maxChecks) break;
       this.#checks.delete(old);
     }
-    const scope = { namespace, labelSelector, fieldSelector };
+    // Permissions do not depend on labels, and a label selector would make the API server search for a match.
+    const scope = { namespace, fieldSelector };
     const key = JSON.stringify([viewer.id, typeOf(resource), scope]);
     const known = this.#checks.get(key);
     if (known) return known;

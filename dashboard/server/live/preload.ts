@@ -8,6 +8,7 @@ import { viewOf } from './views.ts';
 const queries: LiveQuery[] = [
   { view: 'problems' },
   { view: 'list', types: ['tasks'] },
+  { view: 'list', types: ['nodes'] },
   { view: 'list', types: ['namespaces'] },
 ];
 /** Lists that take longer continue in the background. */

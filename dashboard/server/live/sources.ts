@@ -22,7 +22,7 @@ import {
   relatedKindsOf,
 } from '../../../api/kinds/health/health.ts';
 import { isKind } from '../../../api/kinds/health/related.ts';
-import { Task } from '../../../api/kinds/resources.ts';
+import { Node, Task } from '../../../api/kinds/resources.ts';
 import { taskHealth } from '../../../api/kinds/tasks/task-health.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
@@ -118,6 +118,7 @@ export function surroundingsOf({ readable, refused }: Sources, nowMs: number): S
   return {
     healthOf(object) {
       if (isKind(object, Task)) return cachedTaskHealth(object, nowMs);
+      if (isKind(object, Node)) return cachedNodeHealth(object);
       // With an incomplete index, objects that the viewer may not see would count as missing.
       const isComplete = !relatedKindsOf(object).some((kind) => refused.has(typeOf(kind)));
       const health = healthOf(
@@ -147,6 +148,17 @@ function cachedTaskHealth(task: Task, nowMs: number): Health {
   const health = redacted(taskHealth(task, deadline));
   taskHealths.set(task, { health, untilMs: deadline.ms ?? Number.POSITIVE_INFINITY });
   return health;
+}
+
+const nodeHealths = new WeakMap<Node, Health | undefined>();
+
+/** A node's health depends neither on the time nor on other objects. */
+function cachedNodeHealth(node: Node): Health | undefined {
+  if (!nodeHealths.has(node)) {
+    const health = healthOf(node);
+    nodeHealths.set(node, health && redacted(health));
+  }
+  return nodeHealths.get(node);
 }
 
 const pauseMs = { least: 100, most: 500 };

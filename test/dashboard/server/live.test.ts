@@ -120,6 +120,26 @@ test('a page of one namespace uses the watch of all namespaces, and shows only i
   for (const page of pages) await page.becomes(rows('own'));
 });
 
+test('a label selector uses the watch of all namespaces, and follows changes of labels', async () => {
+  await restartWith({ watches: { ...defaultLimits.watches, login: 1 } });
+  const label = ({ metadata }: Job, app: string): Promise<unknown> =>
+    served.cluster.client.patch(Job, metadata, { type: 'merge', body: { metadata: { labels: { app } } } });
+  const first = await createJob('default', 'first');
+  const second = await createJob('default', 'second');
+  for (const job of [first, await createJob('kube-system', 'other')]) await label(job, 'shop');
+  await (await served.subscribe(jobsIn())).becomes(rows('first', 'other', 'second'));
+  const query = { ...jobsIn('default'), labelSelector: 'app=shop' };
+  const selected = await served.subscribe(query);
+  await selected.becomes(rows('first'));
+  await label(first, 'blog');
+  await label(second, 'shop');
+  await selected.becomes(rows('second'));
+  await (await served.subscribe(query, 'ben')).becomes(forbidden);
+  await (await served.subscribe({ ...query, labelSelector: 'app in (' })).becomes({
+    error: { reason: 'BadRequest' },
+  });
+});
+
 test("a task's health changes with time alone", async () => {
   await served.cluster.client.create(Task, {
     metadata: { namespace: 'default', name: 'waiting' },
