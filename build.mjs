@@ -240,22 +240,7 @@ async function buildAll(digest) {
   try {
     await buildModules(build, draft, digest);
     await buildCachedPrograms(build, draft, digest);
-    const { metafile } = await build({
-      metafile: true,
-      entryPoints: ['main.tsx', 'main.css', 'shell.ts', 'shell.css'].map((file) => `dashboard/web/${file}`),
-      outdir: `${draft}/web`,
-      bundle: true,
-      splitting: true,
-      chunkNames: 'chunks/[name]-[hash]',
-      minify: true,
-      format: 'esm',
-      target: 'es2022',
-      jsx: 'automatic',
-      jsxImportSource: 'preact',
-      logLevel: 'warning',
-    });
-    writeFileSync(`${draft}/web/index.html`, indexPage(metafile));
-    copyFileSync('dashboard/web/shell.html', `${draft}/web/shell.html`);
+    await buildDashboard(build, draft);
     keepOldChunks(draft);
     writeFileSync(`${draft}/runtime-packages.json`, JSON.stringify(runtimePackages));
     writeFileSync(`${draft}/.built`, digest);
@@ -263,6 +248,53 @@ async function buildAll(digest) {
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+}
+
+async function buildDashboard(build, draft) {
+  const options = {
+    outdir: `${draft}/web`,
+    bundle: true,
+    minify: true,
+    format: 'esm',
+    target: 'es2022',
+    jsx: 'automatic',
+    jsxImportSource: 'preact',
+    logLevel: 'warning',
+  };
+  const { metafile } = await build({
+    ...options,
+    entryPoints: ['dashboard/web/main.tsx', 'dashboard/web/main.css'],
+    splitting: true,
+    chunkNames: 'chunks/[name]-[hash]',
+    plugins: [oneSharedChunk('dashboard/web/app/app.tsx')],
+    metafile: true,
+  });
+  writeFileSync(`${draft}/web/index.html`, indexPage(metafile));
+  await build({ ...options, entryPoints: ['dashboard/web/shell.ts', 'dashboard/web/shell.css'] });
+  copyFileSync('dashboard/web/shell.html', `${draft}/web/shell.html`);
+}
+
+/**
+ * Makes each lazily loaded component import `file`, so that `file` and its imports form one chunk. Otherwise
+ * esbuild writes a chunk for each combination of components that share code, and each costs the page a request.
+ */
+function oneSharedChunk(file) {
+  return {
+    name: 'one-shared-chunk',
+    setup(build) {
+      const lazyFiles = new Set();
+      build.onResolve({ filter: /\.tsx$/ }, ({ kind, resolveDir, path }) => {
+        if (kind === 'dynamic-import') lazyFiles.add(resolve(resolveDir, path));
+      });
+      build.onLoad({ filter: /\.tsx$/ }, ({ path }) => {
+        if (!lazyFiles.has(path)) return undefined;
+        return {
+          contents: `${readFileSync(path, 'utf8')}\nimport ${JSON.stringify(resolve(file))};`,
+          loader: 'tsx',
+        };
+      });
+    },
+  };
 }
 
 /** Returns the dashboard's page with links to the imports of its script, which saves the browser a round trip. */

@@ -99,6 +99,10 @@ it('says that nothing is wrong with a healthy application', async () => {
   await row(/^web Healthy default Deployment 1\/1 ready/).waitFor();
 });
 
+it('needs one script besides its entry point', async () => {
+  expect(await page.locator('link[rel=modulepreload]').count()).toBe(1);
+});
+
 it('maps, pages, sorts and searches the nodes', async () => {
   await page.getByRole('navigation').getByRole('link', { name: 'Nodes' }).click();
   await expect.poll(() => link(/^sim-\d+: Healthy/).count(), patience).toBe(64);

@@ -16,7 +16,7 @@ import { addressOf, useRoute } from '../state/routing.ts';
 import { Loaded, Notice } from '../ui/panels.tsx';
 import { NamespacePicker } from './namespace-picker.tsx';
 import { firstPageOf, type Section, sectionGroups, sectionOf } from './navigation.ts';
-import { Page } from './pages.tsx';
+import { needsKinds, Page } from './pages.tsx';
 
 export function App() {
   const { path } = useRoute();
@@ -58,13 +58,12 @@ export function App() {
       <Sidebar current={section} isOpen={isMenuOpen} onChoose={() => setMenuOpen(false)} />
       <main ref={main} tabIndex={-1}>
         <ConnectionBanner />
-        <Loaded of={{ ...fetched, data: kinds.current }}>
-          {() => (
-            <Guarded key={path.join('/')}>
-              <Page path={path} />
-            </Guarded>
-          )}
-        </Loaded>
+        {(kinds.current || !(needsKinds(page) || fetched.error)) && (
+          <Guarded key={path.join('/')}>
+            <Page path={path} />
+          </Guarded>
+        )}
+        {!kinds.current && <Loaded of={fetched}>{() => null}</Loaded>}
         <OpenDialog />
       </main>
     </KindsContext.Provider>

@@ -73,6 +73,11 @@ const kindViews = new Map<string, KindView<never>>([
   }),
 ]);
 
+/** The overview and the activity page need the kinds only for links, so they can request their data sooner. */
+export function needsKinds(page: string): boolean {
+  return page !== '' && page !== 'cluster';
+}
+
 export function Page({ path: [page = '', ...names] }: { path: readonly string[] }) {
   const kinds = useKinds();
   const kind = kinds.find(({ type }) => type === page);

@@ -29,10 +29,9 @@ interface Zone {
   racks: { rack: string; nodes: NodeSummary[] }[];
 }
 
-const collator = new Intl.Collator('en', { numeric: true });
-
 /** Groups nodes by zone and rack, in natural order (n2 before n10). Nodes without the label come last. */
 export function racksOf(nodes: readonly NodeSummary[]): Zone[] {
+  const collator = new Intl.Collator('en', { numeric: true });
   const zones = new Map<string, Map<string, NodeSummary[]>>();
   const sorted = [...nodes].sort((left, right) => collator.compare(left.name, right.name));
   for (const node of sorted) {

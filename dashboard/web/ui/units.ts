@@ -30,10 +30,10 @@ function scaled(value: number, base: number, units: readonly string[]): string {
   return `${Number(size.toFixed(size < 100 ? 1 : 0))} ${units[power]}`;
 }
 
-const numbers = new Intl.NumberFormat('en');
-
+/** Returns `12,345.678`. This avoids `Intl`, whose first use delays a page by tens of milliseconds. */
 export function countText(count: number): string {
-  return numbers.format(count);
+  const rounded = Number.isInteger(count) ? count : Math.round(count * 1000) / 1000;
+  return String(rounded).replace(/\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));
 }
 
 /** Returns `1 task` or `2,000 tasks`. */
