@@ -1,7 +1,9 @@
 /** Waits for components to become ready, and explains the failure if they do not. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { desiredTaskCount, isFinished } from '../api/kinds/jobs/job-state.ts';
 import { type Job, Job as JobResource, type Node, Node as NodeResource } from '../api/kinds/resources.ts';
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
@@ -16,6 +18,7 @@ import { type ComponentsRecord, type RunningComponent, readComponents } from './
 /** The number of log lines to show for a failed component. */
 const shownLines = 12;
 const shownCharacters = 300;
+const lastTasksMs = 15_000;
 
 export interface WaitOptions {
   home: SupervisedHome;
@@ -132,7 +135,10 @@ export async function waitForMesos(
   });
 }
 
-/** Waits until each job in `applied` (such as `job.gantry.dev/web`) is Available, Complete or Failed. */
+/**
+ * Waits until each job in `applied` (such as `job.gantry.dev/web`) is Available, Complete or Failed. A job is
+ * Available before its last tasks are ready, so those get some more time. They may never start, which is no error.
+ */
 export async function waitForJobs(
   client: Client,
   applied: readonly string[],
@@ -143,12 +149,20 @@ export async function waitForJobs(
     applied.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length)),
   );
   const deadline = clock.monotonicMs() + timeoutMs;
+  const availableAtMs = new Map<string, number>();
+  const isDone = (job: Job): boolean => {
+    if (!isSettled(job)) return false;
+    if (isFinished(job) || (job.status.readyReplicas ?? 0) >= desiredTaskCount(job)) return true;
+    const sinceMs = availableAtMs.get(job.metadata.name) ?? clock.monotonicMs();
+    availableAtMs.set(job.metadata.name, sinceMs);
+    return clock.monotonicMs() > Math.min(sinceMs + lastTasksMs, deadline);
+  };
   const pause = pollPause(clock, 50);
   while (waiting.size > 0) {
     const isTooLate = clock.monotonicMs() > deadline;
     try {
       const { items } = await client.list<Job>(JobResource);
-      for (const job of items) if (isSettled(job)) waiting.delete(job.metadata.name);
+      for (const job of items) if (isDone(job)) waiting.delete(job.metadata.name);
     } catch (error) {
       refuseRemoved(home);
       if (isTooLate) throw error;

@@ -2,6 +2,7 @@
  * Implements `gantry up`, which creates a local cluster or restarts the missing components of an existing
  * one. Every step is idempotent, and running components are left alone.
  */
+
 import { openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
+import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { outputTo } from '../../lib/output-to.ts';
@@ -198,11 +200,10 @@ async function ensureNetwork(record: ClusterRecord): Promise<string> {
   const { bridge, nodes } = record;
   if (!bridge) return 'host network';
   await ensureBridge(bridge);
-  await Promise.all(
-    nodes.map(
-      ({ networkNamespace, address, secondAddress }) =>
-        networkNamespace && ensureNamespace(networkNamespace, [address, secondAddress], bridge),
-    ),
+  await allDone(
+    nodes.map(async ({ networkNamespace, address, secondAddress }) => {
+      if (networkNamespace) await ensureNamespace(networkNamespace, [address, secondAddress], bridge);
+    }),
   );
   await ensureRoutes(record);
   return `${bridge.subnet}.0/24 on ${bridge.device}`;
