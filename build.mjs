@@ -74,6 +74,7 @@ const cachedCommands = {
   get: 'cli/commands/get.ts',
   history: 'cli/history/history.ts',
   logs: 'cli/tasks/logs.ts',
+  up: 'cli/commands/local-cluster.ts',
 };
 
 /**

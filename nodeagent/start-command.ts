@@ -1,7 +1,7 @@
 /**
- * Runs the system tools that are needed to start a task. This module behaves like command.ts, but uses Node's
- * `execFile` instead of the execa library. For each call, execa's overhead costs the agent more CPU time than
- * the fork itself (docs/design/0008).
+ * Runs the system tools that are needed to start a task, including those that update the node's routes and packet
+ * filter. This module behaves like command.ts, but uses Node's `execFile` instead of the execa library. For each
+ * call, execa's overhead costs the agent more CPU time than the fork itself (docs/design/0008).
  */
 import { execFile } from 'node:child_process';
 import {

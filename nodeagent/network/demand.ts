@@ -3,6 +3,7 @@
  * run. A job needs to run while a connection is waiting for it to start, or while its Services receive
  * traffic. The agent detects traffic by reading nftables packet counters.
  */
+
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
@@ -11,7 +12,7 @@ import { objectPath } from '../../client/resource-path.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { tryCommand } from '../command.ts';
+import { tryStartCommand } from '../start-command.ts';
 import { familySyntax } from './ip-family.ts';
 import { useArguments } from './service-table.ts';
 import { countedPackets } from './service-use.ts';
@@ -78,7 +79,7 @@ export class Demand {
     const families = new Set([...this.#jobs.keys()].map((key) => familySyntax(key.split(' ')[0] ?? '')));
     const packets = new Map<string, number>();
     for (const words of families)
-      for (const counted of countedPackets((await tryCommand('nft', useArguments(words))).stdout))
+      for (const counted of countedPackets((await tryStartCommand('nft', useArguments(words))).stdout))
         packets.set(...counted);
     const before = this.#packets;
     this.#packets = packets;

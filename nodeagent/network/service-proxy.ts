@@ -2,6 +2,7 @@
  * Keeps the nftables rules for Service IPs in sync with the node's Services and endpoints. The rules stay in
  * place when the agent exits, so that running tasks can still reach Services.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import type { Service } from '../../api/kinds/resources.ts';
@@ -12,7 +13,7 @@ import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { runCommand, tryCommand } from '../command.ts';
+import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
@@ -224,10 +225,10 @@ export class ServiceProxy {
     rules: readonly ServicePortRule[],
     facts: TableFacts,
   ): Promise<void> {
-    const known = table.known ?? affinitySetIds((await tryCommand('nft', listArguments(table))).stdout);
+    const known = table.known ?? affinitySetIds((await tryStartCommand('nft', listArguments(table))).stdout);
     const text = serviceTable(rules, facts, known);
-    const { exitCode } = await tryCommand('nft', ['-f', '-'], { input: text });
-    if (exitCode !== 0) await runCommand('nft', ['-f', '-'], { input: serviceTable(rules, facts) });
+    const { exitCode } = await tryStartCommand('nft', ['-f', '-'], { input: text });
+    if (exitCode !== 0) await runStartCommand('nft', ['-f', '-'], { input: serviceTable(rules, facts) });
     table.known = affinitySetIds(text);
   }
 
@@ -244,10 +245,10 @@ export class ServiceProxy {
     if (isDeepStrictEqual(targets, before)) return;
     table.keptTargets[protocol] = targets;
     const ways = ['-f', table.conntrack, ...conntrackFilters[protocol]];
-    const { stdout } = await tryCommand('conntrack', ['-L', ...ways]);
+    const { stdout } = await tryStartCommand('conntrack', ['-L', ...ways]);
     const gone = [...before.keys()].map((from) => [from, []] as const);
     for (const way of staleConntrackEntries(stdout, new Map([...gone, ...targets])))
-      await tryCommand('conntrack', ['-D', ...ways, ...way.split(' ')]);
+      await tryStartCommand('conntrack', ['-D', ...ways, ...way.split(' ')]);
   }
 
   /**
@@ -256,7 +257,7 @@ export class ServiceProxy {
    */
   async #probe(): Promise<void> {
     const [nodeAddress = ''] = this.#options.nodeAddresses;
-    await runCommand('nft', ['--check', '-f', '-'], { input: serviceTable([], { nodeAddress }) });
+    await runStartCommand('nft', ['--check', '-f', '-'], { input: serviceTable([], { nodeAddress }) });
   }
 }
 

@@ -3,10 +3,11 @@
  * the kernel looks up a route before it applies NAT rules. Without one, clients on the host network would get
  * "network is unreachable".
  */
+
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
-import { runCommand, tryCommand } from '../command.ts';
+import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import { familySyntax, syntaxByFamily } from './ip-family.ts';
 
 /**
@@ -31,12 +32,12 @@ export async function ensureServiceRoute(range: string, nodeAddress: string): Pr
   const { option, family } = familySyntax(range);
   // Use a real interface for IPv6, because the kernel treats an IPv6 route through loopback as unreachable.
   const over = family === 4 ? ['dev', 'lo', 'scope', 'link'] : ['dev', await deviceWith(nodeAddress)];
-  await runCommand('ip', [option, 'route', 'replace', range, ...over, 'src', nodeAddress, ...ownMark]);
+  await runStartCommand('ip', [option, 'route', 'replace', range, ...over, 'src', nodeAddress, ...ownMark]);
 }
 
 async function deviceWith(address: string): Promise<string> {
   const { option, bits } = familySyntax(address);
-  const text = await runCommand('ip', ['-json', option, 'address', 'show', 'to', `${address}/${bits}`]);
+  const text = await runStartCommand('ip', ['-json', option, 'address', 'show', 'to', `${address}/${bits}`]);
   const links = JSON.parse(text || '[]') as { ifname?: string }[];
   return links.find(({ ifname }) => ifname !== undefined)?.ifname ?? 'lo';
 }
@@ -49,12 +50,12 @@ async function deviceWith(address: string): Promise<string> {
 export async function refuseServiceAddresses(range: string): Promise<void> {
   if (await isOnNetwork(range)) return;
   const { option } = familySyntax(range);
-  await runCommand('ip', [option, 'route', 'replace', 'unreachable', range, ...ownMark]);
+  await runStartCommand('ip', [option, 'route', 'replace', 'unreachable', range, ...ownMark]);
 }
 
 export async function removeServiceRoute(): Promise<void> {
   for (const { option } of Object.values(syntaxByFamily))
-    await tryCommand('ip', [option, 'route', 'flush', ...ownMark]);
+    await tryStartCommand('ip', [option, 'route', 'flush', ...ownMark]);
 }
 
 /**

@@ -10,14 +10,14 @@
  *
  * The cost per packet does not depend on the number of tasks. The table stays in place when the agent exits.
  */
+
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop, type LoopOptions } from '../../lib/loop.ts';
-import { runCommand, tryCommand } from '../command.ts';
-import { tryStartCommand } from '../start-command.ts';
+import { runStartCommand, tryStartCommand } from '../start-command.ts';
 import { type TaskLink, taskLinks } from './task-networks.ts';
 
 const name = 'gantry-sources';
@@ -173,7 +173,7 @@ export class SourceGuard {
 
   #resync(): Promise<void> {
     return this.#updates.run(async () => {
-      const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
+      const { exitCode } = await tryStartCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
       // Drop the anti-spoofing rules of interfaces that no longer exist. The kernel's interface list must be
       // read synchronously. Otherwise a task could start during the read, be missing from the list, and lose
       // its rules.
@@ -188,7 +188,7 @@ export class SourceGuard {
 
   async #putWhole(): Promise<void> {
     const text = sourceTable([...this.#links.values()]);
-    await runCommand('nft', ['-f', '-'], { input: text });
+    await runStartCommand('nft', ['-f', '-'], { input: text });
     this.#text = text;
     this.#problem = undefined;
   }
@@ -196,5 +196,5 @@ export class SourceGuard {
 
 /** Removes the anti-spoofing table. Idempotent. */
 export async function removeSourceTable(): Promise<void> {
-  await tryCommand('nft', ['delete', 'table', 'bridge', name]);
+  await tryStartCommand('nft', ['delete', 'table', 'bridge', name]);
 }

@@ -27,13 +27,10 @@ export interface AgentClient extends NodeClient {
 
 export function createAgentClient(identity: AgentClientOptions): AgentClient {
   const agentWith = ({ cert, key, ca }: AgentClientOptions): Agent =>
-    new Agent({ cert, key, ca, keepAlive: true, maxFreeSockets: 16 });
+    new Agent({ secureContext: createSecureContext({ cert, key, ca }), keepAlive: true, maxFreeSockets: 16 });
   let agent = agentWith(identity);
   return {
     renew(renewed) {
-      // Validate the credentials now. `https.Agent` would not report invalid credentials until its first
-      // request.
-      createSecureContext(renewed);
       // The previous `https.Agent` is not destroyed, so its open streams continue until they finish.
       agent = agentWith(renewed);
     },

@@ -3,7 +3,7 @@
  * needs no route to the task network.
  */
 import { once } from 'node:events';
-import { connect, type TLSSocket } from 'node:tls';
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
 import { sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { readAll } from '../../../lib/read-all.ts';
@@ -84,13 +84,13 @@ async function connectToRegistry(backend: Backend, signal: AbortSignal): Promise
   const tasks = [...cache.kind(names.Task).list({ namespace: imageRegistry.namespace })];
   const task = tasks.find((each) => each.fact(isRunningRegistry))?.parse<Task>();
   if (!task) throw new Error('its task is not running');
-  const { data = {} } = cache.kind(names.Secret).get(registryKey)?.parse<Secret>() ?? {};
-  const [ca, cert, key] = ['ca.crt', 'tls.crt', 'tls.key'].map((file) => atob(data[file] ?? ''));
+  const secureContext = cache.kind(names.Secret).get(registryKey)?.fact(secureContextOf);
+  if (!secureContext) throw new Error('its Secret does not exist');
   const port = new PortSocket(
     new WebSocketStream(await openPort(backend, { task, port: registryPort }, { signal })),
   );
   try {
-    const socket = connect({ socket: port, servername: imageRegistry.name, ca, cert, key });
+    const socket = connect({ socket: port, servername: imageRegistry.name, secureContext });
     socket.on('error', () => port.destroy()).once('close', () => port.destroy());
     await once(socket, 'secureConnect', { signal });
     return socket;
@@ -98,6 +98,13 @@ async function connectToRegistry(backend: Backend, signal: AbortSignal): Promise
     port.destroy();
     throw error;
   }
+}
+
+function secureContextOf(secret: AnyObject): SecureContext {
+  const { data = {} } = secret as Secret;
+  const [ca, cert, key] = ['ca.crt', 'tls.crt', 'tls.key'].map((file) => atob(data[file] ?? ''));
+  if (!ca) throw new Error('its Secret has no ca.crt');
+  return createSecureContext({ ca, cert, key });
 }
 
 function isRunningRegistry(task: AnyObject): boolean {

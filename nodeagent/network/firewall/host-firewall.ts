@@ -3,6 +3,7 @@
  * its own chains in iptables, and restores them after the firewall is reloaded. It does not edit a firewall
  * that is written directly in nftables, and reports it instead. The rules stay in place when the agent exits.
  */
+
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
@@ -11,7 +12,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import type { Family } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { runCommand, tryCommand } from '../../command.ts';
+import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { syntaxByFamily } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
 import { type OpenPorts, ruleChanges, ruleRemoval } from './iptables-rules.ts';
@@ -100,12 +101,12 @@ export async function removeFirewallRules(): Promise<void> {
 }
 
 async function listChains(): Promise<NftChain[]> {
-  const { exitCode, stdout } = await tryCommand('nft', ['-json', 'list', 'chains']);
+  const { exitCode, stdout } = await tryStartCommand('nft', ['-json', 'list', 'chains']);
   return exitCode === 0 ? parseChains(stdout) : [];
 }
 
 async function isLegacyDefault(): Promise<boolean> {
-  return !(await tryCommand('iptables', ['--version'])).stdout.includes('nf_tables');
+  return !(await tryStartCommand('iptables', ['--version'])).stdout.includes('nf_tables');
 }
 
 /**
@@ -127,17 +128,17 @@ async function commandsInUse(
 }
 
 async function edit(command: string, changesFor: (listing: string) => string | undefined): Promise<void> {
-  const { exitCode, stdout, stderr } = await tryCommand(command, ['--wait', '-S']);
+  const { exitCode, stdout, stderr } = await tryStartCommand(command, ['--wait', '-S']);
   // Without the command or without a `filter` table in the kernel, iptables drops nothing.
   if (exitCode !== 0 && /ENOENT|does not exist|not supported/.test(stderr)) return;
   if (exitCode !== 0) throw new Error(stderr.trim());
   const input = changesFor(stdout);
-  if (input !== undefined) await runCommand(`${command}-restore`, ['--wait', '--noflush'], { input });
+  if (input !== undefined) await runStartCommand(`${command}-restore`, ['--wait', '--noflush'], { input });
 }
 
 /** The agent cannot evaluate foreign rules. It assumes that a table that names the bridge is set up for it. */
 async function mentionsTaskBridge(table: string): Promise<boolean> {
-  return (await tryCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')])).stdout.includes(
+  return (await tryStartCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')])).stdout.includes(
     taskBridge,
   );
 }

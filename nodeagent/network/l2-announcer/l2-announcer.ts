@@ -9,6 +9,7 @@
  * A node that cannot reach the API server keeps announcing its IPs. The other nodes may be disconnected too,
  * and then none of them would take over. The node gives up an IP if another machine responds for that IP.
  */
+
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
   allocatedAddresses,
@@ -19,7 +20,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { runCommand, tryCommand } from '../../command.ts';
+import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { familySyntax } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';
 import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.ts';
@@ -124,7 +125,7 @@ export class L2Announcer {
 
   async #step(): Promise<number> {
     const networks = linkNetworks(
-      JSON.parse(await runCommand('ip', ['-json', 'address', 'show'])) as KernelLink[],
+      JSON.parse(await runStartCommand('ip', ['-json', 'address', 'show'])) as KernelLink[],
     );
     const wanted = this.#wanted().flatMap((address) => {
       const device = deviceOf(networks, address);
@@ -151,12 +152,12 @@ export class L2Announcer {
     const before = this.#held;
     const gone = [...before].filter(([address, device]) => held.get(address) !== device);
     for (const [address, device] of gone)
-      await tryCommand('ip', ['address', 'delete', alone(address), 'dev', device]);
+      await tryStartCommand('ip', ['address', 'delete', alone(address), 'dev', device]);
     const lines = [...held].map(
       ([address, device]) =>
         `address replace ${alone(address)} dev ${device} ${terms[familySyntax(address).family]}\n`,
     );
-    if (lines.length > 0) await runCommand('ip', ['-batch', '-'], { input: lines.join('') });
+    if (lines.length > 0) await runStartCommand('ip', ['-batch', '-'], { input: lines.join('') });
     this.#held = held;
     for (const [address, device] of held) if (before.get(address) !== device) this.#announce(address, device);
   }

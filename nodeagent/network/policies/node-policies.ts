@@ -4,6 +4,7 @@
  *
  * Invariant: a task's containers start only after the rules for its address are installed.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { type Direction, isolationOf } from '../../../api/kinds/networking/policies/isolation.ts';
 import { allowedBy, type ConnectionAttempt } from '../../../api/kinds/networking/policies/rule-match.ts';
@@ -11,8 +12,7 @@ import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, systemClock, waitAtMost } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { runCommand, tryCommand } from '../../command.ts';
-import { tryStartCommand } from '../../start-command.ts';
+import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import {
   type Addresses,
   allAddresses,
@@ -236,7 +236,7 @@ export class NodePolicies {
       changes === '' ||
       (changes !== undefined &&
         (await tryStartCommand('nft', ['-f', '-'], { input: changes })).exitCode === 0);
-    if (!isPut) await runCommand('nft', ['-f', '-'], { input: wholeTable(table) });
+    if (!isPut) await runStartCommand('nft', ['-f', '-'], { input: wholeTable(table) });
     this.#tables.set(syntax, table);
   }
 
@@ -246,13 +246,13 @@ export class NodePolicies {
     if (taskRanges.length === 0 || mac === undefined) return;
     const text = bridgeTable({ mac, taskRanges });
     if (text === this.#bridge) return;
-    await runCommand('nft', ['-f', '-'], { input: text });
+    await runStartCommand('nft', ['-f', '-'], { input: text });
     this.#bridge = text;
   }
 }
 
 async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
-  const { exitCode } = await tryCommand('nft', ['list', 'chain', nft, policyTableName, 'forward']);
+  const { exitCode } = await tryStartCommand('nft', ['list', 'chain', nft, policyTableName, 'forward']);
   return exitCode === 0;
 }
 
@@ -261,7 +261,7 @@ async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
  * that connects the node's tasks does not exist until the first task network is created.
  */
 async function macOf(link: string): Promise<string | undefined> {
-  const { stdout } = await tryCommand('ip', ['-json', 'link', 'show', link]);
+  const { stdout } = await tryStartCommand('ip', ['-json', 'link', 'show', link]);
   try {
     return (JSON.parse(stdout) as { address?: string }[])[0]?.address;
   } catch {
@@ -272,5 +272,5 @@ async function macOf(link: string): Promise<string | undefined> {
 /** Removes the network policy tables. Idempotent. */
 export async function removePolicyTables(): Promise<void> {
   for (const family of ['ip', 'ip6', 'bridge'])
-    await tryCommand('nft', ['delete', 'table', family, policyTableName]);
+    await tryStartCommand('nft', ['delete', 'table', family, policyTableName]);
 }

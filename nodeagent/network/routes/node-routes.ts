@@ -3,6 +3,7 @@
  * and rules stay in place when the agent exits, because tasks keep running. The kernel drops routes when
  * their interface goes down, so a periodic sync restores missing routes.
  */
+
 import { readFile } from 'node:fs/promises';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
 import { type Clock, waitAtMost } from '../../../lib/clock.ts';
@@ -10,7 +11,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { runCommand, tryCommand } from '../../command.ts';
+import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 import {
@@ -199,7 +200,7 @@ export class NodeRoutes {
   async #putRules(text: string): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#rules?.text === text && this.#hasFreshRules()) return;
-    await runCommand('nft', ['-f', '-'], { input: text });
+    await runStartCommand('nft', ['-f', '-'], { input: text });
     this.#rules = { text, atMs: nowMs };
   }
 
@@ -266,15 +267,15 @@ export async function linkMtu(address: string): Promise<number | undefined> {
  */
 export async function removeNodeRoutes(): Promise<void> {
   for (const { family, nft, option } of Object.values(syntaxByFamily)) {
-    await tryCommand('nft', ['delete', 'table', nft, interNodeTableName]);
-    await tryCommand('ip', [option, 'route', 'flush', 'proto', ownProtocol]);
+    await tryStartCommand('nft', ['delete', 'table', nft, interNodeTableName]);
+    await tryStartCommand('ip', [option, 'route', 'flush', 'proto', ownProtocol]);
     await removeTunnel(family);
   }
 }
 
 async function removeTunnel(family: Family): Promise<void> {
   if ((await readTunnel(family)).length > 0)
-    await runCommand('ip', ['link', 'delete', tunnelDevices[family]]);
+    await runStartCommand('ip', ['link', 'delete', tunnelDevices[family]]);
 }
 
 interface TunnelLink {
@@ -290,7 +291,7 @@ async function readTunnel(family: Family): Promise<TunnelLink[]> {
 }
 
 async function readJson<T>(tool: string, ...args: string[]): Promise<T[]> {
-  const text = await runCommand(tool, ['-json', ...args]);
+  const text = await runStartCommand(tool, ['-json', ...args]);
   // The result may contain empty objects. When `ip` is given a filter, it prints an empty object for each
   // entry that does not match.
   return text.trim() === '' ? [] : (JSON.parse(text) as T[]);
@@ -298,5 +299,5 @@ async function readJson<T>(tool: string, ...args: string[]): Promise<T[]> {
 
 async function batch(tool: string, lines: readonly string[], ...options: string[]): Promise<void> {
   if (lines.length > 0)
-    await runCommand(tool, [...options, '-batch', '-'], { input: `${lines.join('\n')}\n` });
+    await runStartCommand(tool, [...options, '-batch', '-'], { input: `${lines.join('\n')}\n` });
 }
