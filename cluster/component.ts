@@ -60,8 +60,8 @@ export function processOf(
       `--max-old-space-size=${memoryMb}`,
       // By default, V8 lets a heap with a high limit grow to four times its live size between collections.
       '--heap-growing-percent=50',
-      // With a small heap, collecting that often would cost the API server a quarter of its throughput.
-      ...(name === 'apiserver' ? ['--initial-old-space-size=160'] : []),
+      // With a small heap, collecting that often would cost up to a quarter of the throughput.
+      ...(memoryMb >= 1024 ? [`--initial-old-space-size=${name === 'apiserver' ? 160 : 96}`] : []),
       // Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default.
       ...(name === 'apiserver' ? [] : ['--use-openssl-ca']),
       join(dist, entry),
