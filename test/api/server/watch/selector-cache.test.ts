@@ -96,6 +96,16 @@ test("the first list of a job's tasks does not evaluate the tasks of other jobs 
   expect(looks.flatMap(({ mock }) => mock.calls)).toEqual([]);
 });
 
+test("the list of a job's tasks does not read those of its namesakes in other namespaces", () => {
+  const cache = new KindCache(0);
+  for (const namespace of ['a', 'b', 'c']) cache.put(task(`${namespace}/0`, 'web'));
+  const ask = () => [...selected(cache, selection('labelSelector=gantry.dev/job=web', 'b'))];
+  ask();
+  const get = vi.spyOn(cache, 'get');
+  expect(ask()).toHaveLength(1);
+  expect(get.mock.calls).toEqual([['b/0']]);
+});
+
 test('a selection that is too large to cache is still complete', () => {
   const cache = new KindCache(0);
   for (let index = 0; index < 1200; index++) cache.put(task(`a/${index}`, 'web'));
