@@ -46,6 +46,9 @@ export function controlPlaneMemoryMb(): number {
   return Math.max(2, Math.round(bytes / 2 / 1024 ** 3)) * 1024;
 }
 
+/** Without these, V8 shrinks an idle process, and the next burst of requests is slower (design 0092). */
+const stayWarmFlags = ['--no-memory-reducer', '--min-semi-space-size=16', '--retain-maps-for-n-gc=1000'];
+
 export function processOf(
   { node, dist }: Installation,
   { name, entry, args, env, memoryMb }: Program,
@@ -62,6 +65,7 @@ export function processOf(
       '--heap-growing-percent=50',
       // With a small heap, collecting that often would cost up to a quarter of the throughput.
       ...(memoryMb >= 1024 ? [`--initial-old-space-size=${name === 'apiserver' ? 160 : 96}`] : []),
+      ...(name === 'apiserver' ? stayWarmFlags : []),
       // Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default.
       ...(name === 'apiserver' ? [] : ['--use-openssl-ca']),
       join(dist, entry),
