@@ -66,10 +66,8 @@ async function main(): Promise<void> {
   const { caFile } = config;
   const client = connect(config);
   const shared = new SharedInformers({ client, logger });
-  // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
-  const leaseClient = connect(config, { maxConnections: 1 });
   const election = new LeaderElection({
-    client: leaseClient,
+    client,
     lease: { namespace: systemNamespace, name: component },
     identity,
     logger,
@@ -97,7 +95,7 @@ async function main(): Promise<void> {
   await terminated();
   await election.stop();
   await shared.stop();
-  for (const each of [client, leaseClient]) each.close();
+  client.close();
   logger.info({ identity }, 'stopped');
 }
 

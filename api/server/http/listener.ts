@@ -17,7 +17,6 @@ import { SharedChunks } from './chunked-coding.ts';
 import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
-import { queueHandshakes } from './handshake-queue.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
 import { inGroups } from './request-groups.ts';
 import { ResponseWriter } from './response-writer.ts';
@@ -174,7 +173,6 @@ function createServer(
     connectionsCheckingInterval: clientTimeouts.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
-  queueHandshakes(server, systemClock);
   const connections = new ConnectionTable(maxConnections);
   server.on('connection', (socket) => connections.add(socket as Socket));
   server.on('secureConnection', (socket) => {
@@ -196,7 +194,7 @@ function createServer(
     if (!raw.complete && hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   };
-  server.on('request', inGroups(server, systemClock, serve));
+  server.on('request', inGroups(server, serve));
   return server;
 }
 

@@ -8,7 +8,6 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, request, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { createConnection } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AuditRecord } from '../../../../api/server/access/audit.ts';
@@ -115,20 +114,6 @@ it('survives an anonymous request whose connection closes before the request is 
   socket.write(`GET ${configMaps} HTTP/1.1\r\nHost: localhost\r\n\r\nnot HTTP\r\n\r\n`);
   await new Promise((resolve) => socket.resume().once('close', resolve));
   expect((await call(configMaps, { identity: admin })).status).toBe(200);
-});
-
-it('serves a burst of new clients among connections that send no TLS or close early', async () => {
-  const burst = Array.from({ length: 40 }, async (_, at) => {
-    const socket = createConnection({ host: '127.0.0.1', port }).on('error', () => {});
-    if (at % 4 === 0) socket.write('GET / HTTP/1.1\r\n\r\n');
-    else if (at % 4 === 1) socket.write(Buffer.alloc(20_000, 22));
-    else if (at % 4 === 2) socket.end(Buffer.from([22, 3, 1]));
-    else socket.once('connect', () => socket.resetAndDestroy());
-    const closed = new Promise((resolve) => socket.resume().once('close', resolve));
-    expect((await call(configMaps, { identity: admin })).status).toBe(200);
-    await closed;
-  });
-  await Promise.all(burst);
 });
 
 describe('authentication', () => {

@@ -1,15 +1,13 @@
 /** The listener serves requests in groups, and accepts connections in between. */
-
 import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { inGroups } from '../../../../api/server/http/request-groups.ts';
-import { systemClock } from '../../../../lib/clock.ts';
 
-function listener(monotonicMs = () => 0) {
+function listener() {
   const server = new EventEmitter();
   const served: unknown[] = [];
-  const onRequest = inGroups(server, { ...systemClock, monotonicMs }, ({ url }) => served.push(url));
+  const onRequest = inGroups(server, ({ url }) => served.push(url));
   server.on('request', onRequest);
   return { server, served };
 }
@@ -25,16 +23,13 @@ it('serves the requests of one turn at its end, in order and once', async () => 
   expect(served).toEqual(['/a', '/b', '/c']);
 });
 
-it.each([
-  ['eight long turns', 10, 9],
-  ['25 ms of short turns', 1, 26],
-])('delays a request by %s if connections keep arriving', async (_by, turnMs, expected) => {
-  let turns = 0;
-  const { server, served } = listener(() => turns * turnMs);
+it('delays a request by eight turns if connections keep arriving', async () => {
+  const { server, served } = listener();
   server.emit('request', { url: '/a' });
+  let turns = 0;
   for (; served.length === 0 && turns < 100; turns++) {
     server.emit('connection');
     await nextTurn();
   }
-  expect(turns).toBe(expected);
+  expect(turns).toBe(9);
 });
