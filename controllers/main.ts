@@ -66,8 +66,10 @@ async function main(): Promise<void> {
   const { caFile } = config;
   const client = connect(config);
   const shared = new SharedInformers({ client, logger });
+  // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
+  const leaseClient = connect(config, { maxConnections: 1 });
   const election = new LeaderElection({
-    client,
+    client: leaseClient,
     lease: { namespace: systemNamespace, name: component },
     identity,
     logger,
@@ -95,7 +97,7 @@ async function main(): Promise<void> {
   await terminated();
   await election.stop();
   await shared.stop();
-  client.close();
+  for (const each of [client, leaseClient]) each.close();
   logger.info({ identity }, 'stopped');
 }
 

@@ -34,8 +34,10 @@ async function main(): Promise<void> {
   const lends = flags.lending === 'on';
   record?.(JSON.stringify({ name, settings, lends }));
   const scheduler = new Scheduler({ client, name, lends, logger, ...chosen, ...(record ? { record } : {}) });
+  // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
+  const leaseClient = connect(config, { maxConnections: 1 });
   const election = new LeaderElection({
-    client,
+    client: leaseClient,
     lease: { namespace: systemNamespace, name: leaseNameOf(name) },
     identity,
     annotations: { [profileAnnotation]: JSON.stringify(settings) },
@@ -55,7 +57,7 @@ async function main(): Promise<void> {
   await election.stop();
   await scheduler.stop();
   await debug?.close();
-  client.close();
+  for (const each of [client, leaseClient]) each.close();
   recording?.end();
   logger.info({ identity, ...scheduler.metrics, decisionHash: scheduler.decisionHash }, 'stopped');
 }

@@ -36,10 +36,13 @@ export class ProbeTimeout {
     this.#random = random;
   }
 
+  get hasOneServer(): boolean {
+    return this.#serverCount() === 1;
+  }
+
   nextMs(): number {
-    const servers = this.#serverCount();
-    if (servers === 1) return longestMs;
-    const doublings = this.#misses - servers + 1;
+    if (this.hasOneServer) return longestMs;
+    const doublings = this.#misses - this.#serverCount() + 1;
     if (doublings <= 0) return shortestMs;
     return Math.min(longestMs, shortestMs * 2 ** doublings) * (1 - this.#random.next() / 4);
   }

@@ -6,7 +6,7 @@
 
 import { LivenessMonitor } from '../../api/meta/streams/liveness-monitor.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { LinkedAbort } from '../../lib/linked-abort.ts';
+import { aborted, LinkedAbort } from '../../lib/linked-abort.ts';
 import { ServerUnresponsive } from './https-exchange.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
 import type { ProbeTimeout } from './probe-timeout.ts';
@@ -22,6 +22,8 @@ const quietMs = 1_000;
  * for the health check.
  */
 const quietStreamMs = 2_000;
+/** Without a second server there is no hurry, and the bookmarks of a watch, every 10 s, replace the probes. */
+const onlyServerQuietMs = 12_000;
 /** A server that has answered no request for this long may be one that the client has just failed over to. */
 const inUseMs = 60_000;
 /** With the 30 s before it, the probe of a silent server ends when an informer would give up its watch. */
@@ -67,13 +69,18 @@ export class ServerLink {
     this.#probeTimeout = probeTimeout;
     this.#transport = openTransport(options);
     this.#probeTransport = openTransport({ ...options, maxConnections: 1 });
-    const patienceMs = (): number => this.#patienceMs(options.spreadMs?.() ?? 0);
+    const spreadMs = (): number => options.spreadMs?.() ?? 0;
+    const patienceMs = (): number => this.#patienceMs(spreadMs());
+    const streamMs = (): number => (probeTimeout.hasOneServer ? onlyServerQuietMs : quietStreamMs);
     this.#liveness = new LivenessMonitor({
       clock,
+      // In a large cluster, a probe would only queue up behind the first request, so that request replaces it.
       probe: (signal) =>
-        this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
+        spreadMs() > 0 && this.#isConnecting()
+          ? aborted(signal)
+          : this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
       timeoutMs: () => Math.max(probeTimeout.nextMs(), Math.min(patienceMs(), longestPatientProbeMs)),
-      quietMs: () => Math.max(this.#waiting === 0 ? quietStreamMs : quietMs, patienceMs()),
+      quietMs: () => Math.max(this.#waiting === 0 ? streamMs() : quietMs, patienceMs()),
       onUnresponsive: () => {
         probeTimeout.missed();
         this.#answeredMs = Number.NEGATIVE_INFINITY;
@@ -113,9 +120,13 @@ export class ServerLink {
   #patienceMs(spreadMs: number): number {
     if (this.#waiting === 0) return spreadMs;
     // A lease renewal must leave a frozen server in time. The next server, however, is slow because of the other
-    // agents' handshakes, and a probe would add one.
-    const isInUse = this.#clock.monotonicMs() - this.#answeredMs < inUseMs;
-    return spreadMs / (isInUse ? 10 : 2);
+    // agents' handshakes.
+    return spreadMs / (this.#isConnecting() ? 2 : 10);
+  }
+
+  /** Returns whether a request waits for a server that the client has not used recently. */
+  #isConnecting(): boolean {
+    return this.#waiting > 0 && this.#clock.monotonicMs() - this.#answeredMs >= inUseMs;
   }
 
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {

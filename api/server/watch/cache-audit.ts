@@ -12,28 +12,34 @@ interface CacheState {
 
 const pageKeys = 5000;
 
-/** Returns the number of objects that differ. The result is meaningless if `signal` has aborted. */
-export async function countDrift(
+export interface AuditedPage {
+  /** The number of objects that differ. */
+  drift: number;
+  /** The key after which the next page starts, or undefined if this page was the last. */
+  last: string | undefined;
+}
+
+/** Compares one page of keys. Comparing 200,000 at once would take a fifth of a core for a minute. */
+export async function auditPage(
   store: Store,
   { kinds, revision }: CacheState,
-  signal: AbortSignal,
-): Promise<number> {
-  const snapshot = [...kinds].map(([id, cache]) => ({ id, objects: [...cache.list()] }));
+  after: string | undefined,
+): Promise<AuditedPage> {
+  const snapshot = [...kinds].map(([id, cache]) => ({ id, objects: cache.snapshot() }));
+  const options = { revision, limit: pageKeys, keysOnly: true, ...(after ? { after } : {}) };
+  const { items, more } = await store.list(registryPrefix, options);
+  const last = more ? items.at(-1)?.key : undefined;
+  const isInPage = (key: string): boolean => key > (after ?? '') && (last === undefined || key <= last);
   const cached = new Map<string, Revision>();
   for (const { id, objects } of snapshot)
-    await forEachInTurns(objects, (object) =>
-      cached.set(`${registryPrefix}${id}/${object.key}`, object.revision),
-    );
-  let drift = 0;
-  let after: string | undefined;
-  do {
-    const options = { revision, limit: pageKeys, keysOnly: true, ...(after ? { after } : {}) };
-    const { items, more } = await store.list(registryPrefix, options);
-    await forEachInTurns(items, ({ key, modRevision }) => {
-      if (parseStoreKey(key).type === 'object' && cached.get(key) !== modRevision) drift++;
-      cached.delete(key);
+    await forEachInTurns(objects, (object) => {
+      const key = `${registryPrefix}${id}/${object.key}`;
+      if (isInPage(key)) cached.set(key, object.revision);
     });
-    after = more ? items.at(-1)?.key : undefined;
-  } while (after !== undefined && !signal.aborted);
-  return drift + cached.size;
+  let drift = 0;
+  await forEachInTurns(items, ({ key, modRevision }) => {
+    if (parseStoreKey(key).type === 'object' && cached.get(key) !== modRevision) drift++;
+    cached.delete(key);
+  });
+  return { drift: drift + cached.size, last };
 }

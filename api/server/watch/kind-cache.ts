@@ -110,6 +110,11 @@ export class KindCache {
     return this.#facts.get(read) as T;
   }
 
+  /** Returns all objects in no particular order, which is much quicker than `list`. */
+  snapshot(): CachedObject[] {
+    return [...this.#objects.values()];
+  }
+
   /** All object keys in sorted order. */
   get keys(): string[] {
     return [...this.#keys.scan('')];

@@ -22,7 +22,7 @@ import {
   restoringKey,
   storeKey,
 } from '../objects/keys.ts';
-import { countDrift } from './cache-audit.ts';
+import { auditPage } from './cache-audit.ts';
 import { expireEventsEveryMs, KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
 
@@ -36,6 +36,7 @@ const nudgeAfterMs = 50;
  */
 const listPage = 5000;
 const auditIntervalMs = 5 * 60_000;
+const auditPageIntervalMs = 30_000;
 
 interface Waiter {
   revision: Revision;
@@ -102,6 +103,8 @@ export class WatchCache {
    * 0.
    */
   driftTotal = 0;
+  /** The last key that the current pass of the audit has compared. */
+  #audited: string | undefined;
 
   constructor(options: { store: Store; clock: Clock; logger: Logger }) {
     this.#store = options.store;
@@ -130,7 +133,10 @@ export class WatchCache {
       }),
       new Loop({
         name: 'watch-cache-audit',
-        step: (signal) => this.#audit(signal),
+        step: async (signal) => {
+          await this.#audit(signal);
+          return this.#audited === undefined ? auditIntervalMs : auditPageIntervalMs;
+        },
         intervalMs: auditIntervalMs,
         clock,
         logger,
@@ -423,7 +429,8 @@ export class WatchCache {
   async #audit(signal: AbortSignal): Promise<void> {
     if (!this.synced || this.isRestoring) return;
     const at = this.#revision;
-    const drift = await countDrift(this.#store, { kinds: this.#kinds, revision: at }, signal);
+    const { drift, last } = await auditPage(this.#store, { kinds: this.#kinds, revision: at }, this.#audited);
+    this.#audited = last;
     if (drift === 0 || signal.aborted || this.isRestoring) return;
     this.driftTotal += drift;
     this.#logger.error(

@@ -5,6 +5,8 @@ import type { Activity, Assignment, Report } from './agent-process.ts';
 import { reach } from './progress.ts';
 
 const nodesPerProcess = 2500;
+/** Collecting the garbage of thousands of agents in one heap would take the cores from the control plane. */
+const execArgv = [...process.execArgv, '--max-old-space-size=4096', '--heap-growing-percent=400'];
 
 export class AgentFleet {
   readonly processes: ChildProcess[] = [];
@@ -18,7 +20,7 @@ export class AgentFleet {
     this.#wanted = all.nodes.length * (all.watches + 1);
     const count = Math.ceil(all.nodes.length / nodesPerProcess);
     for (let index = 0; index < count; index++) {
-      const child = fork(join(import.meta.dirname, 'agent-process.ts'));
+      const child = fork(join(import.meta.dirname, 'agent-process.ts'), { execArgv });
       child.send({ ...all, nodes: all.nodes.filter((_, at) => at % count === index) });
       child.on('message', (report: Report) => {
         this.#reports.set(child, report);

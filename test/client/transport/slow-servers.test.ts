@@ -99,7 +99,7 @@ class SimulatedServer {
     this.watches.add(watch);
     try {
       for (;;) {
-        await sleep(this.#clock, 15_000, watch.signal);
+        await sleep(this.#clock, 10_000, watch.signal);
         if (watch.signal.aborted) throw unavailable();
         if (!this.isFrozen) yield bookmark;
       }
@@ -114,10 +114,12 @@ async function cluster({
   clients,
   watchesEach,
   nodes = 0,
+  known = 3,
 }: {
   clients: number;
   watchesEach: number;
   nodes?: number;
+  known?: number;
 }) {
   const clock = new VirtualClock();
   const random = seededRandom(1);
@@ -130,7 +132,7 @@ async function cluster({
   for (const server of servers) server.headers = { [spreadHeader]: formatSpread(nodes) };
   const sink = { replace: () => {}, apply: () => {} };
   const reflectors = Array.from({ length: clients }).flatMap(() => {
-    const config = { server: 'https://a.test', servers: urls, namespace: 'default' };
+    const config = { server: 'https://a.test', servers: urls.slice(0, known), namespace: 'default' };
     const transport = new FailoverTransport({
       clock,
       random,
@@ -203,7 +205,7 @@ test('the agents of a large cluster keep their place in a long queue of handshak
   servers[0].restart();
   await clock.advance(80_000);
   expect(servers[0].watches.size).toBe(30);
-  expect(total(({ connections }) => connections) - before).toBeLessThan(45);
+  expect(total(({ connections }) => connections) - before).toBe(30);
   await stop();
 });
 
@@ -221,5 +223,12 @@ test('an agent of a large cluster opens one watch at a time', async () => {
   expect(server.watches.size).toBe(8);
   // The second connection is that of the probes.
   expect(mostWaiting).toBeLessThanOrEqual(2);
+  await stop();
+});
+
+test('a client with one server sends no probes while bookmarks arrive', async () => {
+  const { clock, servers, stop } = await cluster({ clients: 1, watchesEach: 1, known: 1 });
+  await clock.advance(60_000);
+  expect(servers[0].requests).toBe(1);
   await stop();
 });

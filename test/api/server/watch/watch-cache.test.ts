@@ -1,4 +1,5 @@
 /** The watch cache stays correct with stores that lag, fail, go back in revision or are shared. */
+
 import { expect, it, vi } from 'vitest';
 import { CertificateExpiryTracker } from '../../../../api/server/access/certificate-expiry.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
@@ -10,6 +11,7 @@ import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store, WatchHandler } from '../../../../api/store/store.ts';
 import { systemClock, VirtualClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
+import { patience } from '../../../kit/eventually.ts';
 
 const configMaps = { group: '', plural: 'configmaps' };
 
@@ -267,4 +269,20 @@ it.each([
   const bytes = Buffer.alloc(1 << 20);
   for (let at = 1; at <= count + 40; at++) kind.put(new CachedObject(`default/${at % count}`, at, bytes));
   expect(kind.eventsAfter(kind.oldestRevision)).toHaveLength(mebibytes);
+});
+
+it('the audit of a large cache compares one page at a time, and reaches the last', async () => {
+  const clock = new VirtualClock();
+  const store = openMemoryStore({ clock, logger: silentLogger });
+  const cache = new WatchCache({ store, clock, logger: silentLogger });
+  await cache.start();
+  for (let at = 10_000; at < 15_002; at++) await put(store, key(`c${at}`), 'c');
+  await vi.waitFor(() => expect(cache.kind(configMaps).size).toBe(5002), patience);
+  cache.kind(configMaps).remove('default/c15001', cache.revision);
+  const list = vi.spyOn(store, 'list');
+  await clock.advance(auditIntervalMs);
+  expect(list).toHaveBeenCalledTimes(1);
+  while (cache.driftTotal === 0) await clock.advance(5000);
+  expect(cache.driftTotal).toBe(1);
+  await cache.stop();
 });
