@@ -31,7 +31,7 @@ import type {
 } from './client.ts';
 import { type ClientNodeObject, wireObject } from './client-node-objects.ts';
 import { collectionPath, objectPath, type Query, withQuery } from './resource-path.ts';
-import { FailoverTransport } from './transport/failover-transport.ts';
+import { type FailoverOptions, FailoverTransport } from './transport/failover-transport.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
 import { RetryAfterTransport } from './transport/retry-after-transport.ts';
 import type { Transport, TransportAnswer, TransportHead } from './transport/transport.ts';
@@ -68,12 +68,15 @@ interface Call {
  */
 export function connect(
   source: ClusterConfig | ClientNodeConfig,
-  options: Omit<HttpsTransportOptions, 'config'> & Omit<HttpClientOptions, 'transport'> = {},
+  options: Omit<HttpsTransportOptions, 'config'> &
+    Omit<HttpClientOptions, 'transport'> &
+    Pick<FailoverOptions, 'openTransport'> = {},
 ): HttpClient {
   const config = 'exportConfig' in source ? fromClientNodeConfig(source) : source;
+  const { openTransport = (each) => new HttpsTransport(each) } = options;
   const transport = config.servers
     ? new FailoverTransport({ ...options, config })
-    : new HttpsTransport({ ...options, config });
+    : openTransport({ ...options, config });
   return new HttpClient({
     ...options,
     spreadMs: () => knownServers(config).spreadMs,

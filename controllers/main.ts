@@ -12,6 +12,7 @@ import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
+import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { openStream } from '../client/transport/open-stream.ts';
 import { addressRanges } from '../lib/address-guard.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
@@ -64,7 +65,7 @@ async function main(): Promise<void> {
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
   const { caFile } = config;
-  const client = connect(config);
+  const client = connect(config, { openTransport: multiplexed });
   const shared = new SharedInformers({ client, logger });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
   const leaseClient = connect(config, { maxConnections: 1 });

@@ -8,6 +8,7 @@ import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
+import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { systemClock } from '../lib/clock.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
@@ -67,7 +68,7 @@ async function main(): Promise<void> {
   checkCertificateMatchesNode(config, node);
   const serving = await ServingCertificate.open(flags.pkiDirectory);
   const userAgent = 'gantry-node';
-  const client = connect(config, { userAgent });
+  const client = connect(config, { userAgent, openTransport: multiplexed });
   const leaseClient = connect(config, { userAgent, maxConnections: 1 });
   const searchPath = process.env['PATH'] ?? '';
   const parts = await createComponents({ flags, config, client, serving, logger, programs, searchPath });

@@ -13,6 +13,7 @@ import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
+import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { type SchedulerFlags, schedulerCommand } from './flags.ts';
@@ -27,7 +28,7 @@ async function main(): Promise<void> {
   const { name, identity = `${hostname()}_${randomUUID()}`, metricsAddress } = flags;
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
-  const client = connect(config);
+  const client = connect(config, { openTransport: multiplexed });
   const { settings, ...chosen } = await chooseProfile(flags);
   const recording = flags.record === undefined ? undefined : await openRecording(flags.record, logger);
   const record = recording && ((line: string) => void recording.write(`${line}\n`));

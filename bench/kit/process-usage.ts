@@ -43,8 +43,3 @@ export function proportionalBytes(pid: number): number {
 export function peakResidentBytes(pid: number | undefined): number {
   return Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024;
 }
-
-/** Returns how many files and connections this process, and each of its children, may have open. */
-export function openFileLimit(): number {
-  return Number(/Max open files\s+(\d+)/.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]);
-}

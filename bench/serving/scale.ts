@@ -15,7 +15,6 @@ import { sleep, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { BenchCluster, createWithRetry } from '../kit/control-plane.ts';
-import { openFileLimit } from '../kit/process-usage.ts';
 import { AgentFleet } from '../kit/scale/agent-fleet.ts';
 import {
   availablePods,
@@ -77,15 +76,13 @@ function settingsOf(args: string[]): Settings {
   const nodes = count('nodes', 5000);
   if (nodes % nodesPerBlock !== 0)
     throw new Error(`--nodes must be a multiple of ${nodesPerBlock}, not ${nodes}`);
-  // One server ends up with every agent's watches, and with its connections for the lease, writes and probes.
-  const fitting = Math.max(1, Math.floor(openFileLimit() / nodes) - 3);
   return {
     nodes,
     podsPerNode: count('pods-per-node', 30, 100),
     seconds: count('seconds', 60),
     churn: count('churn', 10),
     leaseSeconds: count('lease-seconds', 20),
-    watches: count('watches', Math.min(agentWatches, fitting), agentWatches),
+    watches: count('watches', agentWatches, agentWatches),
   };
 }
 
@@ -152,7 +149,7 @@ function watchNotReady(client: Client): Set<string> {
 function notesOf({ watches, leaseSeconds, churn }: Settings): string[] {
   return [
     `Each node has its own certificate and TLS connections (X25519), and renews its lease every ${leaseSeconds / 4} s (a real agent: 5 s).`,
-    `Each node opens ${watches} of a real agent's ${agentWatches} watches. The default is as many as fit the limit of ${openFileLimit()} open files.`,
+    `Each node opens ${watches} of a real agent's ${agentWatches} watches.`,
     `Users delete ${churn} Pods per second. Users, controllers and the scheduler use the server that survives.`,
     'The real components built the first namespace and its nodes. The others were copied in etcd, which has one member.',
     'Not simulated: containers, Services, network policies, volumes, node subnets, node status and usage reports,',

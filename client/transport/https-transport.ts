@@ -30,6 +30,8 @@ export interface HttpsTransportOptions {
   clock?: Clock;
 }
 
+export const defaultDeadlineMs = 30_000;
+
 export class HttpsTransport implements Transport {
   readonly #connector: Connector;
   readonly #base: URL;
@@ -39,7 +41,7 @@ export class HttpsTransport implements Transport {
   constructor({
     config,
     server = config.server,
-    deadlineMs = 30_000,
+    deadlineMs = defaultDeadlineMs,
     maxConnections = 256,
     clock = systemClock,
   }: HttpsTransportOptions) {

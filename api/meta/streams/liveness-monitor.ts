@@ -24,11 +24,8 @@ export interface LivenessMonitorOptions {
   onUnresponsive: () => void;
 }
 
-/**
- * The maximum interval between two checks of whether the peer is idle. A check runs earlier if the peer's
- * allowed idle time (`quietMs`) would run out before then.
- */
-const checkEveryMs = 1_000;
+/** A new request can shorten `quietMs`, so the next check follows it within this time. */
+const soonMs = 1_000;
 /**
  * If this process stalls, for example on a busy machine, a probe can time out while its response is waiting
  * to be read. After a stall, the monitor extends the timeout by this much so that it can read the response.
@@ -40,6 +37,7 @@ export class LivenessMonitor {
   #inFlight = 0;
   #lastContactMs = 0;
   #timer: Timer | undefined;
+  #isFarOff = false;
 
   constructor(options: LivenessMonitorOptions) {
     this.#options = options;
@@ -47,7 +45,8 @@ export class LivenessMonitor {
 
   begin(): void {
     if (this.#inFlight++ === 0) this.recordContact();
-    this.#timer ??= this.#nextCheck();
+    this.#cancelFarOffCheck();
+    this.#timer ??= this.#nextCheck(soonMs);
   }
 
   recordContact(): void {
@@ -55,21 +54,34 @@ export class LivenessMonitor {
   }
 
   end(): void {
-    this.#inFlight--;
+    if (--this.#inFlight === 0) this.#cancelFarOffCheck();
   }
 
   readonly #check = (): void => {
-    const { clock, quietMs } = this.#options;
-    const isDue = this.#inFlight > 0 && clock.monotonicMs() - this.#lastContactMs >= quietMs();
+    const isDue = this.#inFlight > 0 && this.#quietLeftMs() <= 0;
+    this.#isFarOff = false;
     void (isDue ? this.#probe() : Promise.resolve()).then(() => {
-      this.#timer = this.#inFlight > 0 ? this.#nextCheck() : undefined;
+      this.#timer = this.#inFlight > 0 ? this.#nextCheck(Number.POSITIVE_INFINITY) : undefined;
     });
   };
 
-  #nextCheck(): Timer {
+  #nextCheck(withinMs: number): Timer {
+    const leftMs = this.#quietLeftMs();
+    const delayMs = leftMs > 0 ? Math.min(leftMs, withinMs) : soonMs;
+    this.#isFarOff = delayMs > soonMs;
+    return this.#options.clock.after(delayMs, this.#check);
+  }
+
+  /** An imminent check stays, so that a busy client does not set a timer for each request. */
+  #cancelFarOffCheck(): void {
+    if (!this.#isFarOff) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #quietLeftMs(): number {
     const { clock, quietMs } = this.#options;
-    const leftMs = this.#lastContactMs + quietMs() - clock.monotonicMs();
-    return clock.after(leftMs > 0 ? Math.min(leftMs, checkEveryMs) : checkEveryMs, this.#check);
+    return this.#lastContactMs + quietMs() - clock.monotonicMs();
   }
 
   async #probe(): Promise<void> {

@@ -10,14 +10,19 @@ import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
-import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
+import {
+  type ClientCertificate,
+  ClientConnections,
+  certificateOf,
+} from '../../meta/certificates/client-connections.ts';
 import { groupNames } from '../user.ts';
 import { allowSlowBody, limitBodyTime } from './body-timeout.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
-import type { ApiRequest, ApiResponse } from './request.ts';
+import { Http2Reads } from './http2-reads.ts';
+import { type ApiRequest, type ApiResponse, clientAddress } from './request.ts';
 import { inGroups } from './request-groups.ts';
 import { ResponseWriter } from './response-writer.ts';
 import { extractProtocolToken } from './token-protocol.ts';
@@ -73,7 +78,7 @@ const backlog = 4096;
 /**
  * The groups (certificate Organization values) of administrators, nodes and control plane components. When
  * the server reaches its connection limit, it closes some connections. It never closes the connection of a
- * client in one of these groups.
+ * client in one of these groups. Only these clients may use HTTP/2.
  */
 const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
 /**
@@ -83,15 +88,18 @@ const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes
 const maxDiscardedBytes = 16 * 1024 * 1024;
 /** How long shutdown waits for open requests. A limit is needed because followed logs never finish. */
 const drainMs = 3000;
+const idleMs = 75_000;
 
 export async function listen(handle: Handle, clock: Clock, options: ListenOptions): Promise<Listener> {
   const servers: Server[] = [];
   const streams = new UpgradeHandler(handle, clock, options.streams);
   const connections = new ClientConnections(options.tls.clientCa);
+  const { readMs } = options.clientTimeouts ?? defaultClientTimeouts;
+  const http2 = new Http2Reads({ handle, isAllowed: isProtected, clock, readMs, idleMs });
   let { port } = options;
   try {
     for (const host of options.addresses) {
-      const server = createServer(handle, clock, options);
+      const server = createServer({ handle, http2 }, clock, options);
       acceptStreams(server, streams);
       connections.track(server);
       servers.push(server);
@@ -111,7 +119,7 @@ export async function listen(handle: Handle, clock: Clock, options: ListenOption
     },
     async close() {
       streams.close();
-      await Promise.all(servers.map((server) => drain(server, clock)));
+      await drain(servers, http2, clock);
     },
   };
 }
@@ -140,11 +148,15 @@ function acceptStreams(server: Server, streams: UpgradeHandler): void {
  * Stops accepting connections. In-flight requests have `drainMs` to finish, and then any remaining
  * connections are closed.
  */
-async function drain(server: Server, clock: Clock): Promise<void> {
+async function drain(servers: readonly Server[], http2: Http2Reads, clock: Clock): Promise<void> {
   // Closing destroys connections whose response has ended, so first let such a response reach its socket.
   await new Promise((resolve) => setImmediate(resolve));
-  const force = clock.after(drainMs, () => server.closeAllConnections());
-  await new Promise((resolve) => server.close(resolve));
+  const force = clock.after(drainMs, () => {
+    http2.destroy();
+    for (const server of servers) server.closeAllConnections();
+  });
+  http2.close();
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   force.cancel();
 }
 
@@ -152,8 +164,12 @@ function contextOf({ cert, key, clientCa }: ServerIdentity): SecureContextOption
   return { cert, key, ca: clientCa, minVersion: 'TLSv1.2' };
 }
 
+function isProtected(certificate: ClientCertificate | undefined): boolean {
+  return certificate?.organizations.some((group) => protectedGroups.includes(group)) ?? false;
+}
+
 function createServer(
-  handle: Handle,
+  { handle, http2 }: { handle: Handle; http2: Http2Reads },
   clock: Clock,
   { tls, onClient, clientTimeouts = defaultClientTimeouts }: ListenOptions,
 ): Server {
@@ -162,22 +178,23 @@ function createServer(
     // Client certificates are optional. Without a valid one, the authenticator tries other credentials.
     requestCert: true,
     rejectUnauthorized: false,
-    ALPNProtocols: ['http/1.1'],
+    // The server's order decides, so clients that offer both, such as kubectl and browsers, get HTTP/1.1.
+    ALPNProtocols: ['http/1.1', 'h2'],
     handshakeTimeout: 10_000,
     headersTimeout: clientTimeouts.headersMs,
     // `limitBodyTime` replaces this timeout, which cannot be lifted for one request.
     requestTimeout: 0,
-    keepAliveTimeout: 75_000,
+    keepAliveTimeout: idleMs,
     // How often Node.js checks the header timeout. The default interval of 30 s is too long,
     // because it exceeds that timeout.
     connectionsCheckingInterval: clientTimeouts.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
+  http2.attach(server);
   const connections = new ConnectionTable(maxConnections);
   server.on('connection', (socket) => connections.add(socket as Socket));
   server.on('secureConnection', (socket) => {
-    if (certificateOf(socket)?.organizations.some((group) => protectedGroups.includes(group)))
-      connections.protect(socket);
+    if (isProtected(certificateOf(socket))) connections.protect(socket);
   });
   server.maxHeadersCount = 100;
   if (onClient)
@@ -305,9 +322,8 @@ class SocketRequest implements ApiRequest {
     if (certificate) this.certificate = certificate;
   }
 
-  /** The client's IP address. IPv4-mapped addresses from a dual-stack socket are returned as plain IPv4. */
   get remoteAddress(): string | undefined {
-    return this.#raw.socket.remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
+    return clientAddress(this.#raw.socket);
   }
 
   allowSlowBody(): void {

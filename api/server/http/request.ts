@@ -37,7 +37,7 @@ export interface ApiRequest {
   /** Closes the client's connection. */
   disconnect?(): void;
   /** The client's IP address, if known. */
-  remoteAddress?: string;
+  remoteAddress?: string | undefined;
   /** Whether the connection can be upgraded to a bidirectional stream. */
   mayUpgrade?: boolean;
   /** Aborts when the client disconnects. */
@@ -63,6 +63,11 @@ export interface ApiResponse {
   stream?: AgentSide;
   /** A callback that the HTTP layer must call when the upgraded stream has closed. */
   onStreamEnd?: () => void;
+}
+
+/** Returns the client's IP address. An IPv4-mapped address of a dual-stack socket becomes plain IPv4. */
+export function clientAddress({ remoteAddress }: { remoteAddress?: string | undefined }): string | undefined {
+  return remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
 }
 
 const json = 'application/json';

@@ -1,5 +1,6 @@
 /** Writes a response body with backpressure, and disconnects a client that stops reading. */
 import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import type { Clock } from '../../../lib/clock.ts';
 import type { SharedChunks } from './chunked-coding.ts';
 
@@ -26,23 +27,32 @@ export class ResponseWriter {
   write(piece: Buffer): Promise<void> | void {
     const { response } = this;
     const { socket } = response;
-    const { clock, chunks, readMs } = this.#options;
+    const { chunks } = this.#options;
     // Normally, write the already encoded HTTP chunk directly to the socket. Write through Node's response
     // object instead in two cases: if the response has no socket yet (pipelining), or if it does not use
     // chunked encoding (HTTP/1.0).
     const direct = socket && response.chunkedEncoding && piece.length > 0;
     const target = direct ? socket : response;
     if (direct ? socket.write(chunks.chunkOf(piece)) : response.write(piece)) return;
-    return new Promise((resolve) => {
-      const readTimeout = clock.after(readMs, () => response.destroy());
-      const done = (): void => {
-        readTimeout.cancel();
-        target.off('drain', done);
-        response.off('close', done);
-        resolve();
-      };
-      target.once('drain', done);
-      response.once('close', done);
-    });
+    return drained(target, response, this.#options);
   }
+}
+
+/** Resolves when `target` has drained or `response` has closed. Destroys the response after `readMs`. */
+export function drained(
+  target: Writable,
+  response: Writable,
+  { clock, readMs }: Pick<WriterOptions, 'clock' | 'readMs'>,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const readTimeout = clock.after(readMs, () => response.destroy());
+    const done = (): void => {
+      readTimeout.cancel();
+      target.off('drain', done);
+      response.off('close', done);
+      resolve();
+    };
+    target.once('drain', done);
+    response.once('close', done);
+  });
 }

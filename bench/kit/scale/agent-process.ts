@@ -1,13 +1,15 @@
 /**
- * A child process that runs many simulated agents, each with its own certificate and connections. It observes
- * their requests through Node's diagnostics channels, and reports to `AgentFleet` every second.
+ * A child process that runs many simulated agents, each with its own certificate and connections. It counts
+ * their requests, and reports to `AgentFleet` every second.
  */
 
-import { subscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
-import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Socket } from 'node:net';
 import tls from 'node:tls';
 import { issueCertificate, type KeyPair } from '../../../api/server/access/pki.ts';
+import type { HttpsTransportOptions } from '../../../client/transport/https-transport.ts';
+import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
+import type { Transport, TransportHead, TransportRequest } from '../../../client/transport/transport.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { type AgentSettings, startAgent } from './simulated-agent.ts';
 
@@ -36,14 +38,13 @@ export interface Report {
   acceptedByFirst: number;
 }
 
-/** Limits the first connections, whose TLS handshakes real agents would not have to share one thread for. */
-const connectingAtOnce = 12;
+/** Limits the agents that start at once. Real agents would not share one thread for their TLS handshakes. */
+const connectingAtOnce = 25;
 
 // This is OpenSSL's usual first choice. Some installations prefer P-384, which costs several times as much.
 tls.DEFAULT_ECDH_CURVE = 'X25519';
 process.once('disconnect', () => process.exit());
 const [{ nodes, servers, authority, ...settings }] = (await once(process, 'message')) as [Assignment];
-const firstHost = new URL(servers[0]!).host;
 const activities: Activity[] = [];
 const accepted = new Set<string>();
 const acceptedByFirst = new Set<string>();
@@ -55,29 +56,47 @@ function activity(): Activity {
   return activities.at(-1)!;
 }
 
-function isRenewal({ method, path }: ClientRequest): boolean {
-  return method === 'PUT' && path.includes('/leases/');
+// Node.js 20 has no diagnostics channel for new TLS connections.
+Socket.prototype.connect = new Proxy(Socket.prototype.connect, {
+  apply(connect, socket, args) {
+    activity().connections++;
+    return Reflect.apply(connect, socket, args);
+  },
+});
+
+function observed(options: HttpsTransportOptions): Transport {
+  const transport = multiplexed(options);
+  const isFirst = options.server === servers[0];
+  return {
+    request: (request) => count(request, transport.request(request), isFirst),
+    stream: (request) => count(request, transport.stream(request), isFirst),
+    close: () => transport.close(),
+  };
 }
 
-subscribe('http.client.request.start', (message) => {
-  const { request } = message as { request: ClientRequest };
+async function count<T extends TransportHead>(
+  { method, path, headers }: TransportRequest,
+  pending: Promise<T>,
+  isFirstServer: boolean,
+): Promise<T> {
   const now = activity();
   now.requests++;
-  if (!request.reusedSocket) now.connections++;
-  if (request.path.includes('limit=')) now.lists++;
-  if (request.path === '/livez') now.probes++;
+  if (path.includes('limit=')) now.lists++;
+  if (path === '/livez') now.probes++;
+  const isRenewal = method === 'PUT' && path.includes('/leases/');
   const startMs = performance.now();
-  if (isRenewal(request))
-    request.once('close', () => activity().renewalsMs.push(performance.now() - startMs));
-});
-
-subscribe('http.client.response.finish', (message) => {
-  const { request, response } = message as { request: ClientRequest; response: IncomingMessage };
-  if (response.statusCode !== 200 || !(isRenewal(request) || request.path.includes('watch=true'))) return;
-  const id = `${request.getHeader('user-agent')} ${request.path.split('resourceVersion=')[0]}`;
-  accepted.add(id);
-  if (request.getHeader('host') === firstHost) acceptedByFirst.add(id);
-});
+  try {
+    const response = await pending;
+    if (response.status === 200 && (isRenewal || path.includes('watch=true'))) {
+      const id = `${headers['user-agent']} ${path.split('resourceVersion=')[0]}`;
+      accepted.add(id);
+      if (isFirstServer) acceptedByFirst.add(id);
+    }
+    return response;
+  } finally {
+    if (isRenewal) activity().renewalsMs.push(performance.now() - startMs);
+  }
+}
 
 const pairs: KeyPair[] = [];
 for (const node of nodes) {
@@ -96,7 +115,7 @@ for (const [at, { certPem, keyPem }] of pairs.entries()) {
   startAgent(
     nodes[at]!,
     { server: servers[at % servers.length]!, servers, namespace: 'default', ...identity },
-    settings,
+    { ...settings, openTransport: observed },
   );
-  while ((at + 1) * (settings.watches + 1) - accepted.size > connectingAtOnce) await sleep(systemClock, 5);
+  while (at + 1 - accepted.size / (settings.watches + 1) > connectingAtOnce) await sleep(systemClock, 5);
 }

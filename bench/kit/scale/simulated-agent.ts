@@ -18,6 +18,7 @@ import type { Client } from '../../../client/client.ts';
 import { connect } from '../../../client/http-client.ts';
 import { Informer } from '../../../client/informer.ts';
 import type { Scope } from '../../../client/reflector.ts';
+import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
@@ -50,11 +51,11 @@ export const agentWatches: number = 1 + otherWatches('').length;
 export function startAgent(
   node: string,
   config: ClusterConfig,
-  settings: AgentSettings,
+  { openTransport = multiplexed, ...settings }: AgentSettings & { openTransport?: typeof multiplexed },
 ): () => Promise<void> {
   const userAgent = `gantry-agent/${node}`;
-  const client = connect(config, { userAgent });
-  const leaseClient = connect(config, { userAgent, maxConnections: 1 });
+  const client = connect(config, { userAgent, openTransport });
+  const leaseClient = connect(config, { userAgent, openTransport, maxConnections: 1 });
   const tasks = new Informer({
     client,
     resource: Task,

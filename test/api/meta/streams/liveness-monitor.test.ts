@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { LivenessMonitor } from '../../../../api/meta/streams/liveness-monitor.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
 
@@ -70,4 +70,25 @@ it.each([
   pulse.begin();
   await clock.advance(6_000);
   expect(silent).toBe(given);
+});
+
+it('the liveness check sleeps through a long quiet period, until a new request shortens it', async () => {
+  const clock = new VirtualClock();
+  const after = vi.spyOn(clock, 'after');
+  const probe = vi.fn(async () => {});
+  let quietMs = 30_000;
+  const monitor = new LivenessMonitor({
+    clock,
+    probe,
+    timeoutMs: 2_000,
+    quietMs: () => quietMs,
+    onUnresponsive() {},
+  });
+  monitor.begin();
+  await clock.advance(20_000);
+  expect(after).toHaveBeenCalledTimes(2);
+  monitor.begin();
+  quietMs = 1_000;
+  await clock.advance(1_000);
+  expect(probe).toHaveBeenCalledTimes(1);
 });

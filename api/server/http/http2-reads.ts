@@ -1,0 +1,114 @@
+/**
+ * Serves GET requests over HTTP/2, so that all watches of a node or component share one connection (design 0091).
+ *
+ * Invariant: the server parses no HTTP/2 frame before it has accepted the client's certificate.
+ */
+import {
+  constants,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import type { Server, TLSSocket } from 'node:tls';
+import type { Clock } from '../../../lib/clock.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import { type ClientCertificate, certificateOf } from '../../meta/certificates/client-connections.ts';
+import { type ApiRequest, type ApiResponse, clientAddress, jsonResponse } from './request.ts';
+import { drained } from './response-writer.ts';
+
+export interface Http2ReadsOptions {
+  handle: (request: ApiRequest) => Promise<ApiResponse>;
+  isAllowed: (certificate: ClientCertificate) => boolean;
+  clock: Clock;
+  /** How long a client may stop reading a response. */
+  readMs: number;
+  /** How long a connection stays open without traffic. */
+  idleMs: number;
+}
+
+type Peer = Pick<ApiRequest, 'certificate' | 'remoteAddress' | 'disconnect'>;
+
+const sessionOptions = {
+  // The controllers watch every kind, custom ones included.
+  settings: { maxConcurrentStreams: 10_000, maxHeaderListSize: 16 * 1024 },
+  // In megabytes. Unsent responses count, so with the default of 10, a few lists would make new requests fail.
+  maxSessionMemory: 1000,
+};
+const noBody = Buffer.alloc(0);
+
+export class Http2Reads {
+  readonly #options: Http2ReadsOptions;
+  readonly #sockets = new Map<ServerHttp2Session, TLSSocket>();
+  #isClosed = false;
+
+  constructor(options: Http2ReadsOptions) {
+    this.#options = options;
+  }
+
+  /** Takes over the connections that negotiate HTTP/2. Call it before adding `secureConnection` listeners. */
+  attach(server: Server): void {
+    const http1 = server.listeners('secureConnection');
+    server.removeAllListeners('secureConnection').on('secureConnection', (socket) => {
+      if (socket.alpnProtocol === 'h2') this.#accept(socket);
+      else for (const listener of http1) listener.call(server, socket);
+    });
+  }
+
+  /** Closes each connection once its open requests have finished. */
+  close(): void {
+    this.#isClosed = true;
+    for (const session of this.#sockets.keys()) session.close();
+  }
+
+  destroy(): void {
+    for (const socket of this.#sockets.values()) socket.destroy();
+  }
+
+  #accept(socket: TLSSocket): void {
+    const certificate = certificateOf(socket);
+    const disconnect = (): void => void socket.destroy();
+    if (this.#isClosed || !certificate || !this.#options.isAllowed(certificate)) {
+      // The server's other listeners still read the certificate from this socket.
+      setImmediate(disconnect);
+      socket.on('error', disconnect);
+      return;
+    }
+    const peer: Peer = { certificate, remoteAddress: clientAddress(socket), disconnect };
+    const session = performServerHandshake(socket, sessionOptions);
+    this.#sockets.set(session, socket);
+    socket.once('close', () => this.#sockets.delete(session));
+    session.on('error', disconnect).setTimeout(this.#options.idleMs, () => session.close());
+    session.on('stream', (stream, headers) => {
+      const request = requestOf(stream, headers as ApiRequest['headers'], peer);
+      stream.on('error', () => {});
+      this.#answer(stream, request).catch((error: Error) => stream.destroy(error));
+    });
+  }
+
+  async #answer(stream: ServerHttp2Stream, request: ApiRequest): Promise<void> {
+    const isRead = request.method === 'GET' && stream.endAfterHeaders;
+    const { status, headers, body } = isRead ? await this.#options.handle(request) : onlyReads();
+    if (stream.closed) return;
+    stream.respond({ ...headers, [constants.HTTP2_HEADER_STATUS]: status });
+    for await (const chunk of Buffer.isBuffer(body) ? [body] : body) {
+      if (stream.closed) return;
+      if (!stream.write(chunk)) await drained(stream, stream, this.#options);
+    }
+    stream.end();
+  }
+}
+
+function requestOf(stream: ServerHttp2Stream, all: ApiRequest['headers'], peer: Peer): ApiRequest {
+  const { ':method': method = '', ':path': url = '/', ':authority': host, ':scheme': _, ...headers } = all;
+  const closed = new AbortController();
+  stream.once('close', () => closed.abort());
+  return { ...peer, method, url, headers: { host, ...headers }, body: noBody, signal: closed.signal };
+}
+
+function onlyReads(): ApiResponse {
+  const error = new ApiError(
+    'MethodNotAllowed',
+    'HTTP/2 serves only GET requests without a body; use HTTP/1.1',
+  );
+  return jsonResponse(405, error.toStatus());
+}

@@ -1,0 +1,241 @@
+/** Lists and watches over one HTTP/2 connection, against the real listener. A TCP relay counts and breaks connections. */
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { connect as connectHttp2 } from 'node:http2';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
+import { ConfigMap, Secret } from '../../../api/kinds/resources.ts';
+import { rereadMs } from '../../../api/meta/certificates/certificate.ts';
+import { createAuthenticator } from '../../../api/server/access/authenticate.ts';
+import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
+import { connect, type HttpClient } from '../../../client/http-client.ts';
+import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { TestServer } from '../../api/server/test-server.ts';
+
+const host = '127.0.0.1';
+const namespace = 'default';
+const authority = await createCertificateAuthority();
+const ca = authority.certPem;
+const issue = async (commonName: string, group: string) => {
+  const subject = { commonName, organizations: [group], hosts: [host] };
+  const { certPem, keyPem } = await issueCertificate(authority, { ...subject, usage: 'both', days: 1 });
+  return { cert: certPem, key: keyPem };
+};
+const admin = await issue('admin', 'system:masters');
+const node = await issue('system:node:n1', 'system:nodes');
+const tenant = await issue('tenant', 'team-b');
+
+async function relayTo(port: number) {
+  const sockets: Socket[] = [];
+  const relay = createServer((near) => {
+    const far = createConnection({ host, port });
+    for (const socket of [near, far]) sockets.push(socket.on('error', () => near.destroy()));
+    near.pipe(far).pipe(near);
+  });
+  await once(relay.listen(0, host), 'listening');
+  const cut = () => {
+    for (const socket of sockets) socket.destroy();
+  };
+  onTestFinished(() => {
+    cut();
+    relay.close();
+  });
+  const clock = new VirtualClock();
+  return {
+    clock,
+    cut,
+    connections: () => sockets.length / 2,
+    freeze() {
+      for (const socket of sockets) socket.unpipe();
+    },
+    clientOf({ cert, key } = admin, config = {}) {
+      const server = `https://${host}:${(relay.address() as AddressInfo).port}`;
+      const identity = { ca, clientCertificate: cert, clientKey: key, ...config };
+      const client = connect({ server, namespace, ...identity }, { openTransport: multiplexed, clock });
+      onTestFinished(() => client.close());
+      return client;
+    },
+  };
+}
+
+async function start() {
+  const api = await TestServer.start({ authenticator: createAuthenticator({}) });
+  onTestFinished(() => api.close());
+  const listener = await api.server.listen({ addresses: [host], port: 0, tls: { ...admin, clientCa: ca } });
+  const server = `https://${host}:${listener.port}`;
+  const writer = connect({ server, namespace, ca, clientCertificate: admin.cert, clientKey: admin.key });
+  const create = (name: string, text = '') =>
+    writer.create(ConfigMap, { metadata: { namespace, name }, data: { text } });
+  onTestFinished(() => writer.close());
+  await create('first');
+  return { api, listener, server, create, ...(await relayTo(listener.port)) };
+}
+
+/** Opens a watch, and returns a function that waits for the name in its next event. */
+async function watch(client: HttpClient, signal?: AbortSignal) {
+  const events = client.watch(ConfigMap, { namespace, signal });
+  const next = async () => (await events.next()).value?.object.metadata.name;
+  expect(await next()).toBe('first');
+  return next;
+}
+
+const list = (client: HttpClient) => client.list(ConfigMap, { namespace, limit: 500 });
+
+it('300 watches and a list share one connection', async () => {
+  const { clientOf, create, connections } = await start();
+  const client = clientOf();
+  const watches = await Promise.all(Array.from({ length: 300 }, () => watch(client)));
+  await create('second');
+  expect(new Set(await Promise.all(watches.map((next) => next())))).toEqual(new Set(['second']));
+  expect((await list(client)).items).toHaveLength(2);
+  expect(connections()).toBe(1);
+});
+
+it('a watch that is canceled or not read does not affect the others', async () => {
+  const { clientOf, create, connections } = await start();
+  const client = clientOf();
+  const stop = new AbortController();
+  const [next, canceled] = await Promise.all([watch(client), watch(client, stop.signal), watch(client)]);
+  stop.abort();
+  expect(await canceled()).toBeUndefined();
+  for (let at = 0; at < 12; at++) {
+    await create(`large-${at}`, 'x'.repeat(900_000));
+    expect(await next()).toBe(`large-${at}`);
+  }
+  expect((await list(client)).items).toHaveLength(13);
+  expect(connections()).toBe(1);
+});
+
+it('a broken connection fails its watches, and the next request reconnects', async () => {
+  const { clientOf, cut, connections } = await start();
+  const client = clientOf();
+  const next = await watch(client);
+  cut();
+  await expect(next()).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+  await watch(client);
+  expect(connections()).toBe(2);
+});
+
+it('a silent connection is replaced once one of its watches is given up', async () => {
+  const { clientOf, clock, freeze, connections } = await start();
+  const client = clientOf();
+  const stop = new AbortController();
+  const [other] = await Promise.all([watch(client), watch(client, stop.signal)]);
+  freeze();
+  await clock.advance(45_000);
+  stop.abort();
+  await expect(other()).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+  await watch(client);
+  expect(connections()).toBe(2);
+});
+
+it('a connection is replaced as soon as all its requests are given up', async () => {
+  const { clientOf, freeze, connections } = await start();
+  const client = clientOf();
+  const stop = new AbortController();
+  const next = await watch(client, stop.signal);
+  freeze();
+  stop.abort();
+  await next();
+  await watch(client);
+  expect(connections()).toBe(2);
+});
+
+it('a list times out on a silent connection', async () => {
+  const { clientOf, clock, freeze } = await start();
+  const client = clientOf();
+  await list(client);
+  freeze();
+  const failure = list(client).catch((error) => error);
+  await clock.advance(31_000);
+  expect(await failure).toMatchObject({ reason: 'Timeout', message: `no response from ${host} in 30000 ms` });
+});
+
+it('revoking the certificate ends its watches', async () => {
+  const { clientOf, listener } = await start();
+  const next = await watch(clientOf());
+  listener.connections.closeWhere(({ commonName }) => commonName === 'admin');
+  await expect(next()).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+});
+
+it('a server that shuts down ends the watches without waiting for a timeout', async () => {
+  const { api, clientOf } = await start();
+  const client = clientOf();
+  const next = await watch(client);
+  await api.server.close();
+  expect(await next()).toBeUndefined();
+  await expect(list(client)).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
+});
+
+it('new requests use a renewed certificate, while open watches continue', async () => {
+  const { clientOf, clock, create } = await start();
+  const directory = await mkdtemp(join(tmpdir(), 'gantry-test-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  const certificateFiles = { certificate: join(directory, 'cert'), key: join(directory, 'key') };
+  const client = clientOf(admin, { certificateFiles });
+  const next = await watch(client);
+  await writeFile(certificateFiles.certificate, node.cert);
+  await writeFile(certificateFiles.key, node.key);
+  await clock.advance(rereadMs);
+  await expect(client.list(Secret, { limit: 1 })).rejects.toThrow(/system:node:n1/);
+  await create('second');
+  expect(await next()).toBe('second');
+});
+
+it.each([
+  ['a node, over HTTP/2', node, 1],
+  ['a user of another namespace, who gets only HTTP/1.1', tenant, 2],
+])('authorization applies to %s', async (_who, identity, expected) => {
+  const { clientOf, connections } = await start();
+  const client = clientOf(identity);
+  await expect(list(client)).rejects.toMatchObject({ reason: 'Forbidden' });
+  await expect(watch(client)).rejects.toMatchObject({ reason: 'Forbidden' });
+  expect(connections()).toBe(expected);
+});
+
+it('the client refuses a server that its CA did not sign', async () => {
+  const { clientOf } = await start();
+  const client = clientOf(admin, { ca: (await createCertificateAuthority()).certPem });
+  await expect(list(client)).rejects.toThrow(/^cannot reach 127.0.0.1: .*certificate/);
+});
+
+it.each([
+  ['an earlier release', ['http/1.1']],
+  ['a load balancer without ALPN', []],
+])('the client uses HTTP/1.1 with %s', async (_server, ALPNProtocols) => {
+  const server = createHttpsServer({ ...admin, ALPNProtocols }, (_, response) =>
+    response.end('{"items":[]}'),
+  );
+  await once(server.listen(0, host), 'listening');
+  onTestFinished(() => void server.close());
+  const { clientOf, connections } = await relayTo((server.address() as AddressInfo).port);
+  const client = clientOf();
+  expect([(await list(client)).items, (await list(client)).items]).toEqual([[], []]);
+  expect(connections()).toBe(2);
+});
+
+it('a client that offers both protocols gets HTTP/1.1', async () => {
+  const { listener } = await start();
+  const socket = connectTls({ host, port: listener.port, ca, ...admin, ALPNProtocols: ['h2', 'http/1.1'] });
+  await once(socket, 'secureConnect');
+  expect(socket.alpnProtocol).toBe('http/1.1');
+  socket.destroy();
+});
+
+it('the server refuses writes over HTTP/2', async () => {
+  const { server, clientOf } = await start();
+  const session = connectHttp2(server, { ca, ...admin });
+  const request = session.request({
+    ':method': 'DELETE',
+    ':path': '/api/v1/namespaces/default/configmaps/first',
+  });
+  const [headers] = await once(request, 'response');
+  session.destroy();
+  expect(headers[':status']).toBe(405);
+  expect((await list(clientOf())).items).toHaveLength(1);
+});
