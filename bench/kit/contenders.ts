@@ -1,20 +1,20 @@
 /**
- * The systems that a comparison can run: the working tree, an earlier commit and Kubernetes. Each gets its own
- * etcd, because in a shared one the writes and compactions of one would delay the reads of the others.
+ * The systems that a comparison can run: the working tree, an earlier commit, Kubernetes and a minimal server. Each
+ * gets its own etcd, because in a shared one the writes and compactions of one would delay the others.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { buildCommit } from './commit-build.ts';
-import { BenchCluster } from './control-plane.ts';
+import { BenchCluster, ready } from './control-plane.ts';
 import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from './kubernetes-programs.ts';
 import { UsageError } from './usage-error.ts';
 
 export interface Contender {
   name: string;
   /** The names of its processes in `BenchCluster.cpuMs()`. */
-  processes: { apiServer: string; scheduler: string };
+  processes: { apiServer: string; scheduler?: string };
   startCluster(): Promise<BenchCluster>;
   /** Starts the remaining components, and returns the administrator's connection settings. */
   startComponents(cluster: BenchCluster): Promise<ClusterConfig>;
@@ -38,6 +38,22 @@ export const kubernetes: Contender = {
     await cluster.kill('apiserver');
     const { client, config } = await startKubernetes(cluster);
     client.close();
+    return config;
+  },
+};
+
+/** The cost of HTTPS, JSON and etcd alone (floor-server.ts). */
+export const floor: Contender = {
+  name: 'floor',
+  processes: { apiServer: 'floor' },
+  startCluster: workingTree.startCluster,
+  async startComponents(cluster) {
+    const config = await cluster.clusterConfig();
+    const program = ['--import', import.meta.resolve('tsx'), join(import.meta.dirname, 'floor-server.ts')];
+    const args = [new URL(config.server).port, cluster.storeUrl, cluster.pkiDirectory];
+    await cluster.kill('apiserver');
+    cluster.startProgram('floor', process.execPath, [...program, ...args]);
+    await ready(cluster.client);
     return config;
   },
 };

@@ -144,6 +144,12 @@ export class BenchCluster {
     return this.#record.etcd.map(({ clientPort }) => `https://127.0.0.1:${clientPort}`);
   }
 
+  /** The store's URL with its TLS files, from the flags of the running API server. */
+  get storeUrl(): string {
+    const { spawnargs } = this.#apiServer;
+    return spawnargs[spawnargs.indexOf('--store') + 1]!;
+  }
+
   /** The path of the administrator's kubeconfig. */
   get kubeconfigFile(): string {
     return this.#home.kubeconfigFile;

@@ -129,7 +129,7 @@ function meterCpu({ cluster, processes }: Running, pods: number): () => CpuTime 
     const used = (name: string): number => (now.get(name)! - before.get(name)!) / pods;
     const [apiServer, scheduler, etcd] = [
       used(processes.apiServer),
-      used(processes.scheduler),
+      processes.scheduler ? used(processes.scheduler) : 0,
       used('etcd-0'),
     ];
     return { apiServer, scheduler, etcd, total: apiServer + scheduler + etcd, load: used('load') };

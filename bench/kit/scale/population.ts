@@ -72,9 +72,7 @@ async function createNode(client: Client, name: string, zone: string): Promise<v
 
 /** Copies block 0, without its Events, until there are `blocks`. */
 export async function copyFirstBlock(cell: BenchCluster, blocks: number): Promise<void> {
-  const { spawnargs } = cell.processes.get('apiserver')!;
-  const url = spawnargs[spawnargs.indexOf('--store') + 1]!;
-  const store = await openStore(url, { clock: systemClock, logger: silentLogger });
+  const store = await openStore(cell.storeUrl, { clock: systemClock, logger: silentLogger });
   try {
     const { items } = await store.list(registryPrefix);
     const entries = items.filter(({ key }) => key.includes(namespaceOf(0)) && !key.includes('/events/'));
