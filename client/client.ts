@@ -68,6 +68,8 @@ export interface WatchParameters
    * between.
    */
   heldMs?: number | undefined;
+  /** Asks for a bookmark every two minutes instead of every 10 s, unless the kind changes often. */
+  sparseBookmarks?: boolean;
   /**
    * The server closes the watch after this many seconds. The caller should then resume from the last
    * resourceVersion.

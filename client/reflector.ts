@@ -11,6 +11,7 @@
  * served, and catches up as soon as the server allows.
  */
 
+import { names } from '../api/kinds/names.ts';
 import type { Resource } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { KubeObject, WatchEvent } from '../api/meta/object-meta.ts';
@@ -71,6 +72,8 @@ const maxBackoffMs = 5_000;
  */
 const slowFailureMs = 2_000;
 const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
+/** The server sends sparse bookmarks every two minutes. */
+const sparseStallMs = 200_000;
 
 export class Reflector<T extends KubeObject> {
   state: ReflectorState = 'init';
@@ -169,11 +172,21 @@ export class Reflector<T extends KubeObject> {
     this.#versionMs = this.#clock.monotonicMs();
   }
 
+  /**
+   * In a large cluster, only an agent's watch of its tasks needs regular bookmarks. They show that the connection
+   * is alive, which the other watches share (design 0091).
+   */
+  get #isSparse(): boolean {
+    const { client, resource, stallMs } = this.#options;
+    return stallMs === undefined && resource.plural !== names.Task.plural && (client.spreadMs?.() ?? 0) > 0;
+  }
+
   /** Watches until the stream ends for any reason. Returns the delay before the next watch. */
   async #watch(signal: AbortSignal): Promise<number> {
     const startMs = this.#clock.monotonicMs();
     const connection = new LinkedAbort(signal);
-    const watchdog = new Watchdog(this.#clock, this.#options.stallMs ?? 45_000, () => connection.abort());
+    const stallMs = this.#options.stallMs ?? (this.#isSparse ? sparseStallMs : 45_000);
+    const watchdog = new Watchdog(this.#clock, stallMs, () => connection.abort());
     const timeoutSeconds = 300 + Math.floor(this.#random.next() * 300);
     this.state = 'watch';
     this.watches++;
@@ -205,6 +218,7 @@ export class Reflector<T extends KubeObject> {
     const stream = client.watch(resource, {
       ...scope,
       ...(this.#version === undefined ? {} : { resourceVersion: this.#version, heldMs }),
+      ...(this.#isSparse ? { sparseBookmarks: true } : {}),
       timeoutSeconds,
       signal,
     });

@@ -16,7 +16,7 @@ import { parseSelection, type Selection } from '../watch/selection.ts';
 import { selected } from '../watch/selector-cache.ts';
 import { warmUp } from '../watch/selector-warmup.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
-import { eventFor } from '../watch/watch-hub.ts';
+import { type Bookmarks, eventFor } from '../watch/watch-hub.ts';
 import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/former-namespaces.ts';
 import { convertedFrames, storedFormat } from './converted-watch.ts';
 
@@ -59,7 +59,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
       ? []
       : currentState(selection, format, kindCache)
     : pastEvents(selection, format, events);
-  const end = sendInitialEvents && bookmarks ? [bookmarkFrame(format, cache.revision, true)] : [];
+  const end = sendInitialEvents && bookmarks !== 'none' ? [bookmarkFrame(format, cache.revision, true)] : [];
   const queue = backend.hubs
     .of(served)
     .open({ selection, format, bookmarks, initial: chained(initial, end) });
@@ -76,7 +76,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
 function watchParameters(query: URLSearchParams): {
   revision: Revision | undefined;
   sendInitialEvents: boolean | undefined;
-  bookmarks: boolean;
+  bookmarks: Bookmarks;
 } {
   const asked = query.get('sendInitialEvents');
   const match = query.get('resourceVersionMatch');
@@ -95,8 +95,13 @@ function watchParameters(query: URLSearchParams): {
   return {
     revision: readParameters(withoutMatch).revision,
     sendInitialEvents: asked === null ? undefined : flagOf(query, 'sendInitialEvents'),
-    bookmarks: flagOf(query, 'allowWatchBookmarks'),
+    bookmarks: bookmarksOf(query),
   };
+}
+
+function bookmarksOf(query: URLSearchParams): Bookmarks {
+  if (!flagOf(query, 'allowWatchBookmarks')) return 'none';
+  return flagOf(query, 'sparseBookmarks') ? 'sparse' : 'regular';
 }
 
 function tooOld(revision: Revision, { oldestRevision }: KindCache): ApiError {

@@ -28,11 +28,18 @@ const shortestBatchMs = 5;
 const longestBatchMs = 60;
 /** Raises the longest interval for a large group, such as all agents' watches of EndpointSlices. */
 const batchMsPerWatcher = 0.1;
+/**
+ * A sparse watch gets a bookmark in every twelfth round, or sooner after this many events of its kind. The cache
+ * keeps four times as many events, so the watch can still resume.
+ */
+const sparseAfter = { rounds: 12, events: 250 };
+
+export type Bookmarks = 'none' | 'regular' | 'sparse';
 
 export interface WatchOptions {
   selection: Selection;
   format: EventFormat;
-  bookmarks: boolean;
+  bookmarks: Bookmarks;
   /** The serialized events that the watcher receives first, before any live events. */
   initial: Iterable<Buffer>;
 }
@@ -41,7 +48,7 @@ interface Group {
   id: string;
   selection: Selection;
   format: EventFormat;
-  bookmarks: boolean;
+  bookmarks: Bookmarks;
   watchers: Set<WatchQueue>;
   /** Serialized events that have not been flushed to the watchers. */
   pending: Buffer[];
@@ -63,6 +70,7 @@ export class WatchHub implements KindListener {
   readonly #unindexed = new Set<Group>();
   readonly #unsubscribe: () => void;
   #soloGroups = 0;
+  #sinceSparse = { rounds: 0, events: 0 };
 
   constructor(served: ServedKind, cache: KindCache, clock: Clock) {
     this.#served = served;
@@ -94,6 +102,7 @@ export class WatchHub implements KindListener {
   }
 
   onEvent(event: KindEvent): void {
+    this.#sinceSparse.events++;
     const frames = new Map<string, Buffer>();
     for (const group of this.#unindexed) this.#offer(group, event, frames);
     for (const [field, byValue] of this.#byField) {
@@ -116,13 +125,15 @@ export class WatchHub implements KindListener {
   }
 
   /**
-   * Sends a bookmark to all watchers that allow bookmarks. Thousands of watchers take several turns of the event
+   * Sends a bookmark to the watchers that are due one. Thousands of watchers take several turns of the event
    * loop, so each gets the cache's revision at its turn.
    */
   bookmark(cache: { readonly revision: Revision }): Promise<void> {
     const frames = new Map<string, Buffer>();
+    const isSparseDue = ++this.#sinceSparse.rounds >= sparseAfter.rounds || this.#sinceSparse.events >= sparseAfter.events;
+    if (isSparseDue) this.#sinceSparse = { rounds: 0, events: 0 };
     const watchers = [...this.#groups.values()]
-      .filter(({ bookmarks }) => bookmarks)
+      .filter(({ bookmarks }) => bookmarks === 'regular' || (bookmarks === 'sparse' && isSparseDue))
       .flatMap((group) => [...group.watchers].map((watcher) => ({ group, watcher })));
     return forEachInTurns(watchers, ({ group, watcher }) => {
       const id = `${group.format.shareId}/${cache.revision}`;
