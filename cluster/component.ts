@@ -34,43 +34,65 @@ export interface Program {
   entry: string;
   args: readonly string[];
   env?: Record<string, string>;
-  memoryMb: number;
+  role: Role;
 }
 
 /**
  * Returns the heap limit of a control plane process, whose memory grows with the cluster: half of the machine's
  * memory in whole GiB, and at least 2 GiB.
  */
-export function controlPlaneMemoryMb(): number {
+function controlPlaneMemoryMb(): number {
   const bytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   return Math.max(2, Math.round(bytes / 2 / 1024 ** 3)) * 1024;
 }
 
-/** Without these, V8 shrinks an idle process, and the next burst of requests is slower (design 0092). */
-const stayWarmFlags = ['--no-memory-reducer', '--min-semi-space-size=16', '--retain-maps-for-n-gc=1000'];
+/** By default, V8 lets a heap with a high limit grow to four times its live size between collections. */
+const growSlowly = '--heap-growing-percent=50';
+/** Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default. */
+const skipBundledCas = '--use-openssl-ca';
+
+/** The Node.js and V8 flags of each role. Sizes are in MiB. */
+export const runtimeFlags = {
+  apiServer: [
+    '--max-semi-space-size=16',
+    `--max-old-space-size=${controlPlaneMemoryMb()}`,
+    growSlowly,
+    // Collecting a small heap whenever it has grown by half would cost up to a quarter of the throughput.
+    '--initial-old-space-size=160',
+    // Without these three, V8 shrinks an idle process, and the next burst of requests is slower (design 0092).
+    '--no-memory-reducer',
+    '--min-semi-space-size=16',
+    '--retain-maps-for-n-gc=1000',
+  ],
+  /** The controllers, the schedulers, and other clients that cache the whole cluster. */
+  controller: [
+    '--max-semi-space-size=16',
+    `--max-old-space-size=${controlPlaneMemoryMb()}`,
+    growSlowly,
+    '--initial-old-space-size=96',
+    skipBundledCas,
+  ],
+  dashboard: [
+    '--max-semi-space-size=16',
+    '--max-old-space-size=2048',
+    growSlowly,
+    '--initial-old-space-size=96',
+    skipBundledCas,
+  ],
+  /** The agent forks for every tool that it runs, and forking is slower the more memory the process uses. */
+  agent: ['--max-semi-space-size=2', '--max-old-space-size=256', growSlowly, skipBundledCas],
+} as const;
+
+export type Role = keyof typeof runtimeFlags;
 
 export function processOf(
   { node, dist }: Installation,
-  { name, entry, args, env, memoryMb }: Program,
+  { name, entry, args, env, role }: Program,
 ): Pick<Component, 'name' | 'command' | 'args' | 'env'> {
   return {
     name,
     command: node,
-    args: [
-      // Limit the size of V8's young generation heap for the node agent. The agent forks for every tool that
-      // it runs, and forking is slower the more memory the process uses.
-      `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
-      `--max-old-space-size=${memoryMb}`,
-      // By default, V8 lets a heap with a high limit grow to four times its live size between collections.
-      '--heap-growing-percent=50',
-      // With a small heap, collecting that often would cost up to a quarter of the throughput.
-      ...(memoryMb >= 1024 ? [`--initial-old-space-size=${name === 'apiserver' ? 160 : 96}`] : []),
-      ...(name === 'apiserver' ? stayWarmFlags : []),
-      // Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default.
-      ...(name === 'apiserver' ? [] : ['--use-openssl-ca']),
-      join(dist, entry),
-      ...args,
-    ],
+    args: [...runtimeFlags[role], join(dist, entry), ...args],
     ...(env ? { env } : {}),
   };
 }

@@ -6,13 +6,7 @@ import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-serv
 import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
-import {
-  type Component,
-  controlPlaneMemoryMb,
-  type Installation,
-  type Program,
-  processOf,
-} from '../component.ts';
+import { type Component, type Installation, type Program, processOf } from '../component.ts';
 import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
 import { rangesOf } from './cluster-ranges.ts';
@@ -111,7 +105,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
       entry: 'api/server/main.js',
       args: apiServer,
       ...(server.member ? { env: { GANTRY_ETCD_DATA_DIR: home.store } } : {}),
-      memoryMb: controlPlaneMemoryMb(),
+      role: 'apiServer',
     },
     {
       name: 'controllers',
@@ -121,13 +115,13 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
         ...signing,
         ...(tasks === defaultClusterRange.clusterCidr ? [] : ['--cluster-cidr', tasks]),
       ],
-      memoryMb: controlPlaneMemoryMb(),
+      role: 'controller',
     },
     {
       name: 'scheduler',
       entry: 'scheduler/main.js',
       args: elected('scheduler'),
-      memoryMb: controlPlaneMemoryMb(),
+      role: 'controller',
     },
     {
       name: 'dashboard',
@@ -137,7 +131,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
         ...['--ca-file', join(home.pki, 'ca.crt')],
         ...['--socket', dashboardSocket],
       ],
-      memoryMb: 2048,
+      role: 'dashboard',
     },
   ];
 }
@@ -145,7 +139,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
 function agentPrograms(home: MachineHome, machine: MachineRecord, isRoot: boolean): Program[] {
   if (!machine.agent) return [];
   const args = agentArgs(home, machine, isRoot);
-  return [{ name: agentComponentName(machine), entry: 'nodeagent/main.js', args, memoryMb: 256 }];
+  return [{ name: agentComponentName(machine), entry: 'nodeagent/main.js', args, role: 'agent' }];
 }
 
 export const agentComponentName = ({ name }: Pick<MachineRecord, 'name'>): string => `node-${name}`;

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
-import { type Component, controlPlaneMemoryMb, type Installation, processOf } from '../component.ts';
+import { type Component, type Installation, processOf, type Role } from '../component.ts';
 import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
 import { kubeconfigOf, nodePki } from './certificates.ts';
 import {
@@ -22,19 +22,14 @@ export function componentsOf(
   record: ClusterRecord,
   installation: Installation,
 ): Component[] {
-  const part = (
-    name: string,
-    entry: string,
-    args: string[],
-    memoryMb = controlPlaneMemoryMb(),
-  ): Component => ({
-    ...processOf(installation, { name, entry, args, memoryMb }),
+  const part = (name: string, entry: string, args: string[], role: Role = 'controller'): Component => ({
+    ...processOf(installation, { name, entry, args, role }),
     logFile: join(home.logs, `${name}.log`),
     apiPort: record.apiPort,
   });
   return [
     ...record.etcd.map((member) => etcdPart(home, record.etcd, member)),
-    part('apiserver', 'api/server/main.js', apiServerArgs(home, record)),
+    part('apiserver', 'api/server/main.js', apiServerArgs(home, record), 'apiServer'),
     part('controllers', 'controllers/main.js', controllersArgs(home, record)),
     part('scheduler', 'scheduler/main.js', schedulerArgs(home, record)),
     ...Object.entries(record.schedulers ?? {})
@@ -49,7 +44,10 @@ export function componentsOf(
     ...record.nodes
       .filter(({ machine }) => !machine?.isLeaving)
       .map((node) =>
-        inNamespace(node, part(`node-${node.name}`, 'nodeagent/main.js', agentArgs(home, record, node), 256)),
+        inNamespace(
+          node,
+          part(`node-${node.name}`, 'nodeagent/main.js', agentArgs(home, record, node), 'agent'),
+        ),
       ),
     ...(record.simulated
       ? [
