@@ -7,6 +7,7 @@
  * the same values. The address of a crashed server is removed when its lease expires.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import {
   type AddressRange,
   familyNames,
@@ -166,16 +167,21 @@ export class KubernetesService {
     { namespace, name }: typeof metadata,
     change: (old: AnyObject) => AnyObject,
   ): Promise<void> {
-    const { objects, kinds } = this.#backend;
+    const { objects, kinds, cache } = this.#backend;
     const kind = kinds.byPlural(group, version, plural)?.kind;
     if (!kind) return;
+    const key = `${namespace}/${name}`;
+    // `objects.change` would read the store to confirm that nothing changes. If the cache is behind, the next
+    // reconcile sees the difference.
+    const cached = cache.kind(kind).get(key)?.parse();
+    if (cached && isDeepStrictEqual(change(cached), cached)) return;
     const decide = (current: CachedObject): Change => {
       const old = current.parse();
       const object = change(old);
       bumpGeneration(kind, object, old);
       return { type: 'put', object };
     };
-    await objects.change(kind, `${namespace}/${name}`, decide, { dryRun: false });
+    await objects.change(kind, key, decide, { dryRun: false });
   }
 }
 

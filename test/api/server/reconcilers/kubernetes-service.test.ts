@@ -1,5 +1,5 @@
 /** The Service `kubernetes`, on API servers that share a store. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
@@ -72,6 +72,14 @@ test('servers on one store share the Service, and write nothing while nothing ch
   const { revision } = await store.status();
   await clock.advance(10 * reconcileIntervalMs);
   expect((await store.status()).revision).toBe(revision);
+});
+
+test('a reconcile does not read unchanged objects from the store', async () => {
+  await serve('10.0.0.1');
+  await clock.advance(reconcileIntervalMs);
+  const get = vi.spyOn(store, 'get');
+  await clock.advance(reconcileIntervalMs);
+  expect(get.mock.calls.filter(([key]) => key.endsWith('/kubernetes'))).toEqual([]);
 });
 
 test('a stopped server is removed from the endpoints at the next reconcile', async () => {
