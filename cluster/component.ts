@@ -81,6 +81,8 @@ export const runtimeFlags = {
   ],
   /** The agent forks for every tool that it runs, and forking is slower the more memory the process uses. */
   agent: ['--max-semi-space-size=2', '--max-old-space-size=256', growSlowly, skipBundledCas],
+  /** The supervisor of an installed machine allocates little after it has started. */
+  supervisor: ['--max-semi-space-size=1', growSlowly],
 } as const;
 
 export type Role = keyof typeof runtimeFlags;

@@ -3,7 +3,7 @@
  * journal.
  */
 import { join } from 'node:path';
-import type { Installation } from '../component.ts';
+import { type Installation, runtimeFlags } from '../component.ts';
 import type { MachineDirectories } from './machine-home.ts';
 
 export const unitName = 'gantry.service';
@@ -14,7 +14,7 @@ export const unitFile = `/etc/systemd/system/${unitName}`;
  * the unit stops the components but not the containers.
  */
 export function unitText({ config, data, run }: MachineDirectories, { node, dist }: Installation): string {
-  const words = [node, join(dist, 'cluster/machines/main.js'), config, data, run];
+  const words = [node, ...runtimeFlags.supervisor, join(dist, 'cluster/machines/main.js'), config, data, run];
   return `[Unit]
 Description=Gantry on this machine
 Wants=network-online.target
