@@ -5,7 +5,7 @@
 
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readCertificate, renewalMs, validityOf } from '../api/meta/certificates/certificate.ts';
 import { isSignedBy } from '../api/meta/certificates/trust.ts';
@@ -23,6 +23,7 @@ import {
 import { replaceFile } from '../client/access/shared-file.ts';
 import { systemClock } from '../lib/clock.ts';
 import { parseRanges } from '../lib/ip-address.ts';
+import { readPolledFile } from '../lib/polled-file.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 
@@ -126,7 +127,7 @@ function isReusable({ certPem, keyPem }: KeyPair, authority: KeyPair): boolean {
 }
 
 export async function readKeyPair(base: string): Promise<KeyPair> {
-  return { certPem: await readFile(`${base}.crt`, 'utf8'), keyPem: await readFile(`${base}.key`, 'utf8') };
+  return { certPem: await readPolledFile(`${base}.crt`), keyPem: await readPolledFile(`${base}.key`) };
 }
 
 async function writeKeyPair(base: string, { certPem, keyPem }: KeyPair): Promise<void> {

@@ -32,6 +32,7 @@ import { crossSign } from '../../controllers/certificate-signer/signing.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import { readKeyPair } from '../certificates.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
 import { signingCaPath } from '../install/machine-components.ts';
@@ -77,7 +78,7 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
     const machine = await readMachine(home);
     if (!machine?.server) return idleMs;
     const authority = await readKeyPair(signingCaPath(home.pki, machine.server));
-    const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
+    const ca = await readPolledFile(join(home.pki, 'ca.crt'));
     const files = `${machine.server.port}${authority.certPem}${ca}`;
     if (own?.files !== files) disconnect();
     own ??= { files, client: await supervisorClient(machine.server, authority, ca) };

@@ -1,11 +1,12 @@
 /** Reads and writes the JSON files in which a cluster keeps its state on a machine. */
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 
 /** Reads and parses a JSON file. Returns undefined if the file does not exist. */
 export async function readJson<T>(file: string): Promise<T | undefined> {
   try {
-    return JSON.parse(await readFile(file, 'utf8')) as T;
+    return JSON.parse(await readPolledFile(file)) as T;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw new ApiError('InternalError', `cannot read ${file}: ${(error as Error).message}`, {}, error);

@@ -2,13 +2,13 @@
  * Creates the agent's background loops for credentials. The loops react to revoked certificates, to rotations
  * of the CA and of keys, and to renewed certificate files.
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
 import { followFiles, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import { renewCertificate } from '../../client/access/certificate-renewal.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Loop } from '../../lib/loop.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import { ownCertificates } from '../node/node-certificates.ts';
 import type { AgentContext } from '../node/node-setup.ts';
 import type { AgentServer } from '../server.ts';
@@ -45,7 +45,7 @@ export async function credentialLoops(
         intervalMs: rereadMs,
         clock,
         logger,
-        read: () => readFile(caFile, 'utf8'),
+        read: () => readPolledFile(caFile),
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );

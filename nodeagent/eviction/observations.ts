@@ -1,7 +1,7 @@
 /** Measures the eviction signals: the node's available memory, disk space, inodes and PIDs. */
 import { stat } from 'node:fs/promises';
 import type { Cgroups } from '../cgroup/cgroups.ts';
-import { availableMemoryBytes, fileSystemUsage, machineUsage, maxProcesses } from '../stats/machine-usage.ts';
+import { availableMemoryBytes, fileSystemUsage, maxProcesses, processCount } from '../stats/machine-usage.ts';
 import type { Observation } from './decide-eviction.ts';
 import type { Signal } from './thresholds.ts';
 
@@ -26,11 +26,11 @@ export interface ObservedNode {
 export async function observe(node: ObservedNode): Promise<Partial<Record<Signal, Observation>>> {
   const { cgroups, cgroupParent, rootDirectory, imageDirectory } = node;
   const group = cgroups.usage(cgroupParent);
-  const [available, disk, images, machine, machineMost, sameDisk] = await Promise.all([
+  const [available, disk, images, processes, machineMost, sameDisk] = await Promise.all([
     availableMemoryBytes(),
     fileSystemUsage(rootDirectory),
     fileSystemUsage(imageDirectory),
-    machineUsage(),
+    processCount(),
     maxProcesses(),
     isSameFileSystem(rootDirectory, imageDirectory),
   ]);
@@ -44,7 +44,7 @@ export async function observe(node: ObservedNode): Promise<Partial<Record<Signal
       : {}),
     ...(sameDisk ? {} : { 'imagefs.available': imageSpace }),
     'pid.available': {
-      available: Math.max(0, Math.min(node.maxProcesses - group.pids, machineMost - machine.pids)),
+      available: Math.max(0, Math.min(node.maxProcesses - group.pids, machineMost - processes)),
       capacity: node.maxProcesses,
     },
   };

@@ -1,5 +1,4 @@
 /** Loads the node's client and serving certificates, and checks their subjects and expiry dates. */
-import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -17,6 +16,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 
 /** The PEM-encoded CA, certificate and key of the agent's HTTPS server. */
 export interface ServingFiles {
@@ -73,7 +73,7 @@ async function readServingFiles(directory: string): Promise<ServingFiles> {
 
 async function read(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8');
+    return await readPolledFile(path);
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);

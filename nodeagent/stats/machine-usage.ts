@@ -1,5 +1,6 @@
 /** Reads whole-machine resource usage from /proc. Reports zeros on systems without /proc. */
-import { readFile, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 
 /** /proc/stat counts in ticks of 10 ms on all supported Linux platforms. */
@@ -13,22 +14,32 @@ export interface FileSystemUsage {
 }
 
 export async function machineUsage(): Promise<GroupUsage> {
-  const [stat, memory, load] = await Promise.all([read('/proc/stat'), memoryTable(), read('/proc/loadavg')]);
-  const memoryBytes = (memory['MemTotal'] ?? 0) - (memory['MemFree'] ?? 0);
+  const [stat, meminfo, pids] = await Promise.all([
+    read('/proc/stat'),
+    read('/proc/meminfo'),
+    processCount(),
+  ]);
+  const bytes = (field: string): number => meminfoBytes(meminfo, field) ?? 0;
+  const memoryBytes = bytes('MemTotal') - bytes('MemFree');
   return {
     cpuNanos: busyTicks(stat) * nanosPerTick,
     throttledPeriods: 0,
     memoryBytes,
-    workingSetBytes: Math.max(0, memoryBytes - (memory['Inactive(file)'] ?? 0)),
-    rssBytes: memory['AnonPages'] ?? 0,
-    pids: Number(/\/(\d+)/.exec(load)?.[1] ?? 0),
+    workingSetBytes: Math.max(0, memoryBytes - bytes('Inactive(file)')),
+    rssBytes: bytes('AnonPages'),
+    pids,
     oomKills: 0,
   };
 }
 
 /** Returns MemAvailable from /proc/meminfo in bytes, or undefined if the system does not report it. */
 export async function availableMemoryBytes(): Promise<number | undefined> {
-  return (await memoryTable())['MemAvailable'];
+  return meminfoBytes(await read('/proc/meminfo'), 'MemAvailable');
+}
+
+/** Returns the number of processes and threads on the machine. */
+export async function processCount(): Promise<number> {
+  return Number(/\/(\d+)/.exec(await read('/proc/loadavg'))?.[1] ?? 0);
 }
 
 /** The highest pid_max that a 64-bit Linux kernel allows. */
@@ -58,11 +69,11 @@ function busyTicks(stat: string): number {
   return [0, 1, 2, 5, 6, 7].reduce((sum, field) => sum + (fields[field] ?? 0), 0);
 }
 
-async function memoryTable(): Promise<Record<string, number>> {
-  const lines = (await read('/proc/meminfo')).matchAll(/^([^:]+): +(\d+) kB$/gm);
-  return Object.fromEntries([...lines].map(([, name = '', kilobytes]) => [name, Number(kilobytes) * 1024]));
+function meminfoBytes(meminfo: string, field: string): number | undefined {
+  const [, rest] = `\n${meminfo}`.split(`\n${field}:`);
+  return rest === undefined ? undefined : Number.parseInt(rest, 10) * 1024;
 }
 
 function read(path: string): Promise<string> {
-  return readFile(path, 'utf8').catch(() => '');
+  return readPolledFile(path).catch(() => '');
 }

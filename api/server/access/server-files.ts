@@ -2,8 +2,8 @@
  * Reads the API server's TLS files from `--pki-dir`: its serving certificate, and the client certificate that
  * it presents to node agents.
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readPolledFile } from '../../../lib/polled-file.ts';
 import { ApiError } from '../../meta/api-error.ts';
 
 const fileNames = [
@@ -28,7 +28,7 @@ export async function readServerFiles(directory: string): Promise<ServerFiles> {
 export async function readPki(directory: string, name: string): Promise<string> {
   const path = join(directory, name);
   try {
-    return await readFile(path, 'utf8');
+    return await readPolledFile(path);
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);
