@@ -48,6 +48,8 @@ function controlPlaneMemoryMb(): number {
 
 /** By default, V8 lets a heap with a high limit grow to four times its live size between collections. */
 const growSlowly = '--heap-growing-percent=50';
+/** Enables lib/idle-collector.ts. */
+const exposeGc = '--expose-gc';
 /** Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default. */
 const skipBundledCas = '--use-openssl-ca';
 
@@ -59,6 +61,7 @@ export const runtimeFlags = {
     growSlowly,
     // Collecting a small heap whenever it has grown by half would cost up to a quarter of the throughput.
     '--initial-old-space-size=160',
+    exposeGc,
     // Without these three, V8 shrinks an idle process, and the next burst of requests is slower (design 0092).
     '--no-memory-reducer',
     '--min-semi-space-size=16',
@@ -70,6 +73,7 @@ export const runtimeFlags = {
     `--max-old-space-size=${controlPlaneMemoryMb()}`,
     growSlowly,
     '--initial-old-space-size=96',
+    exposeGc,
     skipBundledCas,
   ],
   dashboard: [
@@ -77,12 +81,13 @@ export const runtimeFlags = {
     '--max-old-space-size=2048',
     growSlowly,
     '--initial-old-space-size=96',
+    exposeGc,
     skipBundledCas,
   ],
   /** The agent forks for every tool that it runs, and forking is slower the more memory the process uses. */
-  agent: ['--max-semi-space-size=2', '--max-old-space-size=256', growSlowly, skipBundledCas],
+  agent: ['--max-semi-space-size=2', '--max-old-space-size=256', growSlowly, exposeGc, skipBundledCas],
   /** The supervisor of an installed machine allocates little after it has started. */
-  supervisor: ['--max-semi-space-size=1', growSlowly],
+  supervisor: ['--max-semi-space-size=1', growSlowly, exposeGc],
 } as const;
 
 export type Role = keyof typeof runtimeFlags;

@@ -25,6 +25,15 @@ export const systemClock: Clock = {
   },
 };
 
+/** The system clock, with timers that do not keep the process alive. */
+export const backgroundClock: Clock = {
+  ...systemClock,
+  after(delayMs, callback) {
+    const handle = setTimeout(callback, Math.min(delayMs, 0x7fff_ffff)).unref();
+    return { cancel: () => clearTimeout(handle) };
+  },
+};
+
 /**
  * Resolves after `delayMs`, or as soon as `signal` aborts. It never rejects, so callers must check the
  * signal.

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
+import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { familyOf, parseRanges, rangeFamily } from '../../lib/ip-address.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
@@ -236,6 +237,7 @@ function stopOnSignal(stop: () => Promise<void>): void {
   }
 }
 
+collectWhenIdle();
 main().catch((error: unknown) => {
   logger.error({ err: error }, 'could not start');
   process.exit(1);

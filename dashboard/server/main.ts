@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
+import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { serveClusterDashboard } from './cluster-dashboard.ts';
 import { dashboardCommand } from './flags.ts';
@@ -18,6 +19,7 @@ const logger = processLogger('dashboard');
 const stop = new AbortController();
 // Lift the limit on listeners, because every request in progress adds a listener to this abort signal.
 setMaxListeners(0, stop.signal);
+collectWhenIdle();
 
 try {
   const ca = (): Promise<string> => readFile(caFile, 'utf8');

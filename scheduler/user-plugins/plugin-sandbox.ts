@@ -55,6 +55,8 @@ export class PluginSandbox {
       { module: { exports: {} } },
       { codeGeneration: { strings: false, wasm: false }, microtaskMode: 'afterEvaluate' },
     ) as Record<string, unknown>;
+    // `--expose-gc` adds this function to every context.
+    runInContext('globalThis.gc = undefined', this.#context);
     try {
       runInContext(`((exports) => {${code}\n})(module.exports)`, this.#context, {
         filename: file,
