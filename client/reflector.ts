@@ -74,6 +74,7 @@ const slowFailureMs = 2_000;
 const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
 /** The server sends sparse bookmarks every two minutes. */
 const sparseStallMs = 200_000;
+const reconnectShares = new WeakMap<Client, number>();
 
 export class Reflector<T extends KubeObject> {
   state: ReflectorState = 'init';
@@ -137,8 +138,8 @@ export class Reflector<T extends KubeObject> {
       this.state = 'backoff';
       if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
         await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
-      const spreadMs = this.#options.client.spreadMs?.();
-      if (spreadMs) await sleep(this.#clock, this.#random.next() * spreadMs, signal);
+      const turnMs = this.#turnMs();
+      if (turnMs > 0) await sleep(this.#clock, turnMs, signal);
       throw error;
     } finally {
       this.state = 'backoff';
@@ -208,8 +209,20 @@ export class Reflector<T extends KubeObject> {
     // Add jitter, so that clients do not all reconnect at once. A watch that ends early suggests that its server
     // is gone, and with it the watches of many other clients.
     const isInterrupted = livedMs < timeoutSeconds * 1000 - healthyMs;
-    const spreadMs = isInterrupted ? (this.#options.client.spreadMs?.() ?? 0) : 0;
-    return (livedMs < healthyMs ? 500 : 0) + this.#random.next() * Math.max(500, spreadMs);
+    return (livedMs < healthyMs ? 500 : 0) + this.#random.next() * 500 + (isInterrupted ? this.#turnMs() : 0);
+  }
+
+  /**
+   * Returns how long an agent of a large cluster waits before it reconnects. All its watches wait equally long,
+   * because the first one opens their connection. The first sixth of the period is left to the lease renewals.
+   */
+  #turnMs(): number {
+    const { client } = this.#options;
+    const spreadMs = client.spreadMs?.() ?? 0;
+    if (spreadMs === 0) return 0;
+    const share = reconnectShares.get(client) ?? (1 + 5 * this.#random.next()) / 6;
+    reconnectShares.set(client, share);
+    return share * spreadMs;
   }
 
   async #receive(signal: AbortSignal, watchdog: Watchdog, timeoutSeconds: number): Promise<void> {

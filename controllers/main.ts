@@ -68,7 +68,7 @@ async function main(): Promise<void> {
   const client = connect(config, { openTransport: multiplexed });
   const shared = new SharedInformers({ client, logger });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
-  const leaseClient = connect(config, { maxConnections: 1 });
+  const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({
     client: leaseClient,
     lease: { namespace: systemNamespace, name: component },

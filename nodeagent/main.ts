@@ -69,7 +69,7 @@ async function main(): Promise<void> {
   const serving = await ServingCertificate.open(flags.pkiDirectory);
   const userAgent = 'gantry-node';
   const client = connect(config, { userAgent, openTransport: multiplexed });
-  const leaseClient = connect(config, { userAgent, maxConnections: 1 });
+  const leaseClient = connect(config, { userAgent, maxConnections: 1, openTransport: multiplexed });
   const searchPath = process.env['PATH'] ?? '';
   const parts = await createComponents({ flags, config, client, serving, logger, programs, searchPath });
   const { agent, images, server, shutdown, loops, registration, events } = parts;

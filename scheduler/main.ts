@@ -36,7 +36,7 @@ async function main(): Promise<void> {
   record?.(JSON.stringify({ name, settings, lends }));
   const scheduler = new Scheduler({ client, name, lends, logger, ...chosen, ...(record ? { record } : {}) });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
-  const leaseClient = connect(config, { maxConnections: 1 });
+  const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({
     client: leaseClient,
     lease: { namespace: systemNamespace, name: leaseNameOf(name) },

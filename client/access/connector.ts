@@ -3,7 +3,6 @@
  * requests use these options, including streams and requests to nodes.
  */
 
-import { readFile } from 'node:fs/promises';
 import type { Agent as HttpAgent } from 'node:http';
 import { Agent, type AgentOptions } from 'node:https';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -14,6 +13,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { sameJson } from '../../lib/json.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import { systemCaCertificates, systemSecureContext } from '../../lib/outbound/system-cas.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 
@@ -97,7 +97,7 @@ export class Connector {
   /** Reads the CA bundle. Returns undefined if the file is missing or contains no certificates. */
   async #readCa(file: string): Promise<string | undefined> {
     this.#caUntilMs = this.#clock.monotonicMs() + rereadMs;
-    const text = await readFile(file, 'utf8').catch(() => '');
+    const text = await readPolledFile(file).catch(() => '');
     return certificatesIn(text).length > 0 ? text : undefined;
   }
 

@@ -7,6 +7,7 @@ import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { readPolledFile } from '../../lib/polled-file.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import { type Login, logIn } from './exec-plugin.ts';
 
@@ -105,9 +106,7 @@ export class Credentials {
     const known = this.#known ?? this.#config;
     if (!files) return known;
     try {
-      const [cert, key] = await Promise.all(
-        [files.certificate, files.key].map((path) => readFile(path, 'utf8')),
-      );
+      const [cert, key] = await Promise.all([files.certificate, files.key].map(readPolledFile));
       if (cert !== known.clientCertificate || key !== known.clientKey) createSecureContext({ cert, key });
       return { clientCertificate: cert ?? '', clientKey: key ?? '' };
     } catch {

@@ -7,7 +7,7 @@
  */
 
 import { Readable } from 'node:stream';
-import { parseSpread, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
+import { parseSpread, patienceOf, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
@@ -51,8 +51,8 @@ export class FailoverTransport implements Transport {
   }
 
   /**
-   * An agent of a large cluster opens one watch at a time. The server's speed then sets the pace, and its queue
-   * of TLS handshakes stays short enough for the lease renewals (design 0091).
+   * An agent of a large cluster opens one watch at a time. The server's speed then sets the pace, and lease
+   * renewals do not queue behind thousands of watches (design 0091).
    */
   stream(request: TransportRequest): Promise<TransportStream> {
     if (this.#servers.spreadMs === 0 || !/[?&]watch=true/.test(request.path)) return this.#stream(request);
@@ -119,7 +119,7 @@ export class FailoverTransport implements Transport {
       ...this.#options,
       server,
       probeTimeout: this.#probeTimeout,
-      spreadMs: () => this.#servers.spreadMs,
+      spreadMs: () => patienceOf(this.#servers.spreadMs),
       onUnresponsive: () => this.#servers.leave(server),
     });
     this.#links.set(server, link);

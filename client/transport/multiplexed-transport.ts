@@ -6,6 +6,7 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { readAll } from '../../lib/read-all.ts';
+import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
 import { Http2Connection, type TlsOptions } from './http2-connection.ts';
 import { defaultDeadlineMs, HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
@@ -13,6 +14,10 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 /** How long the client uses only HTTP/1.1 after a refusal. The server may have been upgraded by then. */
 const refusalMs = 60_000;
+const probePath = '/livez';
+
+/** The latest connection to each server. Clients with the same configuration send their probes over it. */
+const latestConnections = new WeakMap<ClusterConfig, Map<string, Http2Connection>>();
 
 /** A value for the `openTransport` option of `connect`. */
 export function multiplexed(options: HttpsTransportOptions): Transport {
@@ -29,6 +34,7 @@ class MultiplexedTransport implements Transport {
   readonly #clock: Clock;
   /** Includes earlier connections whose watches are still open. */
   readonly #connections = new Set<Http2Connection>();
+  readonly #latest: Map<string, Http2Connection>;
   #current: Http2Connection | undefined;
   #refusedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -39,11 +45,13 @@ class MultiplexedTransport implements Transport {
     this.#base = new URL(server);
     this.#deadlineMs = deadlineMs;
     this.#clock = clock;
+    this.#latest = latestConnections.get(config) ?? new Map();
+    latestConnections.set(config, this.#latest);
   }
 
   request(request: TransportRequest): Promise<TransportAnswer> {
     const isPage = request.method === 'GET' && /[?&]limit=/.test(request.path);
-    return isPage ? this.#page(request) : this.#http1.request(request);
+    return isPage || request.path === probePath ? this.#buffered(request) : this.#http1.request(request);
   }
 
   async stream(request: TransportRequest): Promise<TransportStream> {
@@ -56,7 +64,7 @@ class MultiplexedTransport implements Transport {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  async #page(request: TransportRequest): Promise<TransportAnswer> {
+  async #buffered(request: TransportRequest): Promise<TransportAnswer> {
     const response = await this.#get(request, 'body');
     if (!response) return this.#http1.request(request);
     return { status: response.status, headers: response.headers, body: await readAll(response.chunks) };
@@ -73,7 +81,10 @@ class MultiplexedTransport implements Transport {
     if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     const path = this.#base.pathname.replace(/\/$/, '') + request.path;
     const headers = { ...request.headers, ...identity };
-    const response = await this.#connection(tls).get({ path, headers, signal, deadlineMs, deadlineFor });
+    // A probe that opened a connection would add a TLS handshake to the load of a slow server.
+    const connection = request.path === probePath ? this.#latest.get(this.#base.href) : this.#connection(tls);
+    if (!connection?.isUsable) return undefined;
+    const response = await connection.get({ path, headers, signal, deadlineMs, deadlineFor });
     if (!response) this.#refusedUntilMs = this.#clock.monotonicMs() + refusalMs;
     if (response?.status === 401) this.#connector.refused();
     return response;
@@ -87,6 +98,7 @@ class MultiplexedTransport implements Transport {
     this.#connections.add(connection);
     connection.onClose(() => this.#connections.delete(connection));
     this.#current = connection;
+    this.#latest.set(this.#base.href, connection);
     return connection;
   }
 }

@@ -232,6 +232,33 @@ describe('an informer', () => {
     await informer.stop();
   });
 
+  test("in a large cluster, asks for sparse bookmarks, and resumes together with the agent's others", async () => {
+    const clock = new VirtualClock();
+    const startsMs: number[] = [];
+    const client: Client = {
+      ...new FakeCluster(clock).client,
+      spreadMs: () => 60_000,
+      watch(_resource, { signal, sparseBookmarks }) {
+        if (sparseBookmarks) startsMs.push(clock.monotonicMs());
+        return idleWatch(signal!);
+      },
+    };
+    const informers = [1, 2, 3].map((seed) =>
+      new Informer({
+        client,
+        clock,
+        resource: ConfigMap,
+        random: seededRandom(seed),
+        logger: silentLogger,
+      }).start(),
+    );
+    await clock.advance(270_000);
+    expect(startsMs).toHaveLength(6);
+    expect(startsMs[3]! - startsMs[0]!).toBeGreaterThan(210_000);
+    expect(startsMs[5]! - startsMs[3]!).toBeLessThan(500);
+    for (const informer of informers) await informer.stop();
+  });
+
   test('keeps an idle watch open as long as bookmarks arrive', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);

@@ -85,9 +85,9 @@ function specialLane(user: User, path: RequestPath): Lane | undefined {
     // nodes send Events at once. Node agents use transactions (requests with several writes) only to batch
     // Events, so their transactions count toward the same limit.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
-  const isClusterLease =
-    resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);
-  return isClusterLease ? 'system' : undefined;
+  if (resource !== names.Lease.plural) return undefined;
+  if (namespace === systemNamespace) return 'leader';
+  return namespace === nodeLeaseNamespace ? 'system' : undefined;
 }
 
 /**

@@ -211,7 +211,7 @@ function createServer(
     if (!raw.complete && hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   };
-  server.on('request', inGroups(server, serve));
+  server.on('request', inGroups(server, systemClock, serve));
   return server;
 }
 

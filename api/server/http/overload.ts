@@ -45,6 +45,7 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     'component-write': 200,
     event: 200,
     system: 400,
+    leader: 100,
   };
 }
 
@@ -80,8 +81,7 @@ export class InFlightLimits {
 
   hasCapacity(lane: Lane, owner: string): boolean {
     const use = this.#lanes[lane];
-    // Heartbeats and leader elections have no per-client limit, because one process may renew the leases of
-    // many nodes.
+    // Heartbeats have no per-client limit, because one process may renew the leases of many nodes.
     if (lane === 'system') return use.free > 0;
     const held = use.of(owner);
     return held < use.free || (held < guaranteedSlots && use.free > -Math.floor(use.capacity * reserve));

@@ -70,7 +70,7 @@ export async function takeSample(
     if (isConditionTrue(node.status.conditions, 'Ready')) sums.add('cluster', clusterKey, measured);
   }
   let tasks = 0;
-  await forEachInTurns([...cache.kind(names.Task).list()], (object) => {
+  await forEachInTurns(cache.kind(names.Task).snapshot(), (object) => {
     const { node, runningUid, share } = object.fact(readTask);
     const { groups, held, counted } = share;
     for (const [thing, key] of groups) sums.add(thing, key, counted);

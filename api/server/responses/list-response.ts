@@ -20,6 +20,11 @@ interface ListFormat {
 
 /** The size of the objects in one chunk, before formatting. The audit log records only lists of one chunk. */
 const chunkBytes = 256 * 1024;
+/**
+ * A list gets one chunk per turn of the event loop, which on a busy server is too little for 150,000 Pods. After
+ * this many objects, its chunks are larger, at some cost to the latency of other requests.
+ */
+const longList = { objects: 10_000, chunkBytes: 1024 * 1024 };
 const comma = Buffer.from(',');
 const listEnd = Buffer.from(']}\n');
 
@@ -85,7 +90,7 @@ function* chunksOf({ empty, item }: ListFormat, objects: Iterable<CachedObject>)
     if (count++ > 0) parts.push(comma);
     parts.push(item(object));
     size += object.bytes.length;
-    if (size < chunkBytes) continue;
+    if (size < (count > longList.objects ? longList.chunkBytes : chunkBytes)) continue;
     yield Buffer.concat(parts.splice(0));
     size = 0;
   }

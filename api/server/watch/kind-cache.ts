@@ -39,8 +39,8 @@ const ringBytes = { min: 8 << 20, perObject: 1024, max: 32 << 20 };
 /** The newest events never expire, so a watch of a quiet kind can resume after any time. */
 const minRingEvents = 1000;
 export const expireEventsEveryMs = 15_000;
-/** Covers a client that waits 45 s for a silent server, 10 s after its last bookmark, and then fails over. */
-const ringMs = 75_000;
+/** Covers an agent that waits 45 s for a silent server, and then up to 60 s for its turn to reconnect. */
+const ringMs = 120_000;
 
 export class KindCache {
   readonly #objects = new Map<string, CachedObject>();

@@ -33,6 +33,8 @@ const batchMsPerWatcher = 0.1;
  * keeps four times as many events, so the watch can still resume.
  */
 const sparseAfter = { rounds: 12, events: 250 };
+/** Each bookmark is a write to a socket. */
+const bookmarksPerTurn = 100;
 
 export type Bookmarks = 'none' | 'regular' | 'sparse';
 
@@ -70,11 +72,13 @@ export class WatchHub implements KindListener {
   readonly #unindexed = new Set<Group>();
   readonly #unsubscribe: () => void;
   #soloGroups = 0;
-  #sinceSparse = { rounds: 0, events: 0 };
+  #sinceSparse: typeof sparseAfter;
 
   constructor(served: ServedKind, cache: KindCache, clock: Clock) {
     this.#served = served;
     this.#clock = clock;
+    // Kinds start at different counts, so that their sparse bookmarks fall into different rounds.
+    this.#sinceSparse = { rounds: served.kind.plural.length % sparseAfter.rounds, events: 0 };
     this.#unsubscribe = cache.subscribe(this);
   }
 
@@ -130,18 +134,20 @@ export class WatchHub implements KindListener {
    */
   bookmark(cache: { readonly revision: Revision }): Promise<void> {
     const frames = new Map<string, Buffer>();
-    const isSparseDue = ++this.#sinceSparse.rounds >= sparseAfter.rounds || this.#sinceSparse.events >= sparseAfter.events;
+    const isSparseDue =
+      ++this.#sinceSparse.rounds >= sparseAfter.rounds || this.#sinceSparse.events >= sparseAfter.events;
     if (isSparseDue) this.#sinceSparse = { rounds: 0, events: 0 };
     const watchers = [...this.#groups.values()]
       .filter(({ bookmarks }) => bookmarks === 'regular' || (bookmarks === 'sparse' && isSparseDue))
       .flatMap((group) => [...group.watchers].map((watcher) => ({ group, watcher })));
-    return forEachInTurns(watchers, ({ group, watcher }) => {
+    const send = ({ group, watcher }: (typeof watchers)[number]): void => {
       const id = `${group.format.shareId}/${cache.revision}`;
       const frame = frames.get(id) ?? bookmarkFrame(group.format, cache.revision);
       frames.set(id, frame);
       this.#flush(group);
       watcher.push(frame);
-    });
+    };
+    return forEachInTurns(watchers, send, bookmarksPerTurn);
   }
 
   /** Closes all watches after flushing their pending events. */

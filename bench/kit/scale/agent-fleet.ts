@@ -6,7 +6,12 @@ import { reach } from './progress.ts';
 
 const nodesPerProcess = 2500;
 /** Collecting the garbage of thousands of agents in one heap would take the cores from the control plane. */
-const execArgv = [...process.execArgv, '--max-old-space-size=4096', '--heap-growing-percent=100', '--min-semi-space-size=32'];
+const execArgv = [
+  ...process.execArgv,
+  '--max-old-space-size=6144',
+  '--initial-old-space-size=4096',
+  '--min-semi-space-size=32',
+];
 
 export class AgentFleet {
   readonly processes: ChildProcess[] = [];

@@ -43,6 +43,12 @@ const connectingAtOnce = 25;
 
 // This is OpenSSL's usual first choice. Some installations prefer P-384, which costs several times as much.
 tls.DEFAULT_ECDH_CURVE = 'X25519';
+// Real agents have a CPU each. To keep these from becoming the bottleneck, skip work that no server can observe.
+Error.stackTraceLimit = 0;
+let serverCertificate: unknown;
+tls.TLSSocket.prototype.getPeerCertificate = new Proxy(tls.TLSSocket.prototype.getPeerCertificate, {
+  apply: (read, socket, args) => (serverCertificate ??= Reflect.apply(read, socket, args)),
+});
 process.once('disconnect', () => process.exit());
 const [{ nodes, servers, authority, ...settings }] = (await once(process, 'message')) as [Assignment];
 const activities: Activity[] = [];

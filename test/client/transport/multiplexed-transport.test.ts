@@ -46,17 +46,24 @@ async function relayTo(port: number) {
     relay.close();
   });
   const clock = new VirtualClock();
+  const server = `https://${host}:${(relay.address() as AddressInfo).port}`;
+  const configOf = ({ cert, key } = admin) => ({
+    server,
+    namespace,
+    ca,
+    clientCertificate: cert,
+    clientKey: key,
+  });
   return {
+    configOf,
     clock,
     cut,
     connections: () => sockets.length / 2,
     freeze() {
       for (const socket of sockets) socket.unpipe();
     },
-    clientOf({ cert, key } = admin, config = {}) {
-      const server = `https://${host}:${(relay.address() as AddressInfo).port}`;
-      const identity = { ca, clientCertificate: cert, clientKey: key, ...config };
-      const client = connect({ server, namespace, ...identity }, { openTransport: multiplexed, clock });
+    clientOf(identity = admin, config = {}) {
+      const client = connect({ ...configOf(identity), ...config }, { openTransport: multiplexed, clock });
       onTestFinished(() => client.close());
       return client;
     },
@@ -94,6 +101,18 @@ it('300 watches and a list share one connection', async () => {
   expect(new Set(await Promise.all(watches.map((next) => next())))).toEqual(new Set(['second']));
   expect((await list(client)).items).toHaveLength(2);
   expect(connections()).toBe(1);
+});
+
+it("the probes of a component's other clients use the connection of its watches", async () => {
+  const { configOf, connections } = await start();
+  const config = configOf();
+  const [client, prober] = [connect(config, { openTransport: multiplexed }), multiplexed({ config })];
+  const probe = async () => (await prober.request({ method: 'GET', path: '/livez', headers: {} })).status;
+  await watch(client);
+  expect([await probe(), connections()]).toEqual([200, 1]);
+  client.close();
+  expect([await probe(), connections()]).toEqual([200, 2]);
+  prober.close();
 });
 
 it('a watch that is canceled or not read does not affect the others', async () => {

@@ -185,14 +185,16 @@ test('the agents of a large cluster resume their watches gradually, without a pr
   const watching = (): number => total(({ watches }) => watches.size);
   await clock.advance(20_000);
   servers[0].restart();
-  await clock.advance(5_000);
-  expect(watching()).toBeLessThan(15);
-  await clock.advance(26_000);
+  await clock.advance(9_000);
+  expect(watching()).toBe(0);
+  await clock.advance(22_000);
+  expect(watching()).toBeLessThan(40);
+  await clock.advance(30_000);
   expect(watching()).toBe(40);
   expect(total(({ requests }) => requests)).toBe(40);
 
   servers[0].isFrozen = true;
-  await clock.advance(77_000);
+  await clock.advance(107_000);
   expect(servers[1].watches.size).toBe(40);
   await stop();
 });

@@ -113,6 +113,12 @@ it('busy controllers and the events of nodes keep out neither administrators nor
   expect([await write(admin), await write(nodeUser('n1'))]).toEqual([201, 201]);
 });
 
+it('reconnecting nodes cannot keep a leader from renewing its lease', async () => {
+  const leasesIn = (namespace: string) => `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+  expect(await stall(nodeUser('n1'), 500, leasesIn('kube-node-lease'))).toBe(400);
+  expect(await stall(person(componentNames.controllers), 1, leasesIn('kube-system'))).toBe(1);
+});
+
 it('a tenant that may write leases in kube-system cannot use up the capacity for heartbeats', async () => {
   const metadata = { name: 'elections' };
   const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system';

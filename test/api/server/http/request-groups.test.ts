@@ -3,11 +3,12 @@ import { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { inGroups } from '../../../../api/server/http/request-groups.ts';
+import { systemClock } from '../../../../lib/clock.ts';
 
-function listener() {
+function listener(monotonicMs = () => 0) {
   const server = new EventEmitter();
   const served: unknown[] = [];
-  const onRequest = inGroups(server, ({ url }) => served.push(url));
+  const onRequest = inGroups(server, { ...systemClock, monotonicMs }, ({ url }) => served.push(url));
   server.on('request', onRequest);
   return { server, served };
 }
@@ -32,4 +33,22 @@ it('delays a request by eight turns if connections keep arriving', async () => {
     await nextTurn();
   }
   expect(turns).toBe(9);
+});
+
+it.each([
+  [40, 41],
+  [5000, 251],
+])('after a group that took %i ms, accepts connections for %i turns of 1 ms', async (groupMs, expected) => {
+  let nowMs = 0;
+  const { server, served } = listener(() => nowMs);
+  server.emit('request', { url: '/a' });
+  await nextTurn();
+  nowMs = groupMs;
+  await nextTurn();
+  server.emit('request', { url: '/b' });
+  for (; served.length === 1; nowMs++) {
+    server.emit('connection');
+    await nextTurn();
+  }
+  expect(nowMs - groupMs).toBe(expected);
 });

@@ -237,14 +237,14 @@ it.each<[string, (cache: WatchCache) => void, number]>([
   await cache.stop();
 });
 
-it('a watch can resume for 75 seconds, and later from the last 1,000 changes', async () => {
+it('a watch can resume for two minutes, and later from the last 1,000 changes', async () => {
   const [store, clock] = [openMemoryStore(), new VirtualClock()];
   const cache = new WatchCache({ store, clock, logger: silentLogger });
   await cache.start();
   const [kind, first] = [cache.kind(configMaps), cache.revision];
   await clock.advance(14_000);
   await Promise.all(Array.from({ length: 1500 }, () => put(store, '/registry/core/configmaps/default/a')));
-  await clock.advance(75_000);
+  await clock.advance(120_000);
   expect(kind.eventsAfter(first)).toHaveLength(1500);
   await clock.advance(600_000);
   expect(kind.eventsAfter(first)).toBeUndefined();

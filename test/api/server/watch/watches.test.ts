@@ -252,6 +252,29 @@ describe('bookmarks', () => {
     await other.close();
   });
 
+  it('are sparse on request: every two minutes, or after 250 events of the kind', async () => {
+    const clock = new VirtualClock();
+    const other = await TestServer.start({ clock });
+    const query = 'watch=true&allowWatchBookmarks=true&sparseBookmarks=true&labelSelector=none';
+    let count = 0;
+    const listening = (async () => {
+      for await (const _ of other.watch(`${configMaps}?${query}`, { signal: abort.signal })) count++;
+    })();
+    const countAfter = async (seconds: number): Promise<number> => {
+      for (let second = 0; second < seconds; second++) {
+        await clock.advance(1000);
+        await new Promise(setImmediate);
+      }
+      return count;
+    };
+    expect([await countAfter(125), await countAfter(120)]).toEqual([1, 2]);
+    for (let at = 0; at < 250; at++) await other.post(configMaps, configMapDraft(`c${at}`));
+    expect([await countAfter(11), await countAfter(30)]).toEqual([3, 3]);
+    abort.abort();
+    await listening;
+    await other.close();
+  });
+
   it('are sent every 10 to 15 seconds, and only on request', async () => {
     const clock = new VirtualClock();
     const other = await TestServer.start({ clock });
