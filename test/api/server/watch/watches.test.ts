@@ -225,12 +225,14 @@ describe('bookmarks', () => {
     const events = other.watch(`${configMaps}?watch=true&allowWatchBookmarks=true`, { signal: abort.signal });
     const first = take(events, 1);
     await new Promise((resolve) => setImmediate(resolve));
-    await other.post('/api/v1/namespaces', { metadata: { name: 'unrelated' } });
+    const { body } = await other.post('/api/v1/namespaces', { metadata: { name: 'unrelated' } });
     await clock.advance(15_000);
-    const resourceVersion = String((await other.store.status()).revision);
-    expect(await first).toMatchObject([
-      { type: 'BOOKMARK', object: { kind: 'ConfigMap', metadata: { resourceVersion } } },
-    ]);
+    const [bookmark] = (await first) as Shown[];
+    expect(bookmark).toMatchObject({ type: 'BOOKMARK', object: { kind: 'ConfigMap' } });
+    // The server's background writes can come before or after the bookmark.
+    const revision = Number(bookmark!.object.metadata.resourceVersion);
+    expect(revision).toBeGreaterThanOrEqual(Number(body.metadata.resourceVersion));
+    expect(revision).toBeLessThanOrEqual((await other.store.status()).revision);
     await other.close();
   });
 
