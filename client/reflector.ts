@@ -47,7 +47,8 @@ export interface ReflectorOptions<T extends KubeObject> {
   pageSize?: number;
   /**
    * How long a watch may go without an event or bookmark before the reflector restarts it. Defaults to 45 s.
-   * That is more than three times the interval at which Gantry's API server sends bookmarks.
+   * That is more than three times the interval at which Gantry's API server sends bookmarks. The default
+   * is longer for the agents of a large cluster, which ask for fewer bookmarks.
    */
   stallMs?: number;
   clock?: Clock;
@@ -138,8 +139,9 @@ export class Reflector<T extends KubeObject> {
       this.state = 'backoff';
       if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
         await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
-      const turnMs = this.#turnMs();
-      if (turnMs > 0) await sleep(this.#clock, turnMs, signal);
+      // A watch that expires as it resumes has just waited for that delay.
+      const delayMs = hasReason(error, 'Expired') ? 0 : this.#reconnectDelayMs();
+      if (delayMs > 0) await sleep(this.#clock, delayMs, signal);
       throw error;
     } finally {
       this.state = 'backoff';
@@ -209,14 +211,18 @@ export class Reflector<T extends KubeObject> {
     // Add jitter, so that clients do not all reconnect at once. A watch that ends early suggests that its server
     // is gone, and with it the watches of many other clients.
     const isInterrupted = livedMs < timeoutSeconds * 1000 - healthyMs;
-    return (livedMs < healthyMs ? 500 : 0) + this.#random.next() * 500 + (isInterrupted ? this.#turnMs() : 0);
+    return (
+      (livedMs < healthyMs ? 500 : 0) +
+      this.#random.next() * 500 +
+      (isInterrupted ? this.#reconnectDelayMs() : 0)
+    );
   }
 
   /**
    * Returns how long an agent of a large cluster waits before it reconnects. All its watches wait equally long,
    * because the first one opens their connection. The first sixth of the period is left to the lease renewals.
    */
-  #turnMs(): number {
+  #reconnectDelayMs(): number {
     const { client } = this.#options;
     const spreadMs = client.spreadMs?.() ?? 0;
     if (spreadMs === 0) return 0;

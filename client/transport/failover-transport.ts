@@ -7,7 +7,7 @@
  */
 
 import { Readable } from 'node:stream';
-import { parseSpread, patienceOf, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
+import { parseSpread, spreadHeader, timeoutExtensionMs } from '../../api/kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
@@ -119,7 +119,7 @@ export class FailoverTransport implements Transport {
       ...this.#options,
       server,
       probeTimeout: this.#probeTimeout,
-      spreadMs: () => patienceOf(this.#servers.spreadMs),
+      spreadMs: () => timeoutExtensionMs(this.#servers.spreadMs),
       onUnresponsive: () => this.#servers.leave(server),
     });
     this.#links.set(server, link);

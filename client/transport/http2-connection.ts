@@ -23,13 +23,15 @@ import type { TransportHead, TransportStream } from './transport.ts';
 
 export type TlsOptions = Omit<ConnectOptions, 'agent' | 'headers'>;
 
+export type ReadType = 'watch' | 'page' | 'probe';
+
 interface Read {
   path: string;
   headers: Headers;
   signal: AbortSignal | undefined;
+  /** The timeout for the whole response, or for the headers of a watch. */
   deadlineMs: number;
-  /** The part of the response that must arrive within `deadlineMs`. */
-  deadlineFor: 'headers' | 'body';
+  type: ReadType;
 }
 
 /** Longer than the interval between bookmarks, and shorter than the time after which callers give up. */
@@ -47,8 +49,10 @@ export class Http2Connection {
   readonly #session: ClientHttp2Session;
   #phase: 'connecting' | 'negotiating' | 'open' = 'connecting';
   #failure: NodeJS.ErrnoException | undefined;
+  #isClosedByClient = false;
   #streams = 0;
-  #heardMs: number;
+  #pages = 0;
+  #lastDataMs: number;
 
   constructor(server: URL, tls: TlsOptions, clock: Clock) {
     const host = server.hostname.replace(/^\[|\]$/g, '');
@@ -56,7 +60,7 @@ export class Http2Connection {
     this.secureContext = tls.secureContext;
     this.#host = host;
     this.#clock = clock;
-    this.#heardMs = clock.monotonicMs();
+    this.#lastDataMs = clock.monotonicMs();
     this.#socket = connectTls({ ...connectOptions, ...address, ...tls, ALPNProtocols: ['h2'] });
     this.#socket.once('secureConnect', () => {
       this.#phase = 'negotiating';
@@ -79,8 +83,13 @@ export class Http2Connection {
     return !this.#session.closed && !this.#session.destroyed && !this.#socket.destroyed;
   }
 
-  /** Sends a GET request. Resolves to undefined if the server does not serve HTTP/2 to this client. */
-  async get({ path, headers, signal, deadlineMs, deadlineFor }: Read): Promise<TransportStream | undefined> {
+  /** Whether a small response could have to wait behind a large one. */
+  get isBusy(): boolean {
+    return this.#pages > 0;
+  }
+
+  /** Sends a GET request. Resolves to undefined if the request must use HTTP/1.1 instead. */
+  async get({ path, headers, signal, deadlineMs, type }: Read): Promise<TransportStream | undefined> {
     const stream = this.#session.request({
       ...(headers as OutgoingHttpHeaders),
       [constants.HTTP2_HEADER_PATH]: path,
@@ -91,18 +100,20 @@ export class Http2Connection {
     );
     signal?.addEventListener('abort', onAbort, { once: true });
     if (this.#streams++ === 0) this.#socket.ref();
+    if (type === 'page') this.#pages++;
     stream.once('close', () => {
+      if (type === 'page') this.#pages--;
       deadline.cancel();
       signal?.removeEventListener('abort', onAbort);
       if (--this.#streams > 0) return;
       // If every request failed, the connection may be dead.
-      if (stream.errored) this.destroy();
+      if (stream.errored) this.#socket.destroy();
       else this.#socket.unref();
     });
     try {
       const head = await headOf(stream);
-      if (deadlineFor === 'headers') deadline.cancel();
-      this.#heardMs = this.#clock.monotonicMs();
+      if (type === 'watch') deadline.cancel();
+      this.#lastDataMs = this.#clock.monotonicMs();
       return { ...head, chunks: this.#chunksOf(stream) };
     } catch (error) {
       if (!(error instanceof ApiError) && this.#isRefused) return undefined;
@@ -116,25 +127,32 @@ export class Http2Connection {
 
   /** Closes the connection once its open requests have finished. */
   close(): void {
+    this.#isClosedByClient = true;
     this.#session.close();
   }
 
   destroy(): void {
+    this.#isClosedByClient = true;
     this.#socket.destroy();
   }
 
   get #isRefused(): boolean {
-    return this.#phase === 'negotiating' || /NO_APPLICATION_PROTOCOL/.test(this.#failure?.code ?? '');
+    if (this.#isClosedByClient) return false;
+    // The HTTP/1.1 transport reports when an expired certificate expired.
+    return (
+      this.#phase === 'negotiating' ||
+      /NO_APPLICATION_PROTOCOL|CERT_HAS_EXPIRED/.test(this.#failure?.code ?? '')
+    );
   }
 
   async *#chunksOf(stream: ClientHttp2Stream): AsyncGenerator<Buffer> {
     try {
       for await (const chunk of stream) {
-        this.#heardMs = this.#clock.monotonicMs();
+        this.#lastDataMs = this.#clock.monotonicMs();
         yield chunk as Buffer;
       }
       // Node.js ends a stream normally when its connection closes.
-      if (stream.rstCode) throw new Error('the connection was closed');
+      if (stream.rstCode || this.#failure) throw new Error('the connection was closed');
     } catch (error) {
       throw this.#explain(error);
     }
@@ -142,7 +160,7 @@ export class Http2Connection {
 
   #giveUp(stream: ClientHttp2Stream, why: ApiError): void {
     stream.destroy(why);
-    if (this.#clock.monotonicMs() - this.#heardMs >= silentMs) this.destroy();
+    if (this.#clock.monotonicMs() - this.#lastDataMs >= silentMs) this.destroy();
   }
 
   #explain(error: unknown): ApiError {

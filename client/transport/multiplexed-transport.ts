@@ -8,13 +8,12 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import { readAll } from '../../lib/read-all.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { Connector } from '../access/connector.ts';
-import { Http2Connection, type TlsOptions } from './http2-connection.ts';
+import { Http2Connection, type ReadType, type TlsOptions } from './http2-connection.ts';
 import { defaultDeadlineMs, HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
 
 /** How long the client uses only HTTP/1.1 after a refusal. The server may have been upgraded by then. */
 const refusalMs = 60_000;
-const probePath = '/livez';
 
 /** The latest connection to each server. Clients with the same configuration send their probes over it. */
 const latestConnections = new WeakMap<ClusterConfig, Map<string, Http2Connection>>();
@@ -50,13 +49,14 @@ class MultiplexedTransport implements Transport {
   }
 
   request(request: TransportRequest): Promise<TransportAnswer> {
+    if (request.path === '/livez') return this.#probe(request);
     const isPage = request.method === 'GET' && /[?&]limit=/.test(request.path);
-    return isPage || request.path === probePath ? this.#buffered(request) : this.#http1.request(request);
+    return isPage ? this.#buffered(request, 'page') : this.#http1.request(request);
   }
 
   async stream(request: TransportRequest): Promise<TransportStream> {
     const isWatch = request.method === 'GET' && /[?&]watch=true/.test(request.path);
-    return (isWatch && (await this.#get(request, 'headers'))) || this.#http1.stream(request);
+    return (isWatch && (await this.#get(request, 'watch'))) || this.#http1.stream(request);
   }
 
   close(): void {
@@ -64,27 +64,31 @@ class MultiplexedTransport implements Transport {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  async #buffered(request: TransportRequest): Promise<TransportAnswer> {
-    const response = await this.#get(request, 'body');
+  /** Prefers an open connection, because a new one would add a TLS handshake to the load of a slow server. */
+  #probe(request: TransportRequest): Promise<TransportAnswer> {
+    const connection = this.#latest.get(this.#base.href);
+    if (!connection?.isUsable || connection.isBusy) return this.#http1.request(request);
+    // A broken connection does not show that the server is down.
+    return this.#buffered(request, 'probe').catch(() => this.#http1.request(request));
+  }
+
+  async #buffered(request: TransportRequest, type: ReadType): Promise<TransportAnswer> {
+    const response = await this.#get(request, type);
     if (!response) return this.#http1.request(request);
     return { status: response.status, headers: response.headers, body: await readAll(response.chunks) };
   }
 
   /** Resolves to undefined if the request must use HTTP/1.1. */
-  async #get(
-    request: TransportRequest,
-    deadlineFor: 'headers' | 'body',
-  ): Promise<TransportStream | undefined> {
+  async #get(request: TransportRequest, type: ReadType): Promise<TransportStream | undefined> {
     if (this.#clock.monotonicMs() < this.#refusedUntilMs) return undefined;
     const { agent: _, headers: identity, ...tls } = await this.#connector.options();
     const { signal, deadlineMs = this.#deadlineMs } = request;
     if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     const path = this.#base.pathname.replace(/\/$/, '') + request.path;
     const headers = { ...request.headers, ...identity };
-    // A probe that opened a connection would add a TLS handshake to the load of a slow server.
-    const connection = request.path === probePath ? this.#latest.get(this.#base.href) : this.#connection(tls);
+    const connection = type === 'probe' ? this.#latest.get(this.#base.href) : this.#connection(tls);
     if (!connection?.isUsable) return undefined;
-    const response = await connection.get({ path, headers, signal, deadlineMs, deadlineFor });
+    const response = await connection.get({ path, headers, signal, deadlineMs, type });
     if (!response) this.#refusedUntilMs = this.#clock.monotonicMs() + refusalMs;
     if (response?.status === 401) this.#connector.refused();
     return response;

@@ -50,7 +50,7 @@ export interface ServerLinkOptions extends HttpsTransportOptions {
 
 export class ServerLink {
   readonly #transport: Transport;
-  /** A separate connection for liveness probes, because all other connections may be busy. */
+  /** A separate transport for liveness probes, because all connections of the other one may be busy. */
   readonly #probeTransport: Transport;
   readonly #clock: Clock;
   readonly #probeTimeout: ProbeTimeout;

@@ -8,7 +8,7 @@
  * duration has passed without a renewal.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
-import { patienceOf } from '../../api/kinds/nodes/agent-spread.ts';
+import { timeoutExtensionMs } from '../../api/kinds/nodes/agent-spread.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import {
   announcerTimeoutSeconds,
@@ -109,7 +109,10 @@ export class NodeLease {
       // An attempt times out when the next one is due. In a large cluster, it must also outlast the queue of
       // TLS handshakes after a failover. Otherwise, the server would only complete abandoned handshakes.
       const isRetry = this.#lease === undefined;
-      const timeoutMs = Math.max(pauseMs, patienceOf(options.client.spreadMs?.()) / (isRetry ? 1 : 3));
+      const timeoutMs = Math.max(
+        pauseMs,
+        timeoutExtensionMs(options.client.spreadMs?.()) / (isRetry ? 1 : 3),
+      );
       const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
       return pauseMs;

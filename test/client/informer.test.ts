@@ -232,7 +232,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test("in a large cluster, asks for sparse bookmarks, and resumes together with the agent's others", async () => {
+  test("in a large cluster, asks for sparse bookmarks, and resumes together with the agent's other informers", async () => {
     const clock = new VirtualClock();
     const startsMs: number[] = [];
     const client: Client = {

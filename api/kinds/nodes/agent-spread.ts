@@ -5,23 +5,23 @@
  */
 export const spreadHeader = 'gantry-spread-ms';
 
-/** The period grows quickly up to `maxPatienceMs`, and then only as far as a server needs for the reconnects. */
+/** The period grows quickly up to `maxExtensionMs`, and then only as far as a server needs for the reconnects. */
 const msPerNode = { atFirst: 60, atLeast: 12 };
 const maxSpreadMs = 60_000;
-const maxPatienceMs = 30_000;
+const maxExtensionMs = 30_000;
 /** Up to this size, the jitter that every client applies is enough. */
 const smallClusterNodes = 100;
 
 /** Returns the header's value, or undefined if a cluster of this size needs none. */
 export function formatSpread(nodes: number): string | undefined {
   if (nodes <= smallClusterNodes) return undefined;
-  const spreadMs = Math.max(patienceOf(nodes * msPerNode.atFirst), nodes * msPerNode.atLeast);
+  const spreadMs = Math.max(timeoutExtensionMs(nodes * msPerNode.atFirst), nodes * msPerNode.atLeast);
   return String(Math.min(spreadMs, maxSpreadMs));
 }
 
 /** Returns the part of the period that lengthens an agent's timeouts, which must not outlast its lease. */
-export function patienceOf(spreadMs = 0): number {
-  return Math.min(spreadMs, maxPatienceMs);
+export function timeoutExtensionMs(spreadMs = 0): number {
+  return Math.min(spreadMs, maxExtensionMs);
 }
 
 /** Returns 0 for a missing or invalid header. */

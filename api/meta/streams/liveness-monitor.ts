@@ -25,7 +25,7 @@ export interface LivenessMonitorOptions {
 }
 
 /** A new request can shorten `quietMs`, so the next check follows it within this time. */
-const soonMs = 1_000;
+const shortCheckMs = 1_000;
 /**
  * If this process stalls, for example on a busy machine, a probe can time out while its response is waiting
  * to be read. After a stall, the monitor extends the timeout by this much so that it can read the response.
@@ -37,7 +37,7 @@ export class LivenessMonitor {
   #inFlight = 0;
   #lastContactMs = 0;
   #timer: Timer | undefined;
-  #isFarOff = false;
+  #hasLongTimer = false;
 
   constructor(options: LivenessMonitorOptions) {
     this.#options = options;
@@ -45,8 +45,8 @@ export class LivenessMonitor {
 
   begin(): void {
     if (this.#inFlight++ === 0) this.recordContact();
-    this.#cancelFarOffCheck();
-    this.#timer ??= this.#nextCheck(soonMs);
+    this.#cancelLongTimer();
+    this.#timer ??= this.#nextCheck(shortCheckMs);
   }
 
   recordContact(): void {
@@ -54,12 +54,12 @@ export class LivenessMonitor {
   }
 
   end(): void {
-    if (--this.#inFlight === 0) this.#cancelFarOffCheck();
+    if (--this.#inFlight === 0) this.#cancelLongTimer();
   }
 
   readonly #check = (): void => {
     const isDue = this.#inFlight > 0 && this.#quietLeftMs() <= 0;
-    this.#isFarOff = false;
+    this.#hasLongTimer = false;
     void (isDue ? this.#probe() : Promise.resolve()).then(() => {
       this.#timer = this.#inFlight > 0 ? this.#nextCheck(Number.POSITIVE_INFINITY) : undefined;
     });
@@ -67,14 +67,14 @@ export class LivenessMonitor {
 
   #nextCheck(withinMs: number): Timer {
     const leftMs = this.#quietLeftMs();
-    const delayMs = leftMs > 0 ? Math.min(leftMs, withinMs) : soonMs;
-    this.#isFarOff = delayMs > soonMs;
+    const delayMs = leftMs > 0 ? Math.min(leftMs, withinMs) : shortCheckMs;
+    this.#hasLongTimer = delayMs > shortCheckMs;
     return this.#options.clock.after(delayMs, this.#check);
   }
 
   /** An imminent check stays, so that a busy client does not set a timer for each request. */
-  #cancelFarOffCheck(): void {
-    if (!this.#isFarOff) return;
+  #cancelLongTimer(): void {
+    if (!this.#hasLongTimer) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }

@@ -77,6 +77,8 @@ export class Http2Reads {
     const session = performServerHandshake(socket, sessionOptions);
     this.#sockets.set(session, socket);
     socket.once('close', () => this.#sockets.delete(session));
+    // A closed session would wait for the client to close its side, which a frozen client never does.
+    socket.once('finish', disconnect);
     session.on('error', disconnect).setTimeout(this.#options.idleMs, () => session.close());
     session.on('stream', (stream, headers) => {
       const request = requestOf(stream, headers as ApiRequest['headers'], peer);

@@ -45,7 +45,7 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     'component-write': 200,
     event: 200,
     system: 400,
-    leader: 100,
+    leader: 400,
   };
 }
 
@@ -81,8 +81,9 @@ export class InFlightLimits {
 
   hasCapacity(lane: Lane, owner: string): boolean {
     const use = this.#lanes[lane];
-    // Heartbeats have no per-client limit, because one process may renew the leases of many nodes.
-    if (lane === 'system') return use.free > 0;
+    // Heartbeats and leader elections have no per-client limit, because one process may renew the leases of
+    // many nodes.
+    if (lane === 'system' || lane === 'leader') return use.free > 0;
     const held = use.of(owner);
     return held < use.free || (held < guaranteedSlots && use.free > -Math.floor(use.capacity * reserve));
   }

@@ -45,7 +45,8 @@ export function drained(
   { clock, readMs }: Pick<WriterOptions, 'clock' | 'readMs'>,
 ): Promise<void> {
   return new Promise((resolve) => {
-    const readTimeout = clock.after(readMs, () => response.destroy());
+    // Without an error, an HTTP/2 stream would seem to end normally.
+    const readTimeout = clock.after(readMs, () => response.destroy(new Error('the client stopped reading')));
     const done = (): void => {
       readTimeout.cancel();
       target.off('drain', done);

@@ -14,7 +14,7 @@ import { createAuthenticator } from '../../../api/server/access/authenticate.ts'
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { connect, type HttpClient } from '../../../client/http-client.ts';
 import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
-import { VirtualClock } from '../../../lib/clock.ts';
+import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { TestServer } from '../../api/server/test-server.ts';
 
 const host = '127.0.0.1';
@@ -70,8 +70,8 @@ async function relayTo(port: number) {
   };
 }
 
-async function start() {
-  const api = await TestServer.start({ authenticator: createAuthenticator({}) });
+async function start(clock = systemClock) {
+  const api = await TestServer.start({ clock, authenticator: createAuthenticator({}) });
   onTestFinished(() => api.close());
   const listener = await api.server.listen({ addresses: [host], port: 0, tls: { ...admin, clientCa: ca } });
   const server = `https://${host}:${listener.port}`;
@@ -175,6 +175,32 @@ it('a list times out on a silent connection', async () => {
   expect(await failure).toMatchObject({ reason: 'Timeout', message: `no response from ${host} in 30000 ms` });
 });
 
+it('a probe does not wait behind a list', async () => {
+  const { configOf, freeze } = await start();
+  const transport = multiplexed({ config: configOf() });
+  const get = (path: string) => transport.request({ method: 'GET', path, headers: {} });
+  await get('/api/v1/configmaps?limit=1');
+  freeze();
+  const stuck = get('/api/v1/configmaps?limit=1').catch((error) => error);
+  await new Promise(setImmediate);
+  expect((await get('/livez')).status).toBe(200);
+  transport.close();
+  expect(await stuck).toMatchObject({ reason: 'ServiceUnavailable' });
+});
+
+it('a response that the client stops reading ends with an error', async () => {
+  const serverClock = new VirtualClock();
+  const { server, create } = await start(serverClock);
+  await create('large', 'x'.repeat(900_000));
+  const session = connectHttp2(server, { ca, ...admin });
+  onTestFinished(() => session.destroy());
+  const request = session.request({ ':path': '/api/v1/namespaces/default/configmaps/large' });
+  await once(request, 'response');
+  const failed = once(request, 'error');
+  await serverClock.advance(61_000);
+  expect(String(await failed)).toContain('NGHTTP2_INTERNAL_ERROR');
+});
+
 it('revoking the certificate ends its watches', async () => {
   const { clientOf, listener } = await start();
   const next = await watch(clientOf());
@@ -182,12 +208,14 @@ it('revoking the certificate ends its watches', async () => {
   await expect(next()).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
 });
 
-it('a server that shuts down ends the watches without waiting for a timeout', async () => {
-  const { api, clientOf } = await start();
+it('a server that shuts down ends the watches without waiting for a timeout or a frozen client', async () => {
+  const { api, clientOf, freeze } = await start(new VirtualClock());
+  await list(clientOf());
+  freeze();
   const client = clientOf();
   const next = await watch(client);
-  await api.server.close();
-  expect(await next()).toBeUndefined();
+  const [last] = await Promise.all([next(), api.server.close()]);
+  expect(last).toBeUndefined();
   await expect(list(client)).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
 });
 

@@ -282,7 +282,7 @@ it('the audit of a large cache compares one page at a time, and reaches the last
   const list = vi.spyOn(store, 'list');
   await clock.advance(auditIntervalMs);
   expect(list).toHaveBeenCalledTimes(1);
-  while (cache.driftTotal === 0) await clock.advance(5000);
+  for (let step = 0; step < 100 && cache.driftTotal === 0; step++) await clock.advance(5000);
   expect(cache.driftTotal).toBe(1);
   await cache.stop();
 });
