@@ -147,7 +147,7 @@ export class LocalCluster {
     for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
       const line = readIfThere(`/proc/${pid}/cmdline`).replaceAll('\0', ' ');
       if (line.includes(this.#scratch) || line.includes(`${this.runDirectory}/`))
-        found.push(`process ${pid}: ${line.slice(0, 200)}`);
+        found.push(`process ${pid}: ${line}`);
     }
     return found;
   }
