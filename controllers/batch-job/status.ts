@@ -89,7 +89,8 @@ function conditionsOf(
     if (replicas + terminating === 0) set({ type: end.type, ...outcome });
   } else if (spec.suspend)
     set({ type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' });
-  else if (isConditionTrue(known, 'Suspended'))
+  // A short job can finish before the first status after it was resumed.
+  if (!spec.suspend && isConditionTrue(known, 'Suspended'))
     set({ type: 'Suspended', status: 'False', reason: 'JobResumed', message: 'Job resumed' });
   return known;
 }
