@@ -10,13 +10,13 @@ import { execa } from 'execa';
 import type { Clock } from '../../lib/clock.ts';
 import { outputTo } from '../../lib/output-to.ts';
 import { pollPause } from '../../lib/poll-pause.ts';
-import { type Installation, runtimeFlags } from '../component.ts';
+import type { Installation } from '../component.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
 import { stopComponents } from '../stop-components.ts';
 import { readComponents } from '../supervisor.ts';
 import { installationOf } from './machine-components.ts';
 import { defaultDirectories, type MachineHome, readMachine } from './machine-home.ts';
-import { unitFile, unitName, unitText } from './systemd-unit.ts';
+import { supervisorArguments, unitFile, unitName, unitText } from './systemd-unit.ts';
 
 const pollMs = 10;
 
@@ -98,13 +98,7 @@ export async function removeUnit(): Promise<void> {
 async function startInBackground(home: MachineHome, { installation, clock }: StartSetting): Promise<void> {
   const { node, dist } = installation;
   const log = openSync(join(home.logs, 'supervisor.log'), 'a');
-  const args = [
-    ...runtimeFlags.supervisor,
-    join(dist, 'cluster/machines/main.js'),
-    home.config,
-    home.data,
-    home.run,
-  ];
+  const args = supervisorArguments(home, dist);
   const child = execa(node, args, { detached: true, reject: false, stdio: outputTo(log), cwd: '/' });
   child.unref();
   const isStarting = async (): Promise<boolean> =>

@@ -9,12 +9,17 @@ import type { MachineDirectories } from './machine-home.ts';
 export const unitName = 'gantry.service';
 export const unitFile = `/etc/systemd/system/${unitName}`;
 
+/** Returns the arguments with which Node.js runs the supervisor. */
+export function supervisorArguments({ config, data, run }: MachineDirectories, dist: string): string[] {
+  return [...runtimeFlags.supervisor, join(dist, 'cluster/machines/main.js'), config, data, run];
+}
+
 /**
  * Returns the unit file's contents. With `KillMode=process`, systemd signals only the supervisor, so stopping
  * the unit stops the components but not the containers.
  */
-export function unitText({ config, data, run }: MachineDirectories, { node, dist }: Installation): string {
-  const words = [node, ...runtimeFlags.supervisor, join(dist, 'cluster/machines/main.js'), config, data, run];
+export function unitText(directories: MachineDirectories, { node, dist }: Installation): string {
+  const words = [node, ...supervisorArguments(directories, dist)];
   return `[Unit]
 Description=Gantry on this machine
 Wants=network-online.target

@@ -19,7 +19,7 @@ export function formatSpread(nodes: number): string | undefined {
   return String(Math.min(spreadMs, maxSpreadMs));
 }
 
-/** Returns the part of the period that lengthens an agent's timeouts, which must not outlast its lease. */
+/** Returns the part of the period that lengthens an agent's timeouts. */
 export function timeoutExtensionMs(spreadMs = 0): number {
   return Math.min(spreadMs, maxExtensionMs);
 }
