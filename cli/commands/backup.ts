@@ -2,16 +2,15 @@
  * `gantry backup` writes the contents of the cluster's store to a file, and `gantry restore` restores from
  * that file. Both go through the API server and work while the cluster is running.
  */
-import { createWriteStream } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { shortHash } from '../../api/kinds/alerts/receiver.ts';
 import { readBackup } from '../../api/meta/backup-file.ts';
 import { encryptionKeyIdOf } from '../../api/meta/encryption-header.ts';
 import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -80,7 +79,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
   const { client } = await session();
   const draft = `${file}.${process.pid}.tmp`;
   try {
-    await pipeline(client.stream('/backup', signal), createWriteStream(draft, { mode: 0o600, flush: true }));
+    await pipeToFile(client.stream('/backup', signal), draft, { mode: 0o600, flush: true });
     signal.throwIfAborted();
     const { entries } = await readBackup(await readFile(draft));
     await rename(draft, file);

@@ -2,14 +2,14 @@
  * `gantry image …`: manages the container images on the nodes. Several node agents may share one image
  * directory, as they do in a local cluster. Each operation is then sent to only one of those agents.
  */
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
@@ -130,7 +130,7 @@ export const saveImage: CommandFunction<NodeOptions & { output?: string; format:
     try {
       const answer = await session.requestNode(nodes[0]!, { method: 'GET', path });
       // Delete the partial archive if the download fails.
-      await pipeline(answer, createWriteStream(output)).catch(async (error: unknown) => {
+      await pipeToFile(answer, output).catch(async (error: unknown) => {
         await rm(output, { force: true });
         throw error;
       });

@@ -1,12 +1,11 @@
 /** Downloads a URL, or copies a file from elsewhere in the container, to a destination path atomically. */
-import { createWriteStream } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { PassThrough, type Transform } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { createBrotliDecompress, createUnzip } from 'node:zlib';
 import { messageOf } from '../../lib/errors.ts';
 import { sendOutbound } from '../../lib/outbound/request.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 
 const maxRedirects = 20;
 const redirectStatuses = [301, 302, 303, 307, 308];
@@ -23,7 +22,7 @@ export async function download(from: string, to: string, own = ''): Promise<void
     if (from.startsWith('/')) await copyFile(from, draft);
     else {
       const response = await get(from);
-      await pipeline(response, decoderOf(response), createWriteStream(draft));
+      await pipeToFile(response, draft, { through: decoderOf(response) });
     }
     await rename(draft, to);
   } catch (error) {

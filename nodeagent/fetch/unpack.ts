@@ -1,11 +1,10 @@
 /**
  * Extracts downloaded archives, recognized by their file extension. No entry can escape the target directory.
  */
-import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { messageOf } from '../../lib/errors.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { decompressedBytes } from '../images/compression.ts';
 
 const tar = /\.(tar|tar\.gz|tgz|tar\.bz2|tbz2|tar\.xz|txz)$/i;
@@ -42,5 +41,5 @@ export async function unpack(
 
 async function unpackFile(path: string, to: string): Promise<void> {
   await rm(to, { force: true });
-  await pipeline(decompressedBytes(path), createWriteStream(to, { flags: 'wx' }));
+  await pipeToFile(decompressedBytes(path), to, { flags: 'wx' });
 }

@@ -11,12 +11,11 @@
  * result or `{"error": <Status>}`.
  */
 import { randomUUID } from 'node:crypto';
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { asApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import {
@@ -27,6 +26,7 @@ import {
   sendAll,
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { exportImage } from './archives/image-export.ts';
 import { type LoadOptions, loadImage } from './archives/image-load.ts';
 import { writeStoreFile } from './atomic-file.ts';
@@ -132,7 +132,7 @@ export class ImageRequests {
     const archive = join(uploads, `${randomUUID()}.tar`);
     await mkdir(uploads, { recursive: true, mode: 0o755 });
     try {
-      await pipeline(request, counted(request, options), createWriteStream(archive, { mode: 0o600 }));
+      await pipeToFile(request, archive, { through: counted(request, options), mode: 0o600 });
       const items = await loadImage(directory, archive, options);
       onChange();
       return items;

@@ -2,10 +2,9 @@
  * Unpacks an image from its blobs: validates the layers, applies them in order and publishes the result
  * atomically with a rename.
  */
-import { createWriteStream } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { runStartCommand } from '../start-command.ts';
 import { type Layer, restoreBase, saveBase, sharedLayerCount, type UnpackTarget } from './base-cache.ts';
 import { compressionOf, decompressedBytes } from './compression.ts';
@@ -120,7 +119,7 @@ async function readableLayers(
     if (compression === undefined) return { ...layer, mediaType };
     if (compression === 'gzip') return { ...layer, mediaType: `${mediaType}+gzip` };
     const file = join(scratch, `plain-${index}`);
-    await pipeline(decompressedBytes(blob), createWriteStream(file, { mode: 0o600 }));
+    await pipeToFile(decompressedBytes(blob), file, { mode: 0o600 });
     // The manifest given to umoci must list the decompressed file by its digest. The image configuration
     // already has that digest (the layer's diff ID), so there is no need to hash the file here.
     files.set(diffId, file);

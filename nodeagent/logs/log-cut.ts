@@ -3,9 +3,9 @@
  * container can write far more than the size limit before its file is rotated. Only files that are no longer
  * written to are shrunk: rotated files, and the logs of stopped containers.
  */
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat, utimes } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 
 const newline = 0x0a;
 const blockBytes = 64 * 1024;
@@ -21,7 +21,7 @@ export async function trimToTail(path: string, maxBytes: number): Promise<void> 
   const part = `${path}.part`;
   try {
     const start = await nextEntry(path, before.size - maxBytes);
-    await pipeline(createReadStream(path, { start }), createWriteStream(part, { mode: before.mode }));
+    await pipeToFile(createReadStream(path, { start }), part, { mode: before.mode });
     await utimes(part, before.atime, before.mtime);
     await rename(part, path);
   } finally {

@@ -3,13 +3,12 @@
  * loaded onto the nodes, or from its registry. The cache holds the first two under names with their digest, so
  * that builds for other clusters and namespaces never pick them up.
  */
-import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { repositoryOf } from '../../api/kinds/images/registry-names.ts';
 import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { requestNode } from '../../client/transport/node-request.ts';
+import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { buildah, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
 import { findOnNodes, findStored, type NodeImage } from './cluster-images.ts';
 import type { BaseImage } from './dockerfile.ts';
@@ -96,10 +95,7 @@ function pullFromNode(request: BaseRequest, { node, digest }: NodeImage): Promis
     const archive = join(directory, 'image.tar');
     // The agent finds the image by its digest, and gives it this name in the archive.
     const path = `/images/archive?reference=localhost/loaded/${digest.slice(-32)}@${digest}`;
-    await pipeline(
-      await requestNode(config, node, { method: 'GET', path, signal }),
-      createWriteStream(archive),
-    );
+    await pipeToFile(await requestNode(config, node, { method: 'GET', path, signal }), archive);
     const failure = `cannot copy a base image from node ${node.metadata.name}`;
     return buildah(request, { args: ['pull', '--quiet', `oci-archive:${archive}`], failure });
   });

@@ -1,10 +1,9 @@
 /** Decompresses image archives, using at most half of the free disk space. */
-import { createWriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
+import { pipeToFile } from '../../../lib/pipe-to-file.ts';
 import { compressionOf, decompressedBytes } from '../compression.ts';
 import { freeBytes } from '../disk-space.ts';
 
@@ -29,7 +28,7 @@ export async function decompressArchive(archive: string, path: string): Promise<
     }
   };
   try {
-    await pipeline(decompressedBytes(archive), bounded, createWriteStream(path, { mode: 0o600 }));
+    await pipeToFile(decompressedBytes(archive), path, { through: bounded, mode: 0o600 });
   } catch (error) {
     if (error instanceof ApiError) throw error;
     throw new ApiError('BadRequest', 'the image archive is corrupt and cannot be decompressed', {}, error);
