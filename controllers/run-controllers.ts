@@ -39,6 +39,8 @@ import { deploymentController } from './deployment/reconcile.ts';
 import { disruptionController } from './disruption/reconcile.ts';
 import type { ControllerFilter } from './enabled-controllers.ts';
 import { endpointsController, jobEndpointsController } from './endpoints/reconcile.ts';
+import { type ConnectMember, MemberPool } from './fleet/members/pool.ts';
+import { memberClusterController } from './fleet/members/reconcile.ts';
 import { CollectedKinds } from './garbage-collector/collected-kinds.ts';
 import { CustomKindCollector } from './garbage-collector/custom-kinds.ts';
 import { garbageCollectors } from './garbage-collector/garbage-collector.ts';
@@ -113,6 +115,7 @@ const controllers = (
     openStream,
   }: Settings = {},
   calls?: ProviderCalls,
+  members: MemberPool = new MemberPool(),
 ): ControllerDefinition[] => [
   jobController(),
   cronJobController,
@@ -128,6 +131,7 @@ const controllers = (
   artifactCleanupController,
   cronWorkflowController,
   backfillController,
+  memberClusterController(members),
   queueController,
   queueForecastController,
   reservationController,
@@ -234,6 +238,8 @@ export interface RunOptions {
   machineProviders?: string | undefined;
   /** Opens exec streams for the hooks of volume backups. If unset, hooks fail. */
   openStream?: OpenStream;
+  /** Creates the clients for member clusters. By default, they connect over TLS. */
+  connectMember?: ConnectMember;
 }
 
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
@@ -246,13 +252,17 @@ export async function runControllers(options: RunOptions): Promise<void> {
   const kinds = new CollectedKinds();
   const customKinds = new CustomKindCollector(kinds, common);
   const collectors = [...garbageCollectors(builtinResources, kinds), customKinds.controller()];
+  const members = new MemberPool(options.connectMember);
   const wanted = [
-    ...controllers(options, new ProviderCalls({ directory, signal })).filter(({ name }) => isChosen(name)),
+    ...controllers(options, new ProviderCalls({ directory, signal }), members).filter(({ name }) =>
+      isChosen(name),
+    ),
     ...(isChosen(garbageCollectorName) ? collectors : []),
   ];
   await addControllers(runtime, wanted, { clock, signal });
   await (signal.aborted ? runtime.stop({ graceMs: 0 }) : runWithNodes(runtime, options));
   await customKinds.stop();
+  await members.stop();
 }
 
 async function runWithNodes(runtime: ControllerRuntime, options: RunOptions): Promise<void> {

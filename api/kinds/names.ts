@@ -95,6 +95,11 @@ export const names = {
   },
   Reservation: deriveNames('Reservation', { ...gantry, shortNames: ['rsv'] }),
   Probe: deriveNames('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  MemberCluster: deriveNames('MemberCluster', {
+    ...gantryOnly,
+    shortNames: ['member', 'members'],
+    namespaced: false,
+  }),
   BackupTarget: deriveNames('BackupTarget', { ...gantryOnly, namespaced: false }),
   VolumeBackup: deriveNames('VolumeBackup', gantryOnly),
   VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),

@@ -24,6 +24,7 @@ import { apiServiceKind } from './custom/api-service.ts';
 import { customResourceDefinitionKind } from './custom/custom-resource-definition.ts';
 import { type AnyKind, anyKind } from './define-kind.ts';
 import { podDisruptionBudgetKind } from './disruptions/pod-disruption-budget.ts';
+import { memberClusterKind } from './fleet/member-cluster.ts';
 import { tcpRouteKind, tlsRouteKind } from './gateways/connection-routes.ts';
 import { gatewayKind } from './gateways/gateway.ts';
 import { gatewayClassKind } from './gateways/gateway-class.ts';
@@ -106,6 +107,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(nodePoolKind),
   anyKind(reservationKind),
   anyKind(probeKind),
+  anyKind(memberClusterKind),
   anyKind(backupTargetKind),
   anyKind(volumeBackupKind),
   anyKind(volumeBackupScheduleKind),

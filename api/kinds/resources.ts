@@ -59,6 +59,8 @@ export const Upload = resource<import('./storage/upload.ts').Upload>(names.Uploa
 export type Upload = import('./storage/upload.ts').Upload;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
+export const MemberCluster = resource<import('./fleet/member-cluster.ts').MemberCluster>(names.MemberCluster);
+export type MemberCluster = import('./fleet/member-cluster.ts').MemberCluster;
 export const BackupTarget = resource<import('./backups/backup-target.ts').BackupTarget>(names.BackupTarget);
 export type BackupTarget = import('./backups/backup-target.ts').BackupTarget;
 export const VolumeBackup = resource<import('./backups/volume-backup.ts').VolumeBackup>(names.VolumeBackup);
@@ -283,6 +285,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   Job,
   Reservation,
   Probe,
+  MemberCluster,
   BackupTarget,
   VolumeBackup,
   VolumeBackupSchedule,

@@ -5,10 +5,12 @@
  */
 
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
+import { clustersPath } from '../kinds/fleet/member-state.ts';
 import { registryRoot } from '../kinds/images/registry-names.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { dashboardPath, proxyToDashboard } from './aggregation/dashboard-proxy.ts';
+import { handleMemberRequest, memberPermission } from './aggregation/member-proxy.ts';
 import { handleBackup, handleRestore } from './backup/backup-endpoints.ts';
 import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/secret-key-endpoints.ts';
 import type { Backend } from './call.ts';
@@ -151,6 +153,12 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
     isLongRunning: true,
     permission: registryPermission,
     handle: ({ backend }, authenticated) => handleRegistry(backend, authenticated),
+  },
+  {
+    paths: [clustersPath, `${clustersPath}/*`],
+    isLongRunning: true,
+    permission: memberPermission,
+    handle: ({ backend }, authenticated) => handleMemberRequest(backend, authenticated),
   },
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
   readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),

@@ -35,7 +35,7 @@ const orders: Record<string, readonly string[]> = {
     'certificates gateways jobs quotas',
     'autoscaling services snapshots stored-only',
     'images pods protobuf scheduling storage',
-    'admission probes tasks',
+    'admission fleet probes tasks',
     'access alerts bucket control-plane custom history nodes',
     'define-kind shapes',
     'names',

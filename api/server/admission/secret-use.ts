@@ -11,7 +11,14 @@ import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
 import { nginxPrefix } from '../../kinds/networking/nginx/annotation-reader.ts';
-import type { BackupTarget, Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';
+import type {
+  BackupTarget,
+  Gateway,
+  Ingress,
+  MemberCluster,
+  NodePool,
+  Probe,
+} from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
@@ -122,10 +129,15 @@ const ofBackupTarget: Finder = (object) => {
   return [{ name, url: s3?.url, field: 'spec.secretName' }];
 };
 
+const ofMemberCluster: Finder = (object) => [
+  { name: (object as MemberCluster).spec.secretName, field: 'spec.secretName' },
+];
+
 const finders = new Map<string, Finder>([
   [kindId(names.Probe), ofSpec],
   [kindId(names.VolumeBackupSchedule), ofSpec],
   [kindId(names.BackupTarget), ofBackupTarget],
+  [kindId(names.MemberCluster), ofMemberCluster],
   [kindId(names.Job), ofJobs],
   [kindId(names.CronJob), ofSchedule],
   [kindId(names.CronWorkflow), ofSchedule],

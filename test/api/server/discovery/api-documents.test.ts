@@ -105,6 +105,8 @@ describe('legacy discovery', () => {
       'reservations/status',
       'probes',
       'probes/status',
+      'memberclusters',
+      'memberclusters/status',
       'backuptargets',
       'backuptargets/status',
       'volumebackups',

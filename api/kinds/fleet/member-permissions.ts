@@ -1,0 +1,29 @@
+/** The permissions that a hub needs in a member cluster. `gantry member add` grants exactly these. */
+import type { PolicyRule } from '../access/policy-rule.ts';
+import { systemNamespace } from '../names.ts';
+
+const read = ['get', 'list', 'watch'];
+const write = ['create', 'update', 'patch', 'delete'];
+
+/** The namespaced resources that users may read through the hub, by API group. */
+export const readableResources: ReadonlyMap<string, string[]> = new Map([
+  ['', ['events', 'persistentvolumeclaims', 'pods', 'pods/log', 'services']],
+  ['apps', ['daemonsets', 'deployments', 'replicasets', 'statefulsets']],
+  ['batch', ['cronjobs', 'jobs']],
+  ['gantry.dev', ['cronjobs', 'jobs', 'tasks', 'tasks/log']],
+]);
+
+/** The hub identifies the member, and computes its free capacity from all nodes and pods. */
+export const hubClusterRules: PolicyRule[] = [
+  { verbs: ['get'], apiGroups: [''], resources: ['namespaces'], resourceNames: [systemNamespace] },
+  { verbs: read, apiGroups: [''], resources: ['nodes', 'pods'] },
+  { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks'] },
+];
+
+/** The rules for each namespace that may use the member. */
+export const hubNamespaceRules: PolicyRule[] = [
+  ...Array.from(readableResources, ([group, resources]) => ({ verbs: read, apiGroups: [group], resources })),
+  { verbs: write, apiGroups: ['batch', 'gantry.dev'], resources: ['jobs'] },
+  // The hub sends a job only to a member that has the objects to which the job refers.
+  { verbs: ['get'], apiGroups: [''], resources: ['configmaps', 'secrets', 'serviceaccounts'] },
+];
