@@ -297,7 +297,7 @@ export interface Client {
   /**
    * Sends a GET request for any API server `path` and yields the response body as it arrives. Use it for long
    * responses, such as logs and watches. `accept` sets the Accept header, for example to request the Table
-   * format.
+   * format. An object in its place sets any request headers.
    */
-  stream(path: string, signal?: AbortSignal, accept?: string): AsyncIterable<Buffer>;
+  stream(path: string, signal?: AbortSignal, accept?: string | Record<string, string>): AsyncIterable<Buffer>;
 }

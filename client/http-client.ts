@@ -210,9 +210,14 @@ export class HttpClient implements Client {
     return this.#call(path, options);
   }
 
-  async *stream(path: string, signal?: AbortSignal, accept = '*/*'): AsyncGenerator<Buffer> {
+  async *stream(
+    path: string,
+    signal?: AbortSignal,
+    accept: string | Record<string, string> = {},
+  ): AsyncGenerator<Buffer> {
     if (signal?.aborted) return;
-    const headers = { accept, 'user-agent': this.#userAgent };
+    const given = typeof accept === 'string' ? { accept } : accept;
+    const headers = { accept: '*/*', ...given, 'user-agent': this.#userAgent };
     try {
       const answer = await this.#transport.stream({
         method: 'GET',

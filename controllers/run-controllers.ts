@@ -66,6 +66,7 @@ import { preemptionGraceController } from './preemption-grace/reconcile.ts';
 import { probeController } from './probe/reconcile.ts';
 import { queueForecastController } from './queue/forecast/reconcile.ts';
 import { queueController } from './queue/reconcile.ts';
+import { releaseController } from './release/reconcile.ts';
 import { replicaSetController, replicationControllerController } from './replica-set/reconcile.ts';
 import { reservationController } from './reservation/reconcile.ts';
 import { type RootCertificates, rootCertificatesController } from './root-certificates/root-certificates.ts';
@@ -142,6 +143,7 @@ const controllers = (
   gatewayController(),
   certificatesController(certificates),
   canaryTrafficController,
+  releaseController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
   namespaceController,
   disruptionController,
   serviceAccountController,

@@ -116,7 +116,8 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'rollout promote',
     arguments: '[type-or-name...]',
-    summary: 'promote canaries, so that the update continues to the remaining tasks',
+    summary: 'promote canaries, or end the current pause of a staged release',
+    flags: [{ flags: '--full', description: 'skip all remaining steps and gates of a staged release' }],
     examples: '  gantry rollout promote job/web',
     load: async () => (await import('./rollout.ts')).rolloutPromote,
   },

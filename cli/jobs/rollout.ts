@@ -5,12 +5,12 @@
 
 import { Deployment, type Resource } from '../../api/kinds/resources.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
-import type { ObjectKey } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
   hasRollout,
   isJob,
+  promoteDeployment,
   promoteJob,
   promotionMessage,
   restartWorkload,
@@ -74,21 +74,23 @@ async function setPaused(context: CommandContext, args: string[], paused: boolea
   });
 }
 
-export const rolloutPromote: CommandFunction = async (context, args) => {
+export const rolloutPromote: CommandFunction<{ full?: boolean }> = async (context, args, { full }) => {
   const session = await context.session();
-  const jobs = await jobsNamed(args, session);
-  return eachReported(context, jobs, async (key) => {
-    context.io.out(`${promotionMessage(await promoteJob(session.client, key))}\n`);
+  const objects = await namedObjects(args, session);
+  const other = objects.find((located) => !isJob(located) && located.resource.kind !== Deployment.kind);
+  if (other)
+    throw new UsageError(
+      `${other.resource.plural} do not support canaries; specify a job or a Deployment, such as job/web`,
+    );
+  const scope = full ? 'full' : 'step';
+  return eachReported(context, objects, async (located) => {
+    const { resource, key } = located;
+    const message = isJob(located)
+      ? promotionMessage(await promoteJob(session.client, key, scope))
+      : promotionMessage(await promoteDeployment(session.client, key, scope), shownName(resource, key.name));
+    context.io.out(`${message}\n`);
   });
 };
-
-async function jobsNamed(args: readonly string[], session: Session): Promise<ObjectKey[]> {
-  const objects = await namedObjects(args, session);
-  const other = objects.find((located) => !isJob(located));
-  if (other)
-    throw new UsageError(`${other.resource.plural} do not support canaries; specify a job, such as job/web`);
-  return objects.map(({ key }) => key);
-}
 
 /**
  * Resolves the arguments to objects. Each object must be a Job, or a Kubernetes workload with rolling

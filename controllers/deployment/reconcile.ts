@@ -47,10 +47,12 @@ import {
   isRescaled,
   type ReplicaSets,
   rollForward,
+  rollToStage,
   type Sizes,
   scale,
   sizeAnnotations,
 } from './sizes.ts';
+import { releaseCondition, rolledBack, type Stage, stageOf } from './staged-release.ts';
 import { deadlineMs, deploymentStatus, isComplete, withCreatedReplicaSet } from './status.ts';
 
 const hasTerminated: Predicate<Task> = ({ type, object }) =>
@@ -64,11 +66,16 @@ const recreatingDeployment: KeyMapping<Task> = (task, caches) => {
   return deployment?.spec.strategy.type === 'Recreate' ? [keyOf(deployment)] : [];
 };
 
+const affectsRollout: Predicate<Job> = (change) =>
+  [change.object, ...(change.type === 'updated' ? [change.old] : [])].some(
+    ({ spec, status }) => spec.queue !== undefined || spec.update.release || status.release,
+  );
+
 export function deploymentController(): ControllerDefinition {
   const limiter = new ProgressLimiter();
   return controller(Deployment)
     .owns(ReplicaSet)
-    .owns(Job, ({ object }) => object.spec.queue !== undefined)
+    .owns(Job, affectsRollout)
     .watches(ReplicaSet, adoptersOf(Deployment))
     .index(ReplicaSet, ownerlessIndex, ownerlessIn)
     .index(Deployment, selectorIndex, workloadSelectorKeys)
@@ -94,11 +101,20 @@ async function reconcileDeployment(
   const current = currentReplicaSet(deployment, byAge);
   const sets = { current, old: byAge.filter((set) => set !== current) };
   if (current && (await updateRevision(deployment, { current, old: sets.old }, context))) return undefined;
-  const step = nextStep(deployment, { sets, byAge }, context);
-  const refusal = step === 'create' ? await createReplicaSet(deployment, sets, context) : undefined;
+  const [job] = cache(Job).ownedBy(deployment);
+  const stage = stageOf(deployment, sets, job);
+  const step = nextStep(deployment, { sets, byAge, stage }, context);
+  const refusal =
+    step === 'create'
+      ? await createReplicaSet(deployment, { ...sets, isEmpty: stage !== undefined }, context)
+      : undefined;
   // After a write, its watch event triggers another reconcile, which reports the result.
   if (step === 'create' ? !refusal : await resize(deployment, step, context)) return undefined;
-  let status = deploymentStatus(deployment, sets, clock.now());
+  let status = deploymentStatus(
+    deployment,
+    { ...sets, release: releaseCondition(deployment, stage, job) },
+    clock.now(),
+  );
   if (refusal) {
     const { conditions: before } = deployment.status;
     status = withReplicaFailure(status, { before, message: refusal.message, nowMs: clock.now() });
@@ -112,7 +128,9 @@ async function reconcileDeployment(
     await ignoringChanges(() => client.updateStatus(Deployment, statusBody(deployment, status)));
   }
   if (refusal) throw refusal;
-  if (isAtRest)
+  if (stage?.release?.phase === 'RollingBack')
+    return ignoringChanges(() => client.update(Deployment, rolledBack(deployment, stage)));
+  if (isAtRest && !stage)
     for (const { metadata } of expiredReplicaSets(deployment, sets.old)) {
       const preconditions = { resourceVersion: metadata.resourceVersion ?? '' };
       await ignoringChanges(() => client.delete(ReplicaSet, metadata, { preconditions }));
@@ -124,18 +142,20 @@ async function reconcileDeployment(
 /** Returns the ReplicaSets to resize, or 'create' if the current ReplicaSet is to be created. */
 function nextStep(
   deployment: Deployment,
-  { sets, byAge }: { sets: ReplicaSets; byAge: readonly ReplicaSet[] },
+  { sets, byAge, stage }: { sets: ReplicaSets; byAge: readonly ReplicaSet[]; stage: Stage | undefined },
   context: ReconcileContext,
 ): Sizes | 'create' {
   const { paused, strategy, replicas } = deployment.spec;
   const { current, old } = sets;
+  const [job] = context.cache(Job).ownedBy(deployment);
+  const admitted = job ? admittedTasks(job) : replicas;
+  // A paused Deployment completes the step that it has begun, but does not begin a release.
+  if (stage && current && (!paused || current.spec.replicas > 0))
+    return rollToStage(deployment, sets, { ...stage, admitted });
+  if (stage && !paused) return 'create';
   if (paused || isRescaled(deployment, sets)) return scale(deployment, sets, byAge);
-  if (strategy.type === 'RollingUpdate') {
-    const [job] = context.cache(Job).ownedBy(deployment);
-    return current
-      ? rollForward(deployment, { current, old }, job ? admittedTasks(job) : replicas)
-      : 'create';
-  }
+  if (strategy.type === 'RollingUpdate')
+    return current ? rollForward(deployment, { current, old }, admitted) : 'create';
   const active = old.filter(({ spec }) => spec.replicas > 0);
   if (active.length > 0) return active.map((set) => [set, 0]);
   if (old.some((set) => mayHavePods(set, context))) return [];
@@ -169,11 +189,11 @@ async function updateRevision(
 /** Creates the ReplicaSet for the Deployment's template. Returns the error if the API server refuses it. */
 async function createReplicaSet(
   deployment: Deployment,
-  sets: ReplicaSets,
+  { isEmpty, ...sets }: ReplicaSets & { isEmpty: boolean },
   context: ReconcileContext,
 ): Promise<ApiError | undefined> {
   const { client, events } = context;
-  const replicas = grownSize(deployment, sets);
+  const replicas = isEmpty ? 0 : grownSize(deployment, sets);
   const draft = newReplicaSet(deployment, sets.old, replicas);
   const { namespace, name = '' } = draft.metadata;
   try {

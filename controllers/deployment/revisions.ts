@@ -47,7 +47,7 @@ export function currentReplicaSet({ spec }: Deployment, sets: readonly ReplicaSe
   return oldestFirst(sets.filter((set) => sameJson(withoutHash(set.spec.template), wanted)))[0];
 }
 
-function withoutHash(template: Deployment['spec']['template']): unknown {
+export function withoutHash(template: Deployment['spec']['template']): Deployment['spec']['template'] {
   const { [podHashLabel]: _hash, ...labels } = template.metadata.labels ?? {};
   return { ...template, metadata: { ...template.metadata, labels } };
 }

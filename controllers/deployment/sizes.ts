@@ -153,3 +153,35 @@ export function rollForward(
     return size - removed === sizeOf(set) ? [] : [[set, size - removed]];
   });
 }
+
+/**
+ * Moves toward `replicas` pods in the current ReplicaSet and the rest in the stable one, within maxSurge and
+ * maxUnavailable. The result includes the unchanged sizes, so that their annotations follow a scaled Deployment.
+ */
+export function rollToStage(
+  deployment: Deployment,
+  sets: ReplicaSets,
+  { stable, replicas, admitted }: { stable: ReplicaSet; replicas: number; admitted: number },
+): Sizes {
+  const total = deployment.spec.replicas;
+  const targets = new Map([
+    [sets.current, replicas],
+    [stable, total - replicas],
+  ]);
+  const all = allOf(sets).reverse();
+  let free =
+    total + limitsOf(deployment).surge - sumOf(all, (set) => Math.max(sizeOf(set), set.status.replicas));
+  let spare = sumOf(all, availableIn) - fewestAvailable(deployment, admitted);
+  return all.flatMap((set): Sizes => {
+    const target = targets.get(set) ?? 0;
+    if (target === 0 && !isActive(set)) return [];
+    if (target >= sizeOf(set)) {
+      const added = Math.min(target - sizeOf(set), Math.max(0, free));
+      free -= added;
+      return [[set, sizeOf(set) + added]];
+    }
+    const size = Math.max(target, availableIn(set) - Math.max(0, spare));
+    spare -= Math.max(0, availableIn(set) - size);
+    return [[set, size]];
+  });
+}

@@ -1,4 +1,6 @@
 /** Computes the status of a Deployment from its ReplicaSets, with the conditions of Kubernetes. Pure functions. */
+
+import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { Deployment } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -12,13 +14,33 @@ const type = 'Progressing';
 const completeReason = 'NewReplicaSetAvailable';
 const timedOutReason = 'ProgressDeadlineExceeded';
 const pausedReason = 'DeploymentPaused';
+const stagedReason = 'ReleaseInProgress';
 /** As in Kubernetes, this value of progressDeadlineSeconds turns the Progressing condition off. */
 const noDeadline = 2 ** 31 - 1;
 
-export function deploymentStatus(deployment: Deployment, sets: ReplicaSets, nowMs: number): Status {
+interface Rollout extends ReplicaSets {
+  /** The condition that reports a staged release or its rollback. */
+  release?: NewCondition | undefined;
+}
+
+/** The deadline of a staged release applies to each step, and the release controller enforces it. */
+const staged: NewCondition = {
+  type,
+  status: 'True',
+  reason: stagedReason,
+  message: 'A staged release is in progress.',
+};
+
+export function deploymentStatus(
+  deployment: Deployment,
+  { release, ...sets }: Rollout,
+  nowMs: number,
+): Status {
   const { metadata, status: before } = deployment;
   const counts = countsOf(sets);
-  let conditions = before.conditions ?? [];
+  let conditions = (before.conditions ?? []).filter(
+    (known) => known.type === release?.type || ![releasingCondition, 'Reverted'].includes(known.type),
+  );
   const set = (condition: NewCondition, isProgress = false): void => {
     const known = conditionOf(conditions, condition.type);
     const isSame = known?.status === condition.status && known.reason === condition.reason;
@@ -28,7 +50,11 @@ export function deploymentStatus(deployment: Deployment, sets: ReplicaSets, nowM
   };
   set(availability(deployment, counts));
   const isProgress = hasProgressed(before, counts);
-  const progress = progressOf(deployment, { sets, counts, isProgress, nowMs });
+  if (release) set(release);
+  const progress =
+    release?.type === releasingCondition
+      ? staged
+      : progressOf(deployment, { sets, counts, isProgress, nowMs });
   if (deployment.spec.progressDeadlineSeconds === noDeadline)
     conditions = conditions.filter((condition) => condition.type !== type);
   else if (progress) set(progress, isProgress && progress.reason === 'ReplicaSetUpdated');
@@ -145,6 +171,6 @@ function progressOf(deployment: Deployment, observed: Observed): NewCondition | 
 /** Returns the time at which the rollout times out unless it progresses, or undefined if none is running. */
 export function deadlineMs({ spec }: Deployment, conditions: Conditions = []): number | undefined {
   const { reason = completeReason, lastUpdateTime = '' } = conditions.find((one) => one.type === type) ?? {};
-  if ([completeReason, timedOutReason, pausedReason].includes(reason)) return undefined;
+  if ([completeReason, timedOutReason, pausedReason, stagedReason].includes(reason)) return undefined;
   return (Date.parse(lastUpdateTime) || 0) + (spec.progressDeadlineSeconds + 1) * 1000;
 }

@@ -5,13 +5,19 @@
  * In this example, tasks 0 and 1 of the job `web` together get 5% of the traffic, even if they are recreated:
  *
  *   gantry.dev/canary-traffic: web:0-1=5
+ *
+ * A staged release lists its tasks instead, because the ReplicaSets of a Deployment use the same indexes:
+ *
+ *   gantry.dev/canary-traffic: web-0-1+web-1-1=5
  */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Server } from './routes.ts';
 
 export const canaryTrafficAnnotation = 'gantry.dev/canary-traffic';
 
-export interface CanaryShare {
+export type CanaryShare = IndexShare | { names: ReadonlySet<string>; percent: number };
+
+interface IndexShare {
   /** The name prefix of the canary tasks. */
   tasks: string;
   first: number;
@@ -19,13 +25,18 @@ export interface CanaryShare {
   percent: number;
 }
 
-export const shareText = ({ tasks, first, last, percent }: CanaryShare): string =>
-  `${tasks}:${first}-${last}=${percent}`;
+export function shareText(share: CanaryShare): string {
+  const tasks =
+    'names' in share ? [...share.names].sort().join('+') : `${share.tasks}:${share.first}-${share.last}`;
+  return `${tasks}=${share.percent}`;
+}
 
 /** Parses the Service's canary traffic annotation. Malformed entries are ignored. */
 export function canarySharesOf({ metadata }: Service): CanaryShare[] {
   const texts = metadata.annotations?.[canaryTrafficAnnotation]?.split(',') ?? [];
-  return texts.flatMap((text) => {
+  return texts.flatMap((text): CanaryShare[] => {
+    const [, names, share] = /^([a-z0-9.+-]+-\d+)=(100|\d{1,2})$/.exec(text) ?? [];
+    if (names) return [{ names: new Set(names.split('+')), percent: Number(share) }];
     const [, tasks, ...numbers] = /^([a-z0-9.-]+):(\d{1,6})-(\d{1,6})=(\d{1,3})$/.exec(text) ?? [];
     const [first = 0, last = 0, percent = 0] = numbers.map(Number);
     return tasks === undefined || percent > 100 ? [] : [{ tasks, first, last, percent }];
@@ -47,7 +58,11 @@ export function weighted(
   if (shares.length === 0) return servers;
   const groups = [...shares, undefined].map((share) => ({
     percent: share?.percent ?? 0,
-    names: [...servers.keys()].filter((name) => shares.find((each) => isInCanaryRange(name, each)) === share),
+    names: [...servers.keys()].filter(
+      (name) =>
+        shares.find((each) => ('names' in each ? each.names.has(name) : isInCanaryRange(name, each))) ===
+        share,
+    ),
   }));
   const others = groups.at(-1)!;
   if (others.names.length === 0 || others.names.length === servers.size) return servers;
@@ -74,7 +89,7 @@ export function weighted(
  * Returns whether the index in the task's name is within the range of canary indexes. A task name looks like
  * `web-0-3`, or like `web-0` if the job's tasks have stable names. Both examples have index 0.
  */
-function isInCanaryRange(name: string, { tasks, first, last }: CanaryShare): boolean {
+function isInCanaryRange(name: string, { tasks, first, last }: IndexShare): boolean {
   if (!name.startsWith(`${tasks}-`)) return false;
   const [, index] = /^(\d+)(?:-\d+)?$/.exec(name.slice(tasks.length + 1)) ?? [];
   return index !== undefined && Number(index) >= first && Number(index) <= last;

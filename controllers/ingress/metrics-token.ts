@@ -30,10 +30,17 @@ export async function ensureMetricsToken({
     });
 }
 
-/** Returns the hex SHA-256 digest of the token. HAProxy's configuration contains only this digest. */
-export function metricsTokenDigest(secret: Secret | undefined): string | undefined {
-  const token = Buffer.from(secret?.data?.['token'] ?? '', 'base64')
+/** Carries the token through the API server's proxy, which does not forward the Authorization header. */
+export const metricsTokenHeader = 'x-metrics-token';
+
+export function metricsToken(secret: Secret | undefined): string {
+  return Buffer.from(secret?.data?.['token'] ?? '', 'base64')
     .toString()
     .trim();
+}
+
+/** Returns the hex SHA-256 digest of the token. HAProxy's configuration contains only this digest. */
+export function metricsTokenDigest(secret: Secret | undefined): string | undefined {
+  const token = metricsToken(secret);
   return token === '' ? undefined : createHash('sha256').update(token).digest('hex');
 }

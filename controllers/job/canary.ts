@@ -1,9 +1,10 @@
 /**
- * Implements updates that give the new template to only some of a job's tasks. A job can ask for this in two
+ * Implements updates that give the new template to only some of a job's tasks. A job can ask for this in three
  * ways:
  *
  * - `update.canary: N` updates only the first N tasks until a user promotes the update. The other tasks keep
  *   the last template that rolled out successfully.
+ * - `update.release` does the same with a number that grows in steps (release-step.ts).
  * - `update.keep` works like a StatefulSet partition. Tasks with an index below `keep.below` use
  *   `keep.template`, which the user typically sets to the previous version.
  *
@@ -12,6 +13,7 @@
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { stagedReplicas } from './release-step.ts';
 import { templateHash } from './task-template.ts';
 
 /**
@@ -24,8 +26,13 @@ export function jobFor(job: Job, index: number): Job {
 
 /** Returns whether a canary or partitioned update leaves the task at this index on the older template. */
 export function isHeldBack(job: Job, index: number): boolean {
-  const { canary = 0, keep } = job.spec.update;
-  return keep ? index < keep.below : index >= firstIndex(job) + canary;
+  const { keep } = job.spec.update;
+  return keep ? index < keep.below : index >= firstIndex(job) + canaryLimit(job);
+}
+
+function canaryLimit(job: Job): number {
+  const { canary = 0, release } = job.spec.update;
+  return release ? stagedReplicas(job, desiredTaskCount(job)) : canary;
 }
 
 /**
@@ -42,9 +49,9 @@ export function haveCanaries(job: Job, updatedReplicas: number): boolean {
 }
 
 function canaryCount(job: Job): number {
-  const { canary = 0, keep } = job.spec.update;
+  const { keep } = job.spec.update;
   const wanted = desiredTaskCount(job);
-  return keep ? Math.max(0, firstIndex(job) + wanted - keep.below) : Math.min(wanted, canary);
+  return keep ? Math.max(0, firstIndex(job) + wanted - keep.below) : Math.min(wanted, canaryLimit(job));
 }
 
 /**
@@ -53,11 +60,13 @@ function canaryCount(job: Job): number {
  */
 export function heldBack(job: Job): Job | undefined {
   const { metadata, spec, status } = job;
-  const { canary, keep } = spec.update;
-  const template = keep?.template ?? (canary ? status.stableTemplate : undefined);
+  const { canary, keep, release, replicaSets } = spec.update;
+  // The Deployment controller stages a release through the sizes of its ReplicaSets.
+  if (replicaSets) return undefined;
+  const template = keep?.template ?? (canary || release ? status.stableTemplate : undefined);
   if (!template) return undefined;
   const hash = templateHash(job);
-  if (!keep && metadata.annotations?.[promotedTemplateAnnotation] === hash) return undefined;
+  if (!keep && !release && metadata.annotations?.[promotedTemplateAnnotation] === hash) return undefined;
   const before = { ...job, spec: { ...spec, template } };
   return templateHash(before) === hash ? undefined : before;
 }

@@ -15,6 +15,7 @@ import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { waitsToSurge } from './admission.ts';
 import { awaitsPromotion, haveCanaries } from './canary.ts';
+import { activeRelease, isStaged, releasing } from './release-step.ts';
 import { revertStateOf } from './revert.ts';
 
 const type = 'Progressing';
@@ -52,11 +53,12 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const isUpToDate = updatedReplicas === wanted || job.spec.update.onDelete === true;
   const { isServed = isUpToDate && replicas === wanted && available === wanted } = counts;
   const wait = dependencyWait(job);
-  const isSettled = isServed && !awaitsPromotion(job);
+  const isReleasing = isStaged(job);
+  const isSettled = isServed && !awaitsPromotion(job) && !isReleasing;
   const hasMoved = job.status.lastProgressTime === undefined || (!isSettled && madeProgress(job, counts));
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
   const lateMs = nowMs - Date.parse(lastProgressTime) - progressSeconds(job) * 1000;
-  const isTriedOut = available === wanted && haveCanaries(job, updatedReplicas);
+  const isTriedOut = !isReleasing && available === wanted && haveCanaries(job, updatedReplicas);
   const isStuck = !isSettled && !isTriedOut && mayProgress(job) && lateMs >= 0;
   const { stableTemplate, condition: reverted } = revertStateOf(job, { isSettled, isStuck });
   const { canaryTraffic: traffic } = job.spec.update;
@@ -81,6 +83,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
     conditions: [
       wait ? is('True', waitingForDependency, wait.message ?? '') : progressing,
       ...(reverted ? [reverted] : []),
+      ...(isReleasing ? [releasing(activeRelease(job))] : []),
     ],
   };
 }
@@ -127,10 +130,11 @@ export function stuckAtMs(job: Job): number | undefined {
 
 /**
  * Returns whether the job's rollout is able to progress. The progress deadline does not apply while the job
- * is suspended, paused, or waiting for its queue or a dependency.
+ * is suspended, paused, or waiting for its queue, a dependency or the next step of a release.
  */
 function mayProgress(job: Job): boolean {
   const { suspend, update } = job.spec;
   if (suspend || update.paused || dependencyWait(job)) return false;
+  if (isStaged(job) && activeRelease(job)?.phase !== 'Updating') return false;
   return admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
 }

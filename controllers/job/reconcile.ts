@@ -293,7 +293,7 @@ export function isOnlyProgress(job: Job, status: Job['status']): boolean {
   const { spec, status: before } = job;
   const ownConditions = ({ conditions = [] }: Job['status']): Condition[] =>
     conditions.filter(({ type }) => !kstatusTypes.includes(type));
-  if (!isPlainWorkload(job) || before.startTime !== status.startTime) return false;
+  if (!isPlainWorkload(job) || spec.update.release || before.startTime !== status.startTime) return false;
   if (!sameConditionsHold(ownConditions(before), ownConditions(status))) return false;
   // The cause of an outage cannot be recomputed once the task has been replaced.
   if (!sameJson(before.outages, status.outages) || before.problem?.reason !== status.problem?.reason)

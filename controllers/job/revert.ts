@@ -1,6 +1,6 @@
 /**
  * Implements `update.autoRevert`: if a job's rolling update exceeds its progress deadline, the job rolls back
- * to the last template that rolled out successfully.
+ * to the last template that rolled out successfully. A staged release that fails is rolled back the same way.
  *
  *   rollout complete ──▶ the template is saved in status.stableTemplate
  *   rollout stuck    ──▶ the Reverted condition is set ──▶ the saved template is restored
@@ -10,8 +10,10 @@
  * rollback.
  */
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import type { ReleaseStatus } from '../../api/kinds/jobs/staged-release.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue, type NewCondition } from '../../api/meta/conditions.ts';
+import { activeRelease, isStaged } from './release-step.ts';
 import { templateHash } from './task-template.ts';
 
 const type = 'Reverted';
@@ -31,7 +33,15 @@ export function revertStateOf(
   // the job wants zero tasks, because the template has then not been tested by running it.
   const stableTemplate = isSettled && desiredTaskCount(job) > 0 ? spec.template : status.stableTemplate;
   if (!stableTemplate) return {};
-  if (spec.update.autoRevert && isStuck && differs(job, stableTemplate)) {
+  const failed = failedRelease(job);
+  if (failed) {
+    const { reason, message } = failed;
+    return {
+      stableTemplate,
+      condition: { type, status: 'True', reason, message, observedGeneration: generation },
+    };
+  }
+  if (spec.update.autoRevert && !spec.update.release && isStuck && differs(job, stableTemplate)) {
     const reason = 'ProgressDeadlineExceeded';
     const message =
       'The update exceeded its progress deadline and was rolled back to the last working template.';
@@ -54,7 +64,7 @@ export function revertedTemplate(job: Job): Job['spec']['template'] | undefined 
   const { metadata, status } = job;
   const isDecided =
     status.observedGeneration === metadata.generation &&
-    conditionOf(status.conditions, 'Progressing')?.status === 'False' &&
+    (conditionOf(status.conditions, 'Progressing')?.status === 'False' || failedRelease(job) !== undefined) &&
     isConditionTrue(status.conditions, type);
   const { stableTemplate } = status;
   return isDecided && stableTemplate && differs(job, stableTemplate) ? stableTemplate : undefined;
@@ -67,6 +77,12 @@ export function revertedTemplate(job: Job): Job['spec']['template'] | undefined 
 export function isBackToStable(job: Job): boolean {
   const { stableTemplate } = job.status;
   return stableTemplate !== undefined && !differs(job, stableTemplate);
+}
+
+/** The Deployment controller rolls back the release of a job that runs ReplicaSets. */
+function failedRelease(job: Job): ReleaseStatus | undefined {
+  const release = isStaged(job) && !job.spec.update.replicaSets ? activeRelease(job) : undefined;
+  return release?.phase === 'RollingBack' ? release : undefined;
 }
 
 function differs(job: Job, template: Job['spec']['template']): boolean {

@@ -14,6 +14,7 @@ import {
   isFinished,
   scalingConditions,
 } from '../../api/kinds/jobs/job-state.ts';
+import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -31,6 +32,7 @@ import { allNodesUpToDate, type NodeAssignments } from './node-assignments.ts';
 import type { Outcome } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
 import { type Progress, serviceProgress } from './progress.ts';
+import { isStaged } from './release-step.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
 
@@ -86,6 +88,7 @@ export function statusOf(input: StatusInput): JobStatus {
     ...progress?.fields,
     ...(job.status.distributed ? { distributed: job.status.distributed } : {}),
     ...(job.status.recommendation ? { recommendation: job.status.recommendation } : {}),
+    ...(job.status.release ? { release: job.status.release } : {}),
     // Preserve the scale status, which the autoscaler writes.
     ...(job.status.scale && job.spec.scale ? { scale: job.status.scale } : {}),
     ...admissionStatus(job, facts, outcome !== undefined || isFinished(job)),
@@ -228,6 +231,7 @@ function conditionsOf(input: StatusInput, progress: Progress | undefined): Condi
   let conditions = (job.status.conditions ?? []).filter(
     ({ type }) =>
       type !== failureType &&
+      (type !== releasingCondition || isStaged(job)) &&
       !kstatusTypes.includes(type) &&
       (job.spec.scale !== undefined || !scalingConditions.includes(type)),
   );

@@ -51,6 +51,8 @@ export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | '
   namespace: string;
   /** Whether this machine has a route to cluster IPs, but none to the tasks that have their own address. */
   useClusterIps?: boolean | undefined;
+  /** The tasks of `namespace` to try first when resolving the name of a Service. */
+  preferredTasks?: readonly Task[];
 }
 
 /**
@@ -66,7 +68,7 @@ export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
 ];
 
 export function outgoing(
-  { namespace, useClusterIps, ...options }: OutgoingOptions,
+  { namespace, useClusterIps, preferredTasks = [], ...options }: OutgoingOptions,
   { cache }: Caches,
 ): Outgoing {
   const closed = () => policyProtectedAddresses(namespace, { cache });
@@ -96,7 +98,7 @@ export function outgoing(
     return undefined;
   };
   const targetOf: Outgoing['targetOf'] = (host, port) => {
-    const target = serviceTarget({ host, port }, { namespace, cache });
+    const target = serviceTarget({ host, port }, { namespace, cache, preferredTasks });
     const guard = target?.isDeclared
       ? new AddressGuard({
           ...options,

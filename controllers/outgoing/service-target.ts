@@ -30,7 +30,7 @@ export interface Target {
  */
 export function serviceTarget(
   { host, port }: { host: string; port: number },
-  { namespace, cache }: Caches & { namespace: string },
+  { namespace, cache, preferredTasks = [] }: Caches & { namespace: string; preferredTasks?: readonly Task[] },
 ): Target | undefined {
   const [, name = '', other = namespace] =
     /^([a-z0-9-]*[a-z][a-z0-9-]*)(?:\.([a-z0-9-]+)\.svc(?:\.cluster\.local)?)?\.?$/.exec(host) ?? [];
@@ -40,7 +40,7 @@ export function serviceTarget(
   if (!service || !wanted)
     throw new ApiError('NotFound', `Service ${other}/${name} does not exist or has no port ${port}`);
   const { targetPort = port, protocol } = wanted;
-  for (const task of cache(Task).list(other)) {
+  for (const task of [...(other === namespace ? preferredTasks : []), ...cache(Task).list(other)]) {
     if (!isMember(service, task) || !isServing(task)) continue;
     const address = taskAddress(task);
     const number = targetPortNumber(task.spec, { targetPort, protocol });

@@ -4,6 +4,7 @@
  */
 import type { JobReplicaSet } from '../../api/kinds/jobs/job-update.ts';
 import type { Deployment, Job } from '../../api/kinds/resources.ts';
+import { jsonAnnotation, releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { sameJson } from '../../lib/json.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { asKnownTo, belongingTo, followOf, taskTemplateOf } from '../workloads/job-of.ts';
@@ -79,12 +80,14 @@ function updateSettings(kept: Partial<Spec['update']>, { set, isOwnJob, deployme
   if (!deployment) return kept;
   const { strategy, minReadySeconds = 0, progressDeadlineSeconds, paused } = deployment.object.spec;
   const { maxSurge = 0, maxUnavailable = '100%' } = strategy.rollingUpdate ?? {};
+  const release = jsonAnnotation(deployment.object, releaseAnnotation);
   return {
     maxSurge,
     maxUnavailable,
     minReadySeconds,
     progressDeadlineSeconds,
     ...followOf(deployment.object),
+    ...(release === undefined ? {} : { release }),
     ...(paused ? { paused } : {}),
   };
 }

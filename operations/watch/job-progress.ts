@@ -1,6 +1,7 @@
 /** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
 
 import { dependencyWait, desiredTaskCount, waitingForDependency } from '../../api/kinds/jobs/job-state.ts';
+import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -47,6 +48,8 @@ export function progressOf(
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (reverted.observedGeneration ?? 0) >= since)
     return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
+  const releasing = conditionOf(status.conditions, releasingCondition);
+  if (releasing) return { state: 'underway', text: `${releasing.message}${refusal}` };
   const progressing = conditionOf(status.conditions, 'Progressing');
   if (progressing?.status === 'False') return { state: 'stuck', text: `is stuck: ${progressing.message}` };
   if (progressing?.reason === 'CanariesReady') {

@@ -1,4 +1,6 @@
 /** Summarizes the rollout progress of a Deployment, StatefulSet or DaemonSet. Pure functions. */
+
+import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { DaemonSet, Deployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
@@ -18,10 +20,15 @@ interface Counts {
   all: number;
 }
 
-export function workloadProgress(workload: Workload): Progress {
+/** `since` is the generation that the caller is watching. Automatic rollbacks of earlier ones are ignored. */
+export function workloadProgress(workload: Workload, since = 0): Progress {
   const { kind, metadata, status } = workload;
   if (status.observedGeneration !== metadata.generation)
     return { state: 'underway', text: `waiting for the ${kind} controller to observe the latest spec` };
+  const reverted = conditionOf(status.conditions, 'Reverted');
+  if (reverted?.status === 'True' && (metadata.generation ?? 0) > since)
+    return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
+  const releasing = conditionOf(status.conditions, releasingCondition);
   const counts = countsOf(workload);
   const { wanted, toUpdate, updated, available, all } = counts;
   const old = all - updated;
@@ -31,9 +38,9 @@ export function workloadProgress(workload: Workload): Progress {
     ...(old > 0 ? [`${old} old`] : []),
   ].join(', ');
   const isDone = updated >= toUpdate && available >= wanted && all <= wanted && old <= wanted - toUpdate;
-  if (isDone) return { state: 'done', text };
+  if (isDone && !releasing) return { state: 'done', text };
   const stop = whatStops(workload);
-  const explained = text + creationFailureText(replicaFailureOf(workload));
+  const explained = (releasing?.message ?? text) + creationFailureText(replicaFailureOf(workload));
   return stop === undefined
     ? { state: 'underway', text: explained }
     : { state: 'stuck', text: `${explained}; ${stop}` };

@@ -80,7 +80,7 @@ test.each([
   ['pause ds/agent', 'only Deployments can be paused'],
   ['pause job/web', 'spec.update.canary'],
   ['status svc/web', 'services do not support rollouts'],
-  ['promote deploy/web', 'deployments do not support canaries'],
+  ['promote ds/agent', 'daemonsets do not support canaries'],
 ])('rollout %s is rejected with a reason', async (words, reason) => {
   expect(await line.gantry(`rollout ${words}`)).toMatchObject({
     code: 2,

@@ -45,7 +45,11 @@ function workloadHealth(
   if (ofJob && isProblem(ofJob)) return ofJob;
   const state = ready > 0 ? 'Degraded' : 'Unavailable';
   const known =
-    byConditions(workload.status, { 'ReplicaFailure=True': state, 'Progressing=False': state }) ?? ofJob;
+    byConditions(workload.status, {
+      'ReplicaFailure=True': state,
+      'Progressing=False': state,
+      'Reverted=True': state,
+    }) ?? ofJob;
   if (known) return known;
   if (wanted === 0) return health('Suspended', 'ScaledToZero');
   // The ReplicaSets of a Deployment share one job, so each is judged by its own pods.

@@ -6,6 +6,7 @@ import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { dependencyWait, desiredTaskCount, waitingForDependency } from './job-state.ts';
+import { releasingCondition } from './release-state.ts';
 
 type JobState = Parameters<typeof desiredTaskCount>[0] & {
   metadata: ObjectMeta;
@@ -67,6 +68,8 @@ function progressOf(job: JobState): Health {
   const { phase, conditions, readyReplicas = 0, succeeded = 0 } = job.status;
   if (phase === undefined) return health('Progressing', 'Pending');
   const wanted = desiredTaskCount(job);
+  const releasing = conditionOf(conditions, releasingCondition);
+  if (releasing) return fromCondition('Progressing', releasing);
   const reconciling = dependencyWait(job) ?? conditionOf(conditions, 'Reconciling');
   if (reconciling && reconciling.reason !== 'TasksUpdating') return fromCondition('Progressing', reconciling);
   if (job.spec.type === 'Batch')

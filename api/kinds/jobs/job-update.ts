@@ -14,6 +14,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { templateSpecShape } from '../tasks/task-spec.ts';
+import { releaseCauses, releaseShape } from './staged-release.ts';
 
 export const templateShape = closedObject(
   {
@@ -78,6 +79,7 @@ export const updateShape = closedObject(
         },
       ),
     ),
+    release: optional(releaseShape),
     minReadySeconds: withDefault(
       count('The number of seconds for which a new task must be ready before it counts as available.'),
       0,
@@ -149,7 +151,7 @@ interface Updated {
 
 export function updateCauses(spec: Updated): Cause[] {
   const { type, update, runPolicy } = spec;
-  const causes = replicaSetCauses(spec);
+  const causes = [...replicaSetCauses(spec), ...stagingCauses(spec)];
   if (isZero(update.maxUnavailable) && isZero(update.maxSurge)) {
     causes.push({
       field: 'spec.update',
@@ -176,6 +178,18 @@ export function updateCauses(spec: Updated): Cause[] {
     });
   }
   return causes;
+}
+
+function stagingCauses({ type, update: { release, canary, keep, onDelete } }: Updated): Cause[] {
+  if (!release) return [];
+  const field = 'spec.update.release';
+  if (type === 'Service' && !canary && !keep && !onDelete) return releaseCauses(release, field);
+  return [
+    {
+      field,
+      message: 'may be set only in a Service job without update.canary, update.keep and update.onDelete',
+    },
+  ];
 }
 
 function replicaSetCauses({ type, update, runPolicy, identity, scale }: Updated): Cause[] {

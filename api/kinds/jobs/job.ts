@@ -63,6 +63,7 @@ import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
 import { noEstimateReasons, positionText, startText } from './queue-position.ts';
 import { identityCauses, identityShape } from './stable-identity.ts';
+import { releaseStatusShape } from './staged-release.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
 export { desiredTaskCount as wantedTasks, isFinished };
@@ -250,6 +251,7 @@ const jobStatusShape = closedObject(
      */
     stableTemplate: optional(templateShape),
     released: optional(releasedShape),
+    release: optional(releaseStatusShape),
     admission: optional(admissionShape),
     distributed: optional(distributedStatusShape),
     waiting: optional(waitingShape),

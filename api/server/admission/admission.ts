@@ -31,6 +31,7 @@ import { admitClaimSize } from './claim-size.ts';
 import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
+import { admitDeploymentAnnotations } from './deployment-annotations.ts';
 import { admitGrants } from './escalation.ts';
 import { admitHostClaims } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
@@ -87,6 +88,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     warnOfLikelyMistakes(call, object, old);
     if (old) admitClaimSize(call, object, old);
   }
+  admitDeploymentAnnotations(call, object, old);
   admitPriority(call, object, old);
   if (id === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
   if (old && id === kindId(names.CustomResourceDefinition)) warnOfDataLoss(call, object, old);

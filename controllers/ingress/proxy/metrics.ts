@@ -2,7 +2,7 @@
  * The HAProxy configuration and Lua script for the proxy's metrics port. `/metrics` serves HAProxy's built-in
  * metrics per backend and server, and `/metrics/routes` serves counters per route rule. Has no side effects.
  */
-import { metricsSecretKey } from '../metrics-token.ts';
+import { metricsSecretKey, metricsTokenHeader } from '../metrics-token.ts';
 import { binds, type ProxyLayout } from './layout.ts';
 
 /**
@@ -23,6 +23,7 @@ ${binds(place, place.listen.metrics)}
   option dontlog-normal
   http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }
   acl has_token ${tokenDigest ? `http_auth_bearer,sha2(256),hex -m str -i ${tokenDigest}` : 'always_false'}
+  acl has_token ${tokenDigest ? `req.hdr(${metricsTokenHeader}),sha2(256),hex -m str -i ${tokenDigest}` : 'always_false'}
   http-request return status 401 hdr www-authenticate Bearer content-type text/plain string "send the token of the Secret ${metricsSecretKey} as a bearer token\\n" if { path /metrics/routes } !has_token
   http-request set-uri /metrics?scope=global&scope=frontend if { path /metrics } !has_token
   http-request use-service lua.metrics if { path /metrics/routes }

@@ -5,6 +5,7 @@ import { unmetDependencies } from '../../../api/kinds/jobs/dependencies.ts';
 import { notQueuedReason } from '../../../api/kinds/jobs/job-health.ts';
 import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait, waitingForDependency } from '../../../api/kinds/jobs/job-state.ts';
+import { releasingCondition } from '../../../api/kinds/jobs/release-state.ts';
 import {
   BatchCronJob,
   BatchJob,
@@ -137,6 +138,16 @@ function jobCause(job: Job, graph: ObjectGraph): Cause | undefined {
         inspect: { description: 'Show the limits and usage of the queues', command: 'gantry get queues' },
       }
     );
+  const releasing = conditionOf(status.conditions, releasingCondition);
+  if (releasing?.reason && releasing.reason !== 'TasksUpdating')
+    return {
+      reason: releasing.reason,
+      message: `${name} is in a staged release: ${releasing.message}`,
+      fix:
+        releasing.reason === 'AwaitingPromotion'
+          ? remedies.run('Continue the release', 'rollout promote')
+          : undefined,
+    };
   const rollout = conditionOf(status.conditions, 'Progressing');
   if (rollout?.reason !== 'CanariesReady' || spec.update.keep) return undefined;
   return {

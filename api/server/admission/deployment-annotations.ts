@@ -1,0 +1,64 @@
+/** Validates the annotations that stand for fields of a Deployment's job, with the schemas of those fields. */
+import { type ReleasePlan, releaseCauses, releaseShape } from '../../kinds/jobs/staged-release.ts';
+import { names } from '../../kinds/names.ts';
+import type { Deployment } from '../../kinds/resources.ts';
+import { closedObject } from '../../kinds/shapes.ts';
+import { jsonAnnotation, releaseAnnotation } from '../../kinds/workloads/deployment-annotations.ts';
+import type { Cause } from '../../meta/api-error.ts';
+import { suggestionText } from '../../meta/field-path.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { invalidError } from '../schema/field-errors.ts';
+import { type CompiledSchema, compileSchema } from '../schema/schema.ts';
+
+const annotationNames = [releaseAnnotation];
+const otherWorkloads = [names.StatefulSet, names.DaemonSet, names.BatchJob, names.Job].map(kindId);
+const releaseSchema = compileSchema(closedObject({ value: releaseShape }));
+
+const fieldOf = (annotation: string): string => `metadata.annotations[${annotation}]`;
+
+/** Throws ApiError Invalid. */
+export function admitDeploymentAnnotations(
+  { served: { kind }, path, warnings }: Call,
+  object: AnyObject,
+  old?: AnyObject,
+): void {
+  const { name, annotations } = object.metadata;
+  if (!annotations || (kindId(kind) !== kindId(names.Deployment) && !otherWorkloads.includes(kindId(kind))))
+    return;
+  // A status update can change annotations too, but must not fail because of one that is already stored.
+  const isChecked = (key: string): boolean =>
+    key in annotations &&
+    (path.subresource === undefined || annotations[key] !== old?.metadata.annotations?.[key]);
+  const checked = annotationNames.filter(isChecked);
+  if (kind.kind !== names.Deployment.kind) {
+    warnings.push(
+      ...checked.map((key) => `${fieldOf(key)}: has no effect, because it applies only to Deployments`),
+    );
+    return;
+  }
+  const causes = checked.flatMap(() => stagingCauses(object as unknown as Deployment));
+  if (causes.length > 0) throw invalidError(kind, name, causes);
+}
+
+function stagingCauses(deployment: Deployment): Cause[] {
+  const field = fieldOf(releaseAnnotation);
+  if (deployment.spec.strategy.type === 'Recreate')
+    return [{ field, message: 'requires the strategy RollingUpdate' }];
+  const plan = jsonAnnotation(deployment, releaseAnnotation);
+  const causes = schemaCauses(releaseSchema, plan, field);
+  return causes.length > 0 ? causes : releaseCauses(plan as ReleasePlan, field);
+}
+
+function schemaCauses(schema: CompiledSchema, value: unknown, field: string): Cause[] {
+  if (typeof value === 'string') return [{ field, message: 'must be a valid JSON object' }];
+  const holder = { value } as unknown as AnyObject;
+  const unknown = schema
+    .unknownFields(holder)
+    .map(({ path, suggestion }) => ({ field: path, message: `unknown field${suggestionText(suggestion)}` }));
+  return [...unknown, ...schema.validate(holder)].map((cause) => ({
+    ...cause,
+    field: cause.field.replace('value', field),
+  }));
+}

@@ -1,0 +1,90 @@
+/** Tests that a gate passes only on complete and current data. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { type AddressInfo, BlockList } from 'node:net';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { Caches } from '../../../client/controller.ts';
+import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
+import { judgeErrorRate, trafficBetween } from '../../../controllers/release/gates/error-rate.ts';
+import { checkQuery } from '../../../controllers/release/gates/prometheus.ts';
+import { countersIn } from '../../../controllers/release/gates/proxy-counters.ts';
+import { addressRanges } from '../../../lib/address-guard.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+
+const clock = new VirtualClock();
+const now = clock.now() / 1000;
+/** Responds with the text of the query. */
+const server = createServer(({ url = '' }, response) =>
+  response.end(new URLSearchParams(url.split('?')[1]).get('query')),
+);
+beforeAll(async () => void (await once(server.listen(0, '127.0.0.1'), 'listening')));
+afterAll(() => void server.close());
+
+function check(response: unknown, allowed = addressRanges('127.0.0.1/32')) {
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const access = outgoing({ namespace: 'default', allowed }, caches);
+  return checkQuery({ url, query: JSON.stringify(response), max: 1 }, ['a', 'b'], {
+    outgoing: access,
+    clock,
+    signal: new AbortController().signal,
+  });
+}
+
+const vector = (values: string[], at = now) => ({
+  status: 'success',
+  data: { resultType: 'vector', result: values.map((value) => ({ value: [at, value] })) },
+});
+
+test.each([
+  ['Passed', 'returned 1', vector(['1'])],
+  ['Failed', '2, above the maximum 1', vector(['0', 'NaN', '2'])],
+  ['Failed', 'Infinity', vector(['+Inf'])],
+  ['NoData', '-Infinity', vector(['-Inf'])],
+  ['NoData', 'NaN', vector(['0', 'NaN'])],
+  ['NoData', 'no series', vector([])],
+  ['NoData', '120 s old', vector(['0'], now - 121)],
+  ['NoData', 'incomplete', { ...vector(['0']), warnings: ['a store is down'] }],
+  ['NoData', 'bad a|b & #', { status: 'error', error: 'bad $(TASKS) & #' }],
+  ['NoData', 'not a query result', null],
+])('a query gate reports %s: %s', async (result, message, response) => {
+  expect(await check(response)).toEqual({ result, message: expect.stringContaining(message) });
+});
+
+test('a query is not sent to an address that tenants may not reach', async () => {
+  expect(await check(vector(['0']), new BlockList())).toEqual({
+    result: 'NoData',
+    message: expect.stringContaining('destination not allowed'),
+  });
+});
+
+test.each([
+  ['Passed', 0, { requests: 100, errors: 1 }],
+  ['Passed', 15, { requests: 5, errors: 0 }],
+  ['Failed', 1e6, { requests: 100, errors: 2 }],
+  ['NoData', 0, { requests: 19, errors: 0 }],
+  ['NoData', 100, { requests: 0, errors: 0 }],
+  ['NoData', 100, { requests: 100, errors: 0, problem: 'a proxy is down' }],
+])('an error rate gate reports %s after %d good requests and then %o', (result, requests, recent) => {
+  expect(judgeErrorRate({ max: '1%' }, recent, { result: 'Passed', message: '', requests }).result).toBe(
+    result,
+  );
+});
+
+test('only the new tasks in the same namespace count, also after the proxy has reloaded', () => {
+  const read = (value: number) => {
+    const lines = [
+      'http_responses_total{proxy="shop:web:80",server="web-0-1",code="2xx"}',
+      'http_responses_total{proxy="shop:web:80",server="web-0-1",code="5xx"}',
+      'connection_errors_total{proxy="shop:web:80",server="web-0-1"}',
+      'http_responses_total{proxy="shop:web:80",server="web-1-0",code="5xx"}',
+      'http_responses_total{proxy="shop2:web:80",server="web-0-1",code="5xx"}',
+    ];
+    return countersIn(lines.map((line) => `haproxy_server_${line} ${value}\n`).join(''), {
+      namespace: 'shop',
+      names: new Set(['web-0-1']),
+    });
+  };
+  expect(trafficBetween(read(10), read(15))).toEqual({ requests: 15, errors: 10 });
+  expect(trafficBetween(read(10), read(1))).toEqual({ requests: 3, errors: 2 });
+});

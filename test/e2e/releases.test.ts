@@ -1,0 +1,115 @@
+/** Releases new versions of a service behind an Ingress, on a real cluster with HAProxy. */
+import { writeFileSync } from 'node:fs';
+import { get } from 'node:http';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Ingress, Task } from '../../api/kinds/resources.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
+import { eventually } from '../kit/eventually.ts';
+import { needs, onRequest } from '../kit/prerequisites.ts';
+import { LocalCluster } from './local-cluster.ts';
+
+const release = {
+  steps: [{ traffic: '10%' }, { replicas: 2 }],
+  gates: [{ errorRate: { max: '1%' } }],
+  periodSeconds: 2,
+};
+
+/** Returns a server that is always ready, and responds to every request with the status. */
+function templateOf(name: string, status: number, resources = {}): object {
+  const script = `printf 'global\\n maxconn 100\\ndefaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status ${status}\\n' > /tmp/cfg
+exec haproxy -db -f /tmp/cfg`;
+  const container = {
+    name: 'main',
+    command: ['sh', '-c', script],
+    ports: [{ name: 'http', containerPort: 8080 }],
+    readinessProbe: { tcpSocket: { port: 'http' }, periodSeconds: 1 },
+    resources,
+  };
+  return { metadata: { labels: { app: name } }, spec: { hostNetwork: false, containers: [container] } };
+}
+
+function manifestOf(kind: string, name: string, { template, ...update }: Record<string, unknown>): object {
+  const spec = { replicas: 3, template };
+  if (kind === 'job')
+    return {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Job',
+      metadata: { name },
+      spec: { ...spec, type: 'Service', update },
+    };
+  const annotations = {
+    'gantry.dev/release': JSON.stringify(update['release']),
+    'gantry.dev/resize': update['resize'],
+  };
+  return {
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name, annotations },
+    spec: { ...spec, selector: { matchLabels: { app: name } } },
+  };
+}
+
+/** Returns 0 if the request fails. */
+const statusAt = (address: string, host: string): Promise<number> =>
+  new Promise((resolve) => {
+    get({ host: address, headers: { host } }, (response) => resolve(response.resume().statusCode ?? 0)).on(
+      'error',
+      () => resolve(0),
+    );
+  });
+
+describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout: 300_000 }, () => {
+  const cluster = new LocalCluster('releases');
+  beforeAll(async () => void (await cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto')));
+  afterAll(() => cluster.remove());
+
+  const tasksOf = async (name: string): Promise<Task[]> =>
+    (await cluster.json<{ items: Task[] }>('get', 'tasks', '-l', `app=${name}`)).items;
+
+  async function rollOut(kind: string, name: string, fields: Record<string, unknown>) {
+    const file = join(cluster.directory, '..', `${name}.json`);
+    writeFileSync(file, JSON.stringify(manifestOf(kind, name, fields)));
+    await cluster.succeed('apply', '-f', file);
+    return cluster.gantry(['rollout', 'status', `${kind}/${name}`, '--timeout=60s']);
+  }
+
+  it.concurrent.each(['job', 'deploy'])(
+    'a release of a %s that raises the error rate is rolled back at its first step',
+    async (kind) => {
+      const [name, host] = [`web-${kind}`, `${kind}.example`];
+      const releaseWith = (status: number) =>
+        rollOut(kind, name, { release, template: templateOf(name, status) });
+      await releaseWith(200);
+      await cluster.succeed('expose', `${kind}/${name}`, '--host', host);
+      const address = await eventually(
+        'an address',
+        async () =>
+          (await cluster.json<Ingress>('get', 'ingress', name)).status.loadBalancer?.ingress?.[0]?.ip,
+      );
+      await eventually('a response', async () => (await statusAt(address, host)) === 200);
+      const statuses: number[] = [];
+      let isOver = false;
+      const load = (async () => {
+        for (; !isOver; await sleep(systemClock, 5)) statuses.push(await statusAt(address, host));
+      })();
+      const servesOnly = (status: number) =>
+        eventually(`only ${status}`, async () => statuses.slice(-100).every((each) => each === status));
+      try {
+        const bad = await releaseWith(500);
+        expect(bad.stderr).toContain('the release failed at step 1 of 2: the error rate is 100%');
+        expect(bad.exitCode).toBe(1);
+        await servesOnly(200);
+        expect(statuses.filter((status) => status !== 200).length / statuses.length).toBeLessThan(0.12);
+        expect((await tasksOf(name)).filter(({ spec }) => spec.attempt === 0).length).toBeGreaterThanOrEqual(
+          2,
+        );
+        expect(await releaseWith(202)).toMatchObject({ exitCode: 0 });
+        await servesOnly(202);
+      } finally {
+        isOver = true;
+        await load;
+      }
+    },
+  );
+});
