@@ -39,6 +39,7 @@ import { deploymentController } from './deployment/reconcile.ts';
 import { disruptionController } from './disruption/reconcile.ts';
 import type { ControllerFilter } from './enabled-controllers.ts';
 import { endpointsController, jobEndpointsController } from './endpoints/reconcile.ts';
+import { fleetDeploymentController } from './fleet/deployment/reconcile.ts';
 import { type ConnectMember, MemberPool } from './fleet/members/pool.ts';
 import { memberClusterController } from './fleet/members/reconcile.ts';
 import { CollectedKinds } from './garbage-collector/collected-kinds.ts';
@@ -133,6 +134,7 @@ const controllers = (
   cronWorkflowController,
   backfillController,
   memberClusterController(members),
+  fleetDeploymentController(members),
   queueController,
   queueForecastController,
   reservationController,

@@ -49,6 +49,7 @@ const slow = [
   'test/cluster/etcd/membership.test.ts',
   'test/controllers/alerts/alerts.test.ts',
   'test/controllers/backfill/reconcile.test.ts',
+  'test/controllers/fleet/deployment/reconcile.test.ts',
   'test/controllers/backups/backups.test.ts',
   'test/controllers/backups/restores.test.ts',
   'test/controllers/backups/schedules.test.ts',

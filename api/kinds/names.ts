@@ -75,6 +75,7 @@ export const names = {
   CronJob: { ...gantry, kind: 'CronJob', plural: 'cronjobs', singular: 'cronjob', shortNames: ['gcj'] },
   CronWorkflow: deriveNames('CronWorkflow', { ...gantry, shortNames: ['cwf'] }),
   Backfill: deriveNames('Backfill', gantryOnly),
+  FleetDeployment: deriveNames('FleetDeployment', { ...gantryOnly, shortNames: ['fd'] }),
   Queue: {
     ...gantry,
     kind: 'Queue',

@@ -86,6 +86,7 @@ import { batchJobKind } from './workloads/batch-job.ts';
 import { controllerRevisionKind } from './workloads/controller-revision.ts';
 import { daemonSetKind } from './workloads/daemon-set.ts';
 import { deploymentKind } from './workloads/deployment.ts';
+import { fleetDeploymentKind } from './workloads/fleet-deployment.ts';
 import { replicaSetKind } from './workloads/replica-set.ts';
 import { replicationControllerKind } from './workloads/replication-controller.ts';
 import { statefulSetKind } from './workloads/stateful-set.ts';
@@ -103,6 +104,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(workflowTemplateKind),
   anyKind(cronWorkflowKind),
   anyKind(backfillKind),
+  anyKind(fleetDeploymentKind),
   anyKind(queueKind),
   anyKind(nodePoolKind),
   anyKind(reservationKind),

@@ -44,6 +44,10 @@ export const WorkflowTemplate = resource<import('./workflows/workflow-template.t
 export type WorkflowTemplate = import('./workflows/workflow-template.ts').WorkflowTemplate;
 export const CronWorkflow = resource<import('./workflows/cron-workflow.ts').CronWorkflow>(names.CronWorkflow);
 export type CronWorkflow = import('./workflows/cron-workflow.ts').CronWorkflow;
+export const FleetDeployment = resource<import('./workloads/fleet-deployment.ts').FleetDeployment>(
+  names.FleetDeployment,
+);
+export type FleetDeployment = import('./workloads/fleet-deployment.ts').FleetDeployment;
 export const Backfill = resource<import('./workflows/backfill.ts').Backfill>(names.Backfill);
 export type Backfill = import('./workflows/backfill.ts').Backfill;
 export const Queue = resource<import('./scheduling/queue.ts').Queue>(names.Queue);
@@ -270,6 +274,7 @@ const foreignResources = [
 export const builtinResources: readonly Resource<KubeObject>[] = [
   HorizontalPodAutoscaler,
   Backfill,
+  FleetDeployment,
   CronWorkflow,
   Workflow,
   WorkflowTemplate,

@@ -1,9 +1,10 @@
 /**
  * `gantry rollout history` lists the revisions of a Kubernetes workload, and `gantry rollout undo` rolls back
  * to one of them. A Deployment's revisions are its ReplicaSets. Other workloads use ControllerRevisions. For
- * a Gantry Job, the two commands run `gantry history` and `gantry undo` instead.
+ * a Gantry Job or a FleetDeployment, the two commands run `gantry history` and `gantry undo` instead.
  */
 
+import { FleetDeployment } from '../../api/kinds/resources.ts';
 import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -22,10 +23,10 @@ import { rolloutTargets } from './rollout.ts';
 export const rolloutHistory: CommandFunction<{ revision?: string }> = async (context, args, options) => {
   const session = await context.session();
   const objects = await rolloutTargets(args, session);
-  if (objects.some(isJob)) {
+  if (objects.some(usesObjectHistory)) {
     if (options.revision !== undefined)
       throw new UsageError(
-        '--revision is not supported for Gantry jobs; omit it to list the changes in each revision',
+        '--revision is not supported for Gantry jobs and FleetDeployments; omit it to list the changes in each revision',
       );
     return history(context, args, options as never);
   }
@@ -50,8 +51,8 @@ export const rolloutHistory: CommandFunction<{ revision?: string }> = async (con
 export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (context, args, options) => {
   const session = await context.session();
   const objects = await rolloutTargets(args, session);
-  if (objects.every(isJob)) return undo(context, args, options);
-  if (objects.some(isJob))
+  if (objects.every(usesObjectHistory)) return undo(context, args, options);
+  if (objects.some(usesObjectHistory))
     throw new UsageError(
       'cannot roll back Gantry jobs together with other kinds of workload; run one command for the jobs and another for the rest',
     );
@@ -63,5 +64,8 @@ export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (cont
     context.io.out(`${nameOf(located)} ${done}\n`);
   });
 };
+
+const usesObjectHistory = (located: Located): boolean =>
+  isJob(located) || located.resource.kind === FleetDeployment.kind;
 
 const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);

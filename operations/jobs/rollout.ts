@@ -2,7 +2,7 @@
 import { promotedTemplateAnnotation, restartedAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait } from '../../api/kinds/jobs/job-state.ts';
 import { isUnderway, promotedStepAnnotation, promotionToken } from '../../api/kinds/jobs/release-state.ts';
-import { DaemonSet, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
+import { DaemonSet, Deployment, FleetDeployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf, timestamp } from '../../api/meta/object-meta.ts';
@@ -100,7 +100,7 @@ function awaitsPromotion({ metadata, status }: Job): boolean {
   return !isPromoted && !isSettled;
 }
 
-const rolling = [Job, Deployment, StatefulSet, DaemonSet];
+const rolling = [Job, Deployment, StatefulSet, DaemonSet, FleetDeployment];
 
 export const hasRollout = ({ resource }: Located): boolean => rolling.some((kind) => isOf(resource, kind));
 

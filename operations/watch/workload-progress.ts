@@ -1,7 +1,8 @@
-/** Summarizes the rollout progress of a Deployment, StatefulSet or DaemonSet. Pure functions. */
+/** Summarizes the rollout progress of a Deployment, StatefulSet, DaemonSet or FleetDeployment. Pure functions. */
 
+import { rolloutCompleteReason } from '../../api/kinds/fleet/deployment-state.ts';
 import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
-import type { DaemonSet, Deployment, StatefulSet } from '../../api/kinds/resources.ts';
+import type { DaemonSet, Deployment, FleetDeployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { creationFailureText, type Progress } from './job-progress.ts';
@@ -21,10 +22,11 @@ interface Counts {
 }
 
 /** `since` is the generation that the caller is watching. Automatic rollbacks of earlier ones are ignored. */
-export function workloadProgress(workload: Workload, since = 0): Progress {
+export function workloadProgress(workload: Workload | FleetDeployment, since = 0): Progress {
   const { kind, metadata, status } = workload;
   if (status.observedGeneration !== metadata.generation)
     return { state: 'underway', text: `waiting for the ${kind} controller to observe the latest spec` };
+  if (isFleetDeployment(workload)) return fleetProgress(workload);
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (metadata.generation ?? 0) > since)
     return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
@@ -44,6 +46,12 @@ export function workloadProgress(workload: Workload, since = 0): Progress {
   return stop === undefined
     ? { state: 'underway', text: explained }
     : { state: 'stuck', text: `${explained}; ${stop}` };
+}
+
+function fleetProgress(fleet: FleetDeployment): Progress {
+  const { status, reason, message: text = '' } = conditionOf(fleet.status.conditions, 'Progressing') ?? {};
+  if (status === 'False') return { state: 'stuck', text };
+  return { state: reason === rolloutCompleteReason ? 'done' : 'underway', text };
 }
 
 function countsOf(workload: Workload): Counts {
@@ -76,5 +84,7 @@ function whatStops(workload: Workload): string | undefined {
   return progressing?.status === 'False' ? progressing.message : undefined;
 }
 
+const isFleetDeployment = (workload: Workload | FleetDeployment): workload is FleetDeployment =>
+  workload.kind === 'FleetDeployment';
 const isDaemonSet = (workload: Workload): workload is DaemonSet => workload.kind === 'DaemonSet';
 const isStatefulSet = (workload: Workload): workload is StatefulSet => workload.kind === 'StatefulSet';

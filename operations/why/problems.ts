@@ -8,6 +8,7 @@ import {
   CronJob,
   CronWorkflow,
   Deployment,
+  FleetDeployment,
   Gateway,
   GRPCRoute,
   HorizontalPodAutoscaler,
@@ -53,6 +54,7 @@ export type { Problem };
 /** The kinds that `findProblems` needs, in the order in which a bare name is looked up. */
 export const problemKinds: readonly Kind[] = [
   ...workloadKinds,
+  FleetDeployment,
   Job,
   Task,
   CronJob,

@@ -24,6 +24,8 @@ export const hubClusterRules: PolicyRule[] = [
 export const hubNamespaceRules: PolicyRule[] = [
   ...Array.from(readableResources, ([group, resources]) => ({ verbs: read, apiGroups: [group], resources })),
   { verbs: write, apiGroups: ['batch', 'gantry.dev'], resources: ['jobs'] },
+  { verbs: write, apiGroups: ['apps'], resources: ['deployments'] },
+  { verbs: write, apiGroups: [''], resources: ['services'] },
   // The hub sends a job only to a member that has the objects to which the job refers.
   { verbs: ['get'], apiGroups: [''], resources: ['configmaps', 'secrets', 'serviceaccounts'] },
 ];

@@ -7,6 +7,7 @@
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health } from '../../meta/health.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
 import { Job, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
@@ -56,6 +57,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'gantry.dev/CronWorkflow': [cronHealth],
   'gantry.dev/Workflow': [workflowHealth, Job],
   'gantry.dev/Backfill': [backfillHealth],
+  'gantry.dev/FleetDeployment': [fleetDeploymentHealth],
   'gantry.dev/NodePool': [nodePoolHealth],
   'gantry.dev/Queue': [queueHealth],
   'gantry.dev/Reservation': [reservationHealth],

@@ -127,9 +127,9 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'persistentvolumes', 'secrets', 'serviceaccounts'],
   },
-  // Allow the controllers to create Services in kube-system, because they expose each Gateway through a
-  // Service there.
-  { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
+  // Each Gateway is exposed through a Service. The objects of a FleetDeployment pass admission as dry runs.
+  { verbs: ['create'], group: '', resources: ['pods', 'services'] },
+  { verbs: ['create'], group: 'apps', resources: ['deployments'] },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
   { verbs: ['create'], group: 'storage.k8s.io', resources: ['volumeattachments'] },
   eventRule,

@@ -33,6 +33,7 @@ import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
 import { admitDeploymentAnnotations } from './deployment-annotations.ts';
 import { admitGrants } from './escalation.ts';
+import { admitFleetDeployment } from './fleet-deployments.ts';
 import { admitHostClaims } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
 import { warnOfIngressAnnotations } from './ingress-annotations.ts';
@@ -109,6 +110,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (!old && id === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
   if (id === kindId(names.PersistentVolumeClaim)) admitClaimHold(call, object, old);
   if (!old && id === kindId(names.Ingress)) admitIngress(call, object);
+  if (id === kindId(names.FleetDeployment)) admitFleetDeployment(call, object, old);
   admitSecretUse(call, object, old);
   admitBackupUse(call, object, old);
   admitHostClaims(call, object, old);

@@ -61,6 +61,7 @@ export function taskSpecsOf(kind: string, object: AnyObject): TaskSpecLocation[]
 
 const templatedKinds = [
   names.Deployment,
+  names.FleetDeployment,
   names.ReplicaSet,
   names.ReplicationController,
   names.StatefulSet,

@@ -52,8 +52,11 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   const broken = brokenRules(rulesOf(labels, 'enforce'), places);
   // Reject the object if it violates the namespace's enforced security policy, unless it is a Kubernetes
   // workload such as a Deployment. As in Kubernetes, a violating workload only gets a warning here, and its
-  // pods are rejected later.
-  if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0)
+  // pods are rejected later. The pods of a FleetDeployment are created in other clusters.
+  if (
+    broken.length > 0 &&
+    (workloadSpecsOf(kind, object).length === 0 || kind === kindId(names.FleetDeployment))
+  )
     throw forbiddenError(call, object, broken);
   if (isTask && !old && forbidsHostNetwork(labels)) {
     const spec = (object.spec ??= {});

@@ -67,6 +67,13 @@ const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 Job': jobDraft(objectName),
   'gantry.dev/v1 Task': taskDraft(objectName),
   'gantry.dev/v1 CronWorkflow': { spec: { schedule: '@yearly', workflowSpec: { template: objectName } } },
+  'gantry.dev/v1 FleetDeployment': {
+    spec: {
+      clusters: [{ name: 'a' }],
+      selector: { matchLabels: { app: 'a' } },
+      template: { metadata: { labels: { app: 'a' } }, spec: { containers: [{ name: 'a', image: 'a' }] } },
+    },
+  },
   'gantry.dev/v1 Backfill': {
     spec: { cronWorkflowName: objectName, from: '2029-01-01T00:00:00Z', to: '2029-01-02T00:00:00Z' },
   },

@@ -1,0 +1,95 @@
+/**
+ * Writes the objects of a FleetDeployment in one member.
+ *
+ * Invariant: each change is conditional on the version of an object that was seen to be owned, and the hub's
+ * admission has accepted every spec that is sent.
+ */
+import { Deployment, type FleetDeployment, type Resource, Service } from '../../../api/kinds/resources.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Draft } from '../../../client/client.ts';
+import type { Member } from '../members/member.ts';
+import { admittedTemplate } from './admission.ts';
+import type { ClusterPlan } from './decide.ts';
+import { deploymentSpecOf, metadataOf, serviceSpecOf } from './member-objects.ts';
+import type { Context } from './observe.ts';
+
+type Target = Context & { fleet: FleetDeployment; member: Member };
+
+export async function actOnCluster(plan: ClusterPlan, target: Target): Promise<void> {
+  if (plan.weight === undefined && plan.replicas === 0) {
+    await remove(Service, plan.service, target);
+    return remove(Deployment, plan.deployment, target);
+  }
+  if (plan.blocked) return;
+  // A member without nodes keeps its pending pods, which may be what makes it add nodes.
+  const replicas = (plan.down && plan.deployment?.spec.replicas) || plan.replicas;
+  try {
+    if (plan.isReached && !(plan.hasTemplate && plan.hasService))
+      return await update({ ...plan, replicas }, target);
+  } catch (error) {
+    // A template that is refused must not prevent a failover.
+    await scale(plan.deployment, replicas, target);
+    throw error;
+  }
+  await scale(plan.deployment, replicas, target);
+}
+
+async function update(
+  { deployment, service, hasTemplate, hasService, replicas }: ClusterPlan,
+  target: Target,
+): Promise<void> {
+  const { fleet, client } = target;
+  const template = await admittedTemplate(fleet, client);
+  if (!fleet.spec.service) await remove(Service, service, target);
+  else if (!hasService) await write(Service, { existing: service, spec: serviceSpecOf(fleet) }, target);
+  if (!hasTemplate)
+    await write(
+      Deployment,
+      { existing: deployment, spec: { ...deploymentSpecOf(fleet), template, replicas } },
+      target,
+    );
+}
+
+async function write<T extends Deployment | Service>(
+  resource: Resource<T>,
+  { existing, spec }: { existing: T | undefined; spec: Partial<T['spec']> },
+  { fleet, member, signal }: Target,
+): Promise<void> {
+  const metadata = metadataOf(fleet, member, existing);
+  // Kubernetes would otherwise drop the fields that only Gantry has.
+  const parameters = { fieldValidation: 'Strict', signal } as const;
+  if (existing)
+    await member.client.update(
+      resource,
+      { ...existing, metadata, spec: { ...existing.spec, ...spec } },
+      parameters,
+    );
+  else await member.client.create(resource, { metadata, spec } as unknown as Draft<T>, parameters);
+}
+
+async function scale(
+  deployment: Deployment | undefined,
+  replicas: number,
+  { member, signal }: Target,
+): Promise<void> {
+  if (deployment && deployment.spec.replicas !== replicas)
+    await member.client.update(
+      Deployment,
+      { ...deployment, spec: { ...deployment.spec, replicas } },
+      { signal },
+    );
+}
+
+async function remove<T extends KubeObject>(
+  resource: Resource<T>,
+  object: T | undefined,
+  { member, signal }: Target,
+): Promise<void> {
+  if (!object || object.metadata.deletionTimestamp) return;
+  const { namespace, name, uid, resourceVersion } = object.metadata;
+  await member.client.delete(
+    resource,
+    { namespace, name },
+    { preconditions: { uid, resourceVersion }, signal },
+  );
+}

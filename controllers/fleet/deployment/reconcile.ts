@@ -1,0 +1,123 @@
+/**
+ * The FleetDeployment controller (design 0098).
+ *
+ * Invariant: the finalizer, a cluster and a step of the rollout are stored at the hub before a member is changed
+ * because of them. A restarted controller therefore finds every object that it may have created.
+ */
+import { memberObjectsFinalizer } from '../../../api/kinds/fleet/deployment-state.ts';
+import { Deployment, FleetDeployment, MemberCluster, Service } from '../../../api/kinds/resources.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
+import {
+  type Caches,
+  type ControllerDefinition,
+  controller,
+  generationChanged,
+  type Result,
+} from '../../../client/controller.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { sameJson } from '../../../lib/json.ts';
+import { NextDeadline } from '../../../lib/next-deadline.ts';
+import { ignoringChanges, isApiRejection, isWritten } from '../../ignoring-changes.ts';
+import { statusBody } from '../../writes.ts';
+import { type MemberPool, withSources } from '../members/pool.ts';
+import { actOnCluster } from './act.ts';
+import type { Outcome } from './cluster-status.ts';
+import { type ClusterPlan, planClusters } from './decide.ts';
+import { type Context, connecting, observe } from './observe.ts';
+import { fleetStatus } from './status.ts';
+
+/** No watch reports a failing pod or the removal of an obstacle, so a service that is not ready is polled. */
+const pollMs = 5_000;
+
+export function fleetDeploymentController(pool: MemberPool): ControllerDefinition {
+  return withSources(
+    controller(FleetDeployment)
+      .watches(MemberCluster, ({ metadata }, caches) => fleetsIn(metadata.name, caches), generationChanged)
+      .options({
+        name: 'fleet-deployments',
+        concurrency: 16,
+        gatherMs: 100,
+        backoff: { baseMs: 50, maxMs: pollMs },
+      })
+      .reconcile((fleet, context) => reconcileFleet(fleet, { ...context, pool })),
+    pool.watches(Deployment, (deployment) => [keyOf(deployment)]),
+    pool.watches(Service, (service) => [keyOf(service)]),
+    pool.watchesReadiness(fleetsIn),
+  );
+}
+
+function clusterNamesOf({ spec, status }: FleetDeployment): string[] {
+  return [...new Set([...spec.clusters, ...(status.clusters ?? [])].map(({ name }) => name))];
+}
+
+function fleetsIn(cluster: string, { cache }: Caches): string[] {
+  return cache(FleetDeployment)
+    .list()
+    .filter((fleet) => clusterNamesOf(fleet).includes(cluster))
+    .map(keyOf);
+}
+
+async function reconcileFleet(fleet: FleetDeployment, context: Context): Promise<Result | undefined> {
+  const { finalizers = [], deletionTimestamp } = fleet.metadata;
+  if (!finalizers.includes(memberObjectsFinalizer))
+    return deletionTimestamp
+      ? undefined
+      : setFinalizers(fleet, [...finalizers, memberObjectsFinalizer], context);
+  const observations = await Promise.all(clusterNamesOf(fleet).map((name) => observe(fleet, name, context)));
+  // A restart of the hub is not an outage of the members, and must not reset a pause or a timer.
+  if (observations.some(({ down }) => down === connecting)) return { requeueAfterMs: 500 };
+  const time = new NextDeadline(context.clock.now());
+  const outcomes = await Promise.all(
+    planClusters(fleet, observations, time).map((plan) => carryOut(fleet, plan, context)),
+  );
+  const status = fleetStatus(fleet, outcomes, time);
+  if (deletionTimestamp && status.clusters?.length === 0)
+    return setFinalizers(
+      fleet,
+      finalizers.filter((name) => name !== memberObjectsFinalizer),
+      context,
+    );
+  await writeStatus(fleet, status, context);
+  if (status.clusters?.every(({ state }) => state === 'Ready')) return undefined;
+  return { requeueAfterMs: Math.min(pollMs, (time.ms ?? Infinity) - time.nowMs) };
+}
+
+async function carryOut(fleet: FleetDeployment, plan: ClusterPlan, context: Context): Promise<Outcome> {
+  const { member, before } = plan;
+  try {
+    if (member && before) await actOnCluster(plan, { ...context, fleet, member });
+    return plan;
+  } catch (error) {
+    if (hasReason(error, 'Conflict')) return plan;
+    const isRefusal = isApiRejection(error) || hasReason(error, 'AlreadyExists');
+    return { ...plan, error: { message: messageOf(error), isRefusal } };
+  }
+}
+
+function setFinalizers(
+  fleet: FleetDeployment,
+  finalizers: string[],
+  { client }: Context,
+): Promise<undefined> {
+  return ignoringChanges(() =>
+    client.update(FleetDeployment, { ...fleet, metadata: { ...fleet.metadata, finalizers } }),
+  );
+}
+
+async function writeStatus(
+  fleet: FleetDeployment,
+  status: FleetDeployment['status'],
+  { client, events }: Context,
+): Promise<void> {
+  if (sameJson(status, fleet.status)) return;
+  if (!(await isWritten(() => client.updateStatus(FleetDeployment, statusBody(fleet, status))))) return;
+  for (const { type, status: value, reason, message } of status.conditions ?? [])
+    if (reason && message && reason !== conditionOf(fleet.status.conditions, type)?.reason)
+      events.record(fleet, {
+        type: type === 'Degraded' || value === 'False' ? 'Warning' : 'Normal',
+        reason,
+        message,
+      });
+}
