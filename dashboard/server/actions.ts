@@ -90,6 +90,7 @@ export const actions: Readonly<Record<string, Actions>> = {
   },
   'deployment.apps': scalable,
   'statefulset.apps': scalable,
+  fleetdeployment: scalable,
   'daemonset.apps': restartable,
   cronjob: scheduleActions(names.Job),
   'cronjob.batch': scheduleActions(names.BatchJob),

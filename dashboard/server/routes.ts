@@ -7,6 +7,7 @@
  *   GET  /timeline?target=job/web&namespace=…    the output of `gantry timeline` for the last day
  *   GET  /why/<namespace>/<task>                 the output of `gantry why -o json`, and `warnings`
  *   GET  /why/<namespace>/job/<job>              the same for a job
+ *   GET  /clusters, /clusters/<name>             member clusters, and the workloads of one (protocol/clusters.ts)
  *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
  *   POST /actions                                runs an action (response format: action-response.ts)
  *   POST /logout                                 stops the watches that use the token
@@ -40,6 +41,7 @@ import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
 import { type Authenticator, keyOf } from './authenticator.ts';
+import { clusterRows, memberWorkloads } from './clusters.ts';
 import type { LiveEndpoint } from './live/live-endpoint.ts';
 import { editPath, serveObjectRoutes } from './objects/object-routes.ts';
 import { maxActionBytes, readAction } from './read-action.ts';
@@ -227,6 +229,15 @@ function servePerUserRoutes(
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
+  serve('/clusters', async (request, { client }) =>
+    JSON.stringify(await clusterRows(client, aboutIn(request).namespace)),
+  );
+  serve<{ name: string }>('/clusters/:name', async (request, { client }) => {
+    const { namespace } = aboutIn(request);
+    return JSON.stringify(
+      await memberWorkloads(client, { name: request.params.name, namespace, nowMs: clock.now() }),
+    );
+  });
   serve('/actions', async (request, { allowedActions }) => {
     const { target, ...about } = aboutIn(request);
     if (target === undefined)

@@ -68,7 +68,7 @@ function isSelected(object: AnyObject, { owner, claim, template, withoutBackingJ
   );
 }
 
-function isBackingJob(object: AnyObject): boolean {
+export function isBackingJob(object: AnyObject): boolean {
   return (
     object.apiVersion.startsWith('gantry.dev/') &&
     /^(apps|batch)\//.test(controllerOf(object)?.apiVersion ?? '')

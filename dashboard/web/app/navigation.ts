@@ -59,6 +59,11 @@ export const sectionGroups: Readonly<Record<string, readonly Section[]>> = {
   Cluster: [
     { title: 'Nodes', pages: { nodes: 'Nodes', nodepools: 'Pools' } },
     { title: 'Queues', pages: { queues: 'Queues', reservations: 'Reservations' } },
+    {
+      title: 'Clusters',
+      pages: { clusters: 'Clusters', fleetdeployments: 'Fleet deployments' },
+      types: ['memberclusters'],
+    },
     { title: 'Activity', pages: { cluster: 'Usage and timeline', events: 'Events' } },
     allResources,
   ],

@@ -1,6 +1,8 @@
 /** Chooses the page for an address. Kinds without an entry here get the generic list and object pages. */
 import type { FunctionComponent } from 'preact';
 import { cronTypes, workloadTypes } from '../../protocol/kinds.ts';
+import { ClustersPage } from '../clusters/clusters-page.tsx';
+import { fleetDeploymentView } from '../clusters/fleet-deployment-view.tsx';
 import { configMapView, secretView } from '../configuration/data-views.tsx';
 import { HistoryView } from '../history/history.tsx';
 import { KindsPage } from '../lists/kinds-page.tsx';
@@ -44,6 +46,7 @@ const listPages = new Map<string, FunctionComponent>(
     workflowtemplates: TemplatesPage,
     nodes: NodesPage,
     queues: QueuesPage,
+    clusters: ClustersPage,
     cluster: ActivityPage,
     events: () => (
       <PageList noun="events" query={{ types: ['events'], sort: 'Last seen', descending: true }} />
@@ -70,6 +73,7 @@ const kindViews = new Map<string, KindView<never>>([
     nodes: nodeView,
     nodepools: poolView,
     queues: queueView,
+    fleetdeployments: fleetDeploymentView,
   }),
 ]);
 
