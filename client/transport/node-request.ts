@@ -9,12 +9,12 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { readBody } from '../../api/meta/bounded-body.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { ClusterConfig } from '../access/cluster-config.ts';
 import { type ConnectOptions, Connector } from '../access/connector.ts';
 import { credentialsOf } from '../access/credentials.ts';
-import { readBody } from './bounded-body.ts';
 
 export interface NodeRequest {
   method: 'GET' | 'PUT' | 'POST';

@@ -4,9 +4,9 @@
  */
 import { request } from 'node:http';
 import { Task } from '../../api/kinds/resources.ts';
+import { readBody } from '../../api/meta/bounded-body.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
-import { readBody } from '../../client/transport/bounded-body.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { isProxy } from '../ingress/proxy-job.ts';
 

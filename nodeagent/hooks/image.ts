@@ -4,10 +4,10 @@
  */
 
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
+import type { Credential } from '../../api/registry/credentials.ts';
+import { dockerConfigKeys, loginsInSecret } from '../../api/registry/docker-config.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { storedSourceOf } from '../images/registry/cluster-registry.ts';
-import type { Credential } from '../images/registry/credentials.ts';
-import { dockerConfigKeys, loginsInSecret } from '../images/registry/docker-config.ts';
 import type { Start, StartHook } from './hook.ts';
 
 export const imageHook: StartHook = async (start) => {

@@ -7,10 +7,11 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sha256 } from '../../api/registry/digests.ts';
 import { runStartCommand } from '../start-command.ts';
 import { readJson } from './atomic-file.ts';
 import { freeBytes, requireSpace, timeoutFor } from './disk-space.ts';
-import { type Descriptor, parseManifest, sha256 } from './image-manifest.ts';
+import { type Descriptor, parseManifest } from './image-manifest.ts';
 import { blobPath, inScratch } from './image-store.ts';
 import type { UnpackedSize } from './layer-check.ts';
 

@@ -9,6 +9,7 @@ import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
+import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
 import { type FreeDiskSpace, freeBytes, noSpace, requireSpace } from './disk-space.ts';
@@ -18,7 +19,6 @@ import { addBlob, blobPath, inScratch, makeBlobDirectory } from './image-store.t
 import type { ProgressReporter } from './progress-report.ts';
 import { type Download, downloadBlob } from './registry/download.ts';
 import type { PeerFetch } from './registry/image-peers.ts';
-import type { FoundManifest } from './registry/registry-client.ts';
 import { unpackImage } from './unpack.ts';
 
 export interface FetchOptions {

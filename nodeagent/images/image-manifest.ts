@@ -2,8 +2,8 @@
  * Parses and converts image manifests. Docker and OCI manifests differ only in their media type names. Pure
  * functions.
  */
-import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
 
 export interface Descriptor {
   mediaType: string;
@@ -38,30 +38,7 @@ const ociTypes: Record<string, string> = {
   'application/vnd.docker.image.rootfs.diff.tar.zstd': `${ociPrefix}.layer.v1.tar+zstd`,
   'application/vnd.docker.image.rootfs.foreign.diff.tar.gzip': `${ociPrefix}.layer.v1.tar+gzip`,
 };
-/** The manifest and index media types that the agent accepts from a registry. */
-export const manifestTypes: readonly string[] = [
-  ociManifestType,
-  `${ociPrefix}.index.v1+json`,
-  'application/vnd.docker.distribution.manifest.v2+json',
-  'application/vnd.docker.distribution.manifest.list.v2+json',
-];
-
-/** The size limit for a manifest and for an image configuration, both of which are read into memory. */
-export const maxManifestBytes = 4 * 1024 * 1024;
 const maxLayers = 500;
-
-export function sha256(bytes: Buffer): string {
-  return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
-}
-
-/**
- * Hashes `bytes` with the algorithm that `digest` uses. Returns undefined if the `digest` argument is an
- * image tag rather than a digest.
- */
-export function digestAs(digest: string, bytes: Buffer): string | undefined {
-  const [, algorithm] = /^(sha256|sha384|sha512):[a-f0-9]+$/.exec(digest) ?? [];
-  return algorithm && `${algorithm}:${createHash(algorithm).update(bytes).digest('hex')}`;
-}
 
 /**
  * Returns the entries of an image index, or undefined if `bytes` is not an index. Throws ApiError BadRequest.

@@ -8,6 +8,8 @@
 import { mkdir } from 'node:fs/promises';
 import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { type Credential, fingerprint } from '../../api/registry/credentials.ts';
+import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { FreeDiskSpace } from './disk-space.ts';
 import { foreignBlobs } from './foreign-blobs.ts';
@@ -19,11 +21,9 @@ import { imageAt } from './image-store.ts';
 import type { ProgressReporter } from './progress-report.ts';
 import { namespaceFingerprint, resolveStoredImage, type StoredSource } from './registry/cluster-registry.ts';
 import { Connections } from './registry/connections.ts';
-import { type Credential, fingerprint } from './registry/credentials.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
 import { nodeRegistryCredentials } from './registry/node-credentials.ts';
 import { noRegistries, type Registries } from './registry/registries.ts';
-import type { FoundManifest } from './registry/registry-client.ts';
 
 export interface PullOptions {
   directory: string;

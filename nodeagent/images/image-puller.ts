@@ -14,6 +14,7 @@ import {
   pinToDigest,
 } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
+import { type Credential, credentialsFor, fingerprint } from '../../api/registry/credentials.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { readAccess } from './image-access.ts';
@@ -23,7 +24,6 @@ import { findImage, imageAt, type ReadyImage, touchImage } from './image-store.t
 import { type ProgressReporter, silentReport } from './progress-report.ts';
 import { defaultPullPolicy, type PullPolicy, storedPullPolicy } from './pull-policy.ts';
 import { namespaceFingerprint, type StoredSource, storedName } from './registry/cluster-registry.ts';
-import { type Credential, credentialsFor, fingerprint } from './registry/credentials.ts';
 
 export interface PullerOptions extends PullOptions {
   clock: Clock;

@@ -4,19 +4,14 @@
  */
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
-import { readBody } from '../../client/transport/bounded-body.ts';
-import {
-  type ImagePlatform,
-  indexEntries,
-  maxManifestBytes,
-  parseManifest,
-  sha256,
-} from './image-manifest.ts';
+import { readBody } from '../../api/meta/bounded-body.ts';
+import { type Credential, credentialsFor } from '../../api/registry/credentials.ts';
+import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
+import { type FoundManifest, RegistryClient, type Repository } from '../../api/registry/registry-client.ts';
+import { type ImagePlatform, indexEntries, parseManifest } from './image-manifest.ts';
 import { compatibleManifests, isSupportedPlatform, unsupportedPlatformError } from './platform.ts';
 import type { Connections } from './registry/connections.ts';
-import { type Credential, credentialsFor } from './registry/credentials.ts';
 import { endpointsOf, type Registries, registryAt } from './registry/registries.ts';
-import { type FoundManifest, RegistryClient, type Repository } from './registry/registry-client.ts';
 
 export interface ResolveOptions {
   registries: Registries;

@@ -4,7 +4,8 @@
  */
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { layoutIndex, parseManifest, sha256 } from './image-manifest.ts';
+import { sha256 } from '../../api/registry/digests.ts';
+import { layoutIndex, parseManifest } from './image-manifest.ts';
 import { blobPath } from './image-store.ts';
 
 /**

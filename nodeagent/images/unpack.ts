@@ -4,12 +4,13 @@
  */
 import { mkdir, mkdtemp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sha256 } from '../../api/registry/digests.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { runStartCommand } from '../start-command.ts';
 import { type Layer, restoreBase, saveBase, sharedLayerCount, type UnpackTarget } from './base-cache.ts';
 import { compressionOf, decompressedBytes } from './compression.ts';
 import { requireSpace, timeoutFor } from './disk-space.ts';
-import { type Descriptor, ociManifest, parseManifest, sha256 } from './image-manifest.ts';
+import { type Descriptor, ociManifest, parseManifest } from './image-manifest.ts';
 import { blobPath, imageDirectory, readMeta } from './image-store.ts';
 import { checkLayers, type UnpackedSize } from './layer-check.ts';
 import { linkLayout } from './oci-layout.ts';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { findCycles, imports, loadedAtStart } from './source-imports.ts';
 import { sourceFiles, textOf } from './source-tree.ts';
 
-const sdk = ['lib', 'api/meta', 'api/kinds', 'client'];
+const sdk = ['lib', 'api/meta', 'api/kinds', 'api/registry', 'client'];
 const components = ['controllers', 'scheduler', 'nodeagent', 'mesos'];
 
 /** The layers of ARCHITECTURE.md: what each folder may import, besides itself. */
@@ -12,7 +12,8 @@ const mayImport: Record<string, readonly string[]> = {
   'api/meta': ['lib'],
   'api/kinds': ['lib', 'api/meta'],
   'api/store': ['lib', 'api/meta'],
-  'api/server': ['lib', 'api/meta', 'api/kinds', 'api/store'],
+  'api/registry': ['lib', 'api/meta', 'api/kinds'],
+  'api/server': ['lib', 'api/meta', 'api/kinds', 'api/registry', 'api/store'],
   client: ['lib', 'api/meta', 'api/kinds'],
   ...Object.fromEntries(components.map((component) => [component, sdk])),
   cluster: [...sdk, ...components, 'api/store', 'api/server'],

@@ -1,6 +1,6 @@
 /** Checks a gate with an instant query to a Prometheus server. A user wrote the URL, so the request is guarded. */
 import type { GateStatus, PrometheusGate } from '../../../api/kinds/jobs/staged-release.ts';
-import { readBody } from '../../../client/transport/bounded-body.ts';
+import { readBody } from '../../../api/meta/bounded-body.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { sanitizeOutput } from '../../node-pool/provider/request.ts';
 import { sendGuarded } from '../../outgoing/outgoing.ts';

@@ -5,11 +5,11 @@
 import { link, mkdir, readdir, readFile, stat, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
+import { maxManifestBytes } from '../../../api/registry/digests.ts';
 import { runCommand } from '../../command.ts';
 import { timeoutFor } from '../disk-space.ts';
 import { foreignBlobs } from '../foreign-blobs.ts';
 import { makePublic } from '../image-access.ts';
-import { maxManifestBytes } from '../image-manifest.ts';
 import { writeName } from '../image-names.ts';
 import { type Image, inScratch, listImages, moveBlobs } from '../image-store.ts';
 import { type ProgressReporter, silentReport } from '../progress-report.ts';

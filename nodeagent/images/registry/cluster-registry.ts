@@ -10,10 +10,10 @@ import { type ImagePin, imagePinsOf } from '../../../api/kinds/images/image-pins
 import { registryRoot, repositoryOf } from '../../../api/kinds/images/registry-names.ts';
 import { formatReference, type ImageName, parseReference } from '../../../api/kinds/tasks/image-reference.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
+import { RegistryClient } from '../../../api/registry/registry-client.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import { requestServer } from '../../../client/transport/server-request.ts';
 import type { ResolvedImage } from '../image-resolve.ts';
-import { RegistryClient } from './registry-client.ts';
 
 /** What the API server recorded about an image of a task, and the task's namespace. */
 export interface StoredSource extends ImagePin {

@@ -8,6 +8,7 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import type { Exchange } from '../../../api/registry/exchange.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
@@ -15,19 +16,6 @@ import { ProxyRefusedError } from '../../../lib/outbound/proxy.ts';
 import { type OutboundRequest, sendOutbound } from '../../../lib/outbound/request.ts';
 import { systemCaCertificates } from '../../../lib/outbound/system-cas.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
-
-export interface Exchange {
-  method?: 'GET' | 'HEAD' | 'POST';
-  headers?: Record<string, string>;
-  /** The request body, as URL-encoded form data. */
-  body?: string;
-  signal: AbortSignal;
-  /**
-   * Set if a registry directed the client to another host, such as its token service or blob storage. The
-   * value is the URL of that registry.
-   */
-  namedBy?: string;
-}
 
 /** A request times out if its connection is idle for this long. */
 const idleTimeoutMs = 60_000;
@@ -38,8 +26,6 @@ interface TlsPool {
   pool: ConnectionPool;
   secureContext: SecureContext;
 }
-
-export type RegistryConnections = Pick<Connections, 'exchange' | 'isStrict'>;
 
 export class Connections {
   readonly #registries: Registries;

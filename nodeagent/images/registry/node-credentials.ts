@@ -7,10 +7,10 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { defaultRegistry, type ImageName } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { type Credential, credentialOf } from '../../../api/registry/credentials.ts';
+import { type DockerConfig, parseDockerConfig } from '../../../api/registry/docker-config.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';
-import { type Credential, credentialOf } from './credentials.ts';
-import { type DockerConfig, parseDockerConfig } from './docker-config.ts';
 
 const helperTimeoutMs = 30_000;
 /**

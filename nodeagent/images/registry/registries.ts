@@ -11,8 +11,9 @@ import { readFile } from 'node:fs/promises';
 import { defaultRegistry, type ImageName, isRegistryHost } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { didYouMean } from '../../../api/meta/field-path.ts';
+import { type Credential, credentialOf } from '../../../api/registry/credentials.ts';
+import type { Endpoint } from '../../../api/registry/exchange.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { type Credential, credentialOf } from './credentials.ts';
 
 /** The TLS settings for a registry host. */
 export interface HostSettings {
@@ -23,17 +24,6 @@ export interface HostSettings {
   keyFile?: string;
   /** Whether HTTPS with a valid certificate is required. Defaults to true, except for loopback hosts. */
   verify?: boolean;
-}
-
-/** A registry or mirror that an image can be pulled from. */
-export interface Endpoint {
-  /** The base URL, including the API prefix: `https://127.0.0.1:5000/v2`. */
-  url: string;
-  repository: string;
-  /** The upstream registry, if this endpoint is a mirror. */
-  mirrorOf?: string;
-  /** The node's credentials for this endpoint. */
-  login?: Credential;
 }
 
 interface Mirror {

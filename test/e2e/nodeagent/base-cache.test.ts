@@ -3,9 +3,10 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { sha256 } from '../../../api/registry/digests.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
-import { type Descriptor, sha256 } from '../../../nodeagent/images/image-manifest.ts';
+import type { Descriptor } from '../../../nodeagent/images/image-manifest.ts';
 import {
   addBlob,
   blobPath,

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Node } from '../../../api/kinds/resources.ts';
+import type { Credential } from '../../../api/registry/credentials.ts';
 import {
   createCertificateAuthority,
   issueCertificate,
@@ -18,7 +19,6 @@ import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { parseManifest } from '../../../nodeagent/images/image-manifest.ts';
 import { ImagePuller } from '../../../nodeagent/images/image-puller.ts';
 import { blobPath, listImages } from '../../../nodeagent/images/image-store.ts';
-import type { Credential } from '../../../nodeagent/images/registry/credentials.ts';
 import { ImagePeers } from '../../../nodeagent/images/registry/image-peers.ts';
 import { registriesOf } from '../../../nodeagent/images/registry/registries.ts';
 import { AgentServer } from '../../../nodeagent/server.ts';

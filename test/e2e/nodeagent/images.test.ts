@@ -2,6 +2,7 @@ import { linkSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { sha256 } from '../../../api/registry/digests.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
@@ -9,7 +10,7 @@ import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-im
 import { loadImage } from '../../../nodeagent/images/archives/image-load.ts';
 import { preloadImages } from '../../../nodeagent/images/archives/preload.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
-import { type Descriptor, sha256 } from '../../../nodeagent/images/image-manifest.ts';
+import type { Descriptor } from '../../../nodeagent/images/image-manifest.ts';
 import { blobPath, findImage, listImages, touchImage } from '../../../nodeagent/images/image-store.ts';
 import { mountMapped } from '../../../nodeagent/runtime/oci/id-mapping.ts';
 import { encodeHeader, padded } from '../../kit/tar-blocks.ts';

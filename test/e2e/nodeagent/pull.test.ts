@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Secret } from '../../../api/kinds/resources.ts';
+import type { Credential } from '../../../api/registry/credentials.ts';
 import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
@@ -18,7 +19,6 @@ import {
   type PullerOptions,
 } from '../../../nodeagent/images/image-puller.ts';
 import { findImage, listImages } from '../../../nodeagent/images/image-store.ts';
-import type { Credential } from '../../../nodeagent/images/registry/credentials.ts';
 import { registriesOf } from '../../../nodeagent/images/registry/registries.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { listening } from '../../kit/listening.ts';

@@ -5,10 +5,10 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { sha256 } from '../../../api/registry/digests.ts';
 import { httpServer } from '../../../client/transport/http-server.ts';
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
-import { sha256 } from '../../../nodeagent/images/image-manifest.ts';
 
 const digestOf = (content: string): string => sha256(Buffer.from(content));
 const config = { mediaType: 'application/vnd.oci.image.config.v1+json', size: 2, digest: digestOf('{}') };

@@ -1,7 +1,8 @@
 /** Tests resolving image indexes: with and without platforms, nested, and for other architectures. */
 import { describe, expect, it } from 'vitest';
 import { parseReference } from '../../../api/kinds/tasks/image-reference.ts';
-import { type Descriptor, sha256 } from '../../../nodeagent/images/image-manifest.ts';
+import { sha256 } from '../../../api/registry/digests.ts';
+import type { Descriptor } from '../../../nodeagent/images/image-manifest.ts';
 import { manifestOf, resolveImage } from '../../../nodeagent/images/image-resolve.ts';
 import { Connections } from '../../../nodeagent/images/registry/connections.ts';
 import {

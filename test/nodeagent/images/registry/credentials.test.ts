@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseReference } from '../../../../api/kinds/tasks/image-reference.ts';
-import { credentialsFor } from '../../../../nodeagent/images/registry/credentials.ts';
-import { loginsInSecret, parseDockerConfig } from '../../../../nodeagent/images/registry/docker-config.ts';
+import { credentialsFor } from '../../../../api/registry/credentials.ts';
+import { loginsInSecret, parseDockerConfig } from '../../../../api/registry/docker-config.ts';
 
 const auth = (login: string): string => Buffer.from(login).toString('base64');
 

@@ -5,7 +5,7 @@ import { get, type IncomingMessage, type RequestListener } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { sha256 } from '../../../../nodeagent/images/image-manifest.ts';
+import { sha256 } from '../../../../api/registry/digests.ts';
 import { downloadBlob } from '../../../../nodeagent/images/registry/download.ts';
 import { listening } from '../../../kit/listening.ts';
 

@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { Credential } from '../../../../api/registry/credentials.ts';
+import { sha256 } from '../../../../api/registry/digests.ts';
+import { RegistryClient } from '../../../../api/registry/registry-client.ts';
 import {
   createCertificateAuthority,
   issueCertificate,
   type KeyPair,
 } from '../../../../api/server/access/pki.ts';
-import { sha256 } from '../../../../nodeagent/images/image-manifest.ts';
 import { Connections } from '../../../../nodeagent/images/registry/connections.ts';
-import type { Credential } from '../../../../nodeagent/images/registry/credentials.ts';
 import { endpointsOf, registriesOf } from '../../../../nodeagent/images/registry/registries.ts';
-import { RegistryClient } from '../../../../nodeagent/images/registry/registry-client.ts';
 import { listening } from '../../../kit/listening.ts';
 
 const { signal } = new AbortController();

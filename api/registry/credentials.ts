@@ -1,6 +1,6 @@
 /** Registry credentials, and the matching of credentials to images. Pure functions. */
 import { createHash } from 'node:crypto';
-import { defaultRegistry, type ImageName } from '../../../api/kinds/tasks/image-reference.ts';
+import { defaultRegistry, type ImageName } from '../kinds/tasks/image-reference.ts';
 import { matchesHost } from './host-pattern.ts';
 
 /** A registry credential: a username and password, an identity token or a registry token. */

@@ -6,13 +6,13 @@
  * registry and its token service, never to another host after a redirect.
  */
 import type { IncomingMessage } from 'node:http';
-import { isDigest } from '../../../api/kinds/tasks/image-digest.ts';
-import { ApiError } from '../../../api/meta/api-error.ts';
-import { readBody } from '../../../client/transport/bounded-body.ts';
-import { digestAs, manifestTypes, maxManifestBytes, sha256 } from '../image-manifest.ts';
-import type { Exchange, RegistryConnections } from './connections.ts';
+import { manifestMediaTypes } from '../kinds/images/registry-names.ts';
+import { isDigest } from '../kinds/tasks/image-digest.ts';
+import { ApiError } from '../meta/api-error.ts';
+import { readBody } from '../meta/bounded-body.ts';
 import type { Credential } from './credentials.ts';
-import type { Endpoint } from './registries.ts';
+import { digestAs, maxManifestBytes, sha256 } from './digests.ts';
+import type { Endpoint, Exchange, RegistryConnections } from './exchange.ts';
 import { registryError } from './registry-error.ts';
 import { answerChallenge } from './registry-login.ts';
 
@@ -33,7 +33,7 @@ const maxRedirects = 10;
  * The Accept header lists every manifest type, as containerd's does, because some registries serve only
  * explicitly listed types.
  */
-const accept = [...manifestTypes, '*/*'].join(', ');
+const accept = [...manifestMediaTypes, '*/*'].join(', ');
 
 export class RegistryClient {
   readonly #connections: RegistryConnections;

@@ -5,10 +5,10 @@
  * Invariant: credentials are sent to a token service only over HTTPS, unless the host is configured as
  * insecure.
  */
-import { ApiError } from '../../../api/meta/api-error.ts';
-import { readBody } from '../../../client/transport/bounded-body.ts';
-import type { Exchange, RegistryConnections } from './connections.ts';
+import { ApiError } from '../meta/api-error.ts';
+import { readBody } from '../meta/bounded-body.ts';
 import type { Credential } from './credentials.ts';
+import type { Exchange, RegistryConnections } from './exchange.ts';
 import { registryError } from './registry-error.ts';
 
 export interface RegistryAuthRequest {

@@ -3,8 +3,8 @@
  * message.
  */
 import type { IncomingMessage } from 'node:http';
-import { ApiError, type Reason } from '../../../api/meta/api-error.ts';
-import { readBody } from '../../../client/transport/bounded-body.ts';
+import { ApiError, type Reason } from '../meta/api-error.ts';
+import { readBody } from '../meta/bounded-body.ts';
 
 const maxErrorBytes = 16 * 1024;
 

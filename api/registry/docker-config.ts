@@ -4,7 +4,7 @@
  * functions.
  */
 
-import { messageOf } from '../../../lib/errors.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { type Credential, credentialOf, type LoginFields } from './credentials.ts';
 
 export const dockerConfigKeys: readonly string[] = ['.dockerconfigjson', '.dockercfg'];

@@ -1,5 +1,5 @@
 /** Reads a whole response body with a size limit, for responses that are expected to be small. */
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError } from './api-error.ts';
 
 /** Returns the body. Throws ApiError RequestEntityTooLarge if it exceeds `maxBytes`. */
 export async function readBody(answer: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
