@@ -8,7 +8,7 @@ sh cluster/system-packages.sh
 
 tools=$PWD/node_modules/.cache/test-tools
 packages="kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 traefik=3.7.1"
-packages="$packages docker-compose=5.5.1 postgresql=16.14"
+packages="$packages docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4"
 [ "$(cat "$tools/.packages" 2>/dev/null)" != "$packages" ] || exit 0
 if ! command -v micromamba >/dev/null; then
   echo "micromamba is not installed, so tests that need these programs are skipped: $packages" >&2

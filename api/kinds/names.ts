@@ -106,6 +106,7 @@ export const names = {
   VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),
   VolumeRestore: deriveNames('VolumeRestore', gantryOnly),
   VolumeMove: deriveNames('VolumeMove', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  ImagePolicy: { ...deriveNames('ImagePolicy', gantryOnly), plural: 'imagepolicies', namespaced: false },
   StoredImage: deriveNames('StoredImage', { ...gantryOnly, categories: [] }),
   Upload: deriveNames('Upload', { ...gantryOnly, categories: [] }),
   Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),

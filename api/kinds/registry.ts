@@ -33,6 +33,7 @@ import { httpRouteKind } from './gateways/http-route.ts';
 import { referenceGrantKind } from './gateways/reference-grant.ts';
 import { eventKind } from './history/event.ts';
 import { newerEventKind } from './history/events-v1.ts';
+import { imagePolicyKind } from './images/image-policy.ts';
 import { storedImageKind } from './images/stored-image.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
 import { jobKind } from './jobs/job.ts';
@@ -116,6 +117,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(volumeRestoreKind),
   anyKind(volumeMoveKind),
   anyKind(uploadKind),
+  anyKind(imagePolicyKind),
   anyKind(storedImageKind),
   anyKind(frameworkKind),
   anyKind(offerKind),

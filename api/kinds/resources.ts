@@ -57,6 +57,8 @@ export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const VolumeMove = resource<import('./storage/volume-move.ts').VolumeMove>(names.VolumeMove);
 export type VolumeMove = import('./storage/volume-move.ts').VolumeMove;
+export const ImagePolicy = resource<import('./images/image-policy.ts').ImagePolicy>(names.ImagePolicy);
+export type ImagePolicy = import('./images/image-policy.ts').ImagePolicy;
 export const StoredImage = resource<import('./images/stored-image.ts').StoredImage>(names.StoredImage);
 export type StoredImage = import('./images/stored-image.ts').StoredImage;
 export const Upload = resource<import('./storage/upload.ts').Upload>(names.Upload);
@@ -297,6 +299,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   VolumeRestore,
   VolumeMove,
   Upload,
+  ImagePolicy,
   StoredImage,
   Service,
   Endpoints,

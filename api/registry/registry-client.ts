@@ -86,6 +86,12 @@ export class RegistryClient {
     return this.#request(from, `blobs/${digest}`, { headers, signal });
   }
 
+  /** Returns the index of the artifacts that refer to a manifest. Not every registry has this endpoint. */
+  async referrers(from: Repository, digest: string, signal: AbortSignal): Promise<Buffer> {
+    const response = await this.#request(from, `referrers/${digest}`, { headers: { accept }, signal });
+    return readBody(response, maxManifestBytes);
+  }
+
   async #request(from: Repository, path: string, exchange: Exchange): Promise<IncomingMessage> {
     const { endpoint } = from;
     let url = new URL(`${endpoint.url}/${endpoint.repository}/${path}`);

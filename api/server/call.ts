@@ -7,7 +7,10 @@ import type { Clock } from '../../lib/clock.ts';
 import type { AddressRange } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import type { ImagePolicy } from '../kinds/resources.ts';
+import type { ImageName } from '../kinds/tasks/image-reference.ts';
 import { ApiError } from '../meta/api-error.ts';
+import type { Credential } from '../registry/credentials.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditNotes } from './access/audit.ts';
@@ -76,10 +79,19 @@ export interface Backend {
   /** The HTTP client for servers that extend the API, such as webhooks. */
   extensions: ExtensionClient;
   converter: VersionConverter;
+  /** Returns the image's digest if a key of the policy signed it, and throws otherwise. */
+  verifyImage: (check: ImageCheck) => Promise<string>;
   /** The client for node agents. Unset if there are no agents (in tests or a standalone control plane). */
   nodeClient: NodeClient | undefined;
   /** The resource usage of nodes and tasks. Unset if there are no node agents. */
   summaries: NodeSummaries | undefined;
+}
+
+export interface ImageCheck {
+  namespace: string;
+  name: ImageName;
+  policy: ImagePolicy;
+  logins: readonly Credential[];
 }
 
 export interface Call {

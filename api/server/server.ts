@@ -46,6 +46,7 @@ import { healthChecks } from './health.ts';
 import { type Listener, type ListenOptions, listen } from './http/listener.ts';
 import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
+import { ImageVerifier } from './images/image-verifier.ts';
 import { Journal } from './journal/journal.ts';
 import { MeasurementRecorder } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
@@ -297,7 +298,7 @@ function createBackend(options: ApiServerOptions): Backend {
   // The journal records the entries that `gantry timeline` shows. Its writes go directly to the store instead
   // of being batched with other transactions, so that it can still write its last entries during shutdown.
   const journal = new Journal({ store, writes: expiry.over(store), expiry, clock, logger });
-  return {
+  const backend: Backend = {
     store,
     stored,
     etcd: options.etcd,
@@ -336,7 +337,10 @@ function createBackend(options: ApiServerOptions): Backend {
     converter,
     serviceRanges: parseRanges(options.serviceCidr ?? defaultServiceCidr),
     summaries: options.nodeClient && new NodeSummaries({ client: options.nodeClient, clock, logger }),
+    verifyImage: (check) => images.verify(check),
   };
+  const images = new ImageVerifier(backend);
+  return backend;
 }
 
 /**

@@ -8,6 +8,7 @@ import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { admit } from '../admission/admission.ts';
+import { admitSignedImages, needsImageCheck } from '../admission/image-policies/admit-images.ts';
 import { defaultServiceAccount } from '../admission/pod-defaults.ts';
 import { admittedPodOnlyFields, setPodOnlyFields } from '../admission/pod-only-fields.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
@@ -122,6 +123,7 @@ async function create(
   validateObject(served, object);
   setPodOnlyFields(object, podOnlyFields);
   admit(call, object);
+  if (needsImageCheck(call)) await admitSignedImages(call, object);
   stampObject(object, { nowMs: clock.now(), random });
   served.kind.strategy.identify?.(object);
   if (kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);

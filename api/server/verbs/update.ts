@@ -11,6 +11,8 @@ import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
+import { admitSignedImages, needsImageCheck, writesTask } from '../admission/image-policies/admit-images.ts';
+import { keepPinnedDigests } from '../admission/image-policies/image-uses.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
@@ -109,6 +111,16 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
       (current) => decideReviewed(call, current, { propose, track, review }),
       options,
     );
+  if (needsImageCheck(call))
+    return backend.objects.changeAfter(
+      served.kind,
+      key,
+      (current) => {
+        const old = current.parse();
+        return decideVerified(call, { old, proposed: proposedOf(call, old, propose), track });
+      },
+      options,
+    );
   return backend.objects.change(
     served.kind,
     key,
@@ -145,10 +157,22 @@ function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   return proposed;
 }
 
-function decideChange(
-  call: Call,
-  { old, proposed, track }: { old: AnyObject; proposed: AnyObject; track: Track },
-): Change {
+interface ProposedUpdate {
+  old: AnyObject;
+  proposed: AnyObject;
+  track: Track;
+}
+
+/** Like `decideChange`, but also applies image policies, which may have to ask a registry. */
+async function decideVerified(call: Call, update: ProposedUpdate): Promise<Change> {
+  if (!needsImageCheck(call)) return decideChange(call, update);
+  if (writesTask(call)) keepPinnedDigests(update.proposed, update.old);
+  const change = decideChange(call, update);
+  if (change.type === 'put') await admitSignedImages(call, change.object, update.old);
+  return change;
+}
+
+function decideChange(call: Call, { old, proposed, track }: ProposedUpdate): Change {
   const nextOf = nextBySubresource[call.path.subresource ?? ''] ?? nextObject;
   const next = nextOf(call, proposed, old);
   if (isDoneDeleting(next)) return { type: 'remove' };
@@ -178,7 +202,7 @@ async function decideReviewed(
   checkNames(call, changed);
   const { managedFields, ...metadata } = changed.metadata;
   const proposed = { ...changed, metadata: { ...metadata, managedFields: given.metadata.managedFields } };
-  const change = decideChange(call, { old, proposed: proposed as AnyObject, track });
+  const change = await decideVerified(call, { old, proposed: proposed as AnyObject, track });
   await review.check(change.type === 'put' ? change.object : (proposed as AnyObject), old);
   return change;
 }

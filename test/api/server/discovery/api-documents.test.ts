@@ -121,6 +121,7 @@ describe('legacy discovery', () => {
       'volumemoves',
       'volumemoves/status',
       'uploads',
+      'imagepolicies',
       'storedimages',
       'frameworks',
       'frameworks/status',

@@ -1,0 +1,116 @@
+/** An ImagePolicy requires cosign signatures on images. api/server/admission/image-policies enforces it. */
+import { createPublicKey, X509Certificate } from 'node:crypto';
+import type { Static } from 'typebox';
+import type { Cause } from '../../meta/api-error.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { names } from '../names.ts';
+import { validateSelector } from '../selector-rules.ts';
+import {
+  closedObject,
+  flag,
+  labelSelectorShape,
+  list,
+  objectShape,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+} from '../shapes.ts';
+import { patternError } from './image-patterns.ts';
+
+const description =
+  'An ImagePolicy requires a cosign signature on the images that it matches, and pins tasks to the verified digest.';
+
+const specShape = closedObject(
+  {
+    images: list(
+      text('A pattern.', { maxLength: 255 }),
+      'Patterns for the registry and repository, such as `ghcr.io/acme/**`. `*` matches within one path segment, and `**` across segments.',
+      { minItems: 1, maxItems: 64 },
+    ),
+    namespaceSelector: optional({
+      ...labelSelectorShape,
+      description: 'The namespaces in which the policy applies. Defaults to all.',
+    }),
+    publicKeys: list(
+      text('A public key.', { maxLength: 4096 }),
+      'ECDSA P-256 or RSA public keys in PEM format, as in cosign.pub. A signature by any one of them is enough.',
+      { minItems: 1, maxItems: 16 },
+    ),
+    mode: withDefault(
+      oneOf(
+        ['Enforce', 'Warn'],
+        'Enforce refuses unverified images and pins the others. Warn only returns a warning.',
+      ),
+      'Enforce',
+    ),
+    registryCA: optional(
+      text(
+        "CA certificates in PEM format to trust for the registries, in addition to those of the API server's machine.",
+      ),
+    ),
+    plainHTTP: optional(
+      flag(
+        'Whether to use HTTP instead of HTTPS for the registries that the patterns name without a wildcard.',
+      ),
+    ),
+  },
+  { description: 'The images to verify, and the keys to trust.' },
+);
+
+const imagePolicyShape = objectShape(names.ImagePolicy, { spec: specShape }, description);
+
+export type ImagePolicy = Static<typeof imagePolicyShape>;
+
+export const imagePolicyKind = defineKind<ImagePolicy>({
+  ...names.ImagePolicy,
+  description,
+  schema: imagePolicyShape,
+  statusSubresource: false,
+  columns: [
+    nameColumn,
+    { name: 'Mode', type: 'string', description: 'Enforce or Warn.', cell: ({ spec }) => spec.mode },
+    {
+      name: 'Images',
+      type: 'string',
+      description: 'The image patterns.',
+      cell: ({ spec }) => spec.images.join(','),
+    },
+    ageColumn,
+  ],
+  strategy: {
+    validate: ({ spec }) => [
+      ...spec.images.flatMap((pattern, index) => invalid(`spec.images[${index}]`, patternError(pattern))),
+      ...spec.publicKeys.flatMap((key, index) => invalid(`spec.publicKeys[${index}]`, keyError(key))),
+      ...invalid('spec.registryCA', spec.registryCA && certificateError(spec.registryCA)),
+      ...validateSelector(spec.namespaceSelector, 'spec.namespaceSelector'),
+    ],
+  },
+});
+
+function invalid(field: string, problem: string | undefined): Cause[] {
+  return problem ? [{ field, message: `Invalid value: ${problem}` }] : [];
+}
+
+function keyError(pem: string): string | undefined {
+  const malformed = 'must be one public key in PEM format, such as the content of cosign.pub';
+  // createPublicKey would also accept a private key, and ignore a second key.
+  if (!/^-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----$/.test(pem.trim())) return malformed;
+  try {
+    const { asymmetricKeyType, asymmetricKeyDetails: { namedCurve, modulusLength = 0 } = {} } =
+      createPublicKey(pem);
+    const isSupported = namedCurve === 'prime256v1' || (asymmetricKeyType === 'rsa' && modulusLength >= 2048);
+    return isSupported ? undefined : 'must be an ECDSA P-256 key, or an RSA key of at least 2048 bits';
+  } catch {
+    return malformed;
+  }
+}
+
+function certificateError(pem: string): string | undefined {
+  try {
+    new X509Certificate(pem);
+    return undefined;
+  } catch {
+    return 'must be certificates in PEM format';
+  }
+}
