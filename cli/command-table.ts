@@ -138,6 +138,7 @@ const readRows: readonly CommandRow[] = [
         default: '1d',
       },
       { flags: '--to <time>', description: 'end of the time range (default: now)' },
+      { flags: '--terminations', description: 'count the tasks that terminated, by cause, instead' },
       { flags: '--month', description: 'start the time range on the first day of the current month' },
       { flags: '-o, --output <format>', description: 'output format: csv' },
       allNamespaces,

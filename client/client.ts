@@ -4,6 +4,7 @@
  * ApiErrors.
  */
 import type { Resource } from '../api/kinds/resources.ts';
+import type { TerminationCause } from '../api/kinds/tasks/termination-cause.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
 import type { ClientNodeObject } from './client-node-objects.ts';
 
@@ -87,6 +88,8 @@ export interface WriteParameters {
 }
 
 export interface DeleteParameters {
+  /** For a task, the cause that `gantry usage --terminations` reports. */
+  cause?: TerminationCause | undefined;
   gracePeriodSeconds?: number | undefined;
   propagationPolicy?: 'Background' | 'Foreground' | 'Orphan' | undefined;
   preconditions?: { uid?: string | undefined; resourceVersion?: string | undefined } | undefined;
@@ -218,7 +221,10 @@ export type Write =
       verb: 'delete';
       resource: Resource<KubeObject>;
       key: ObjectKey;
-      options?: Pick<DeleteParameters, 'gracePeriodSeconds' | 'propagationPolicy' | 'preconditions'>;
+      options?: Pick<
+        DeleteParameters,
+        'gracePeriodSeconds' | 'propagationPolicy' | 'preconditions' | 'cause'
+      >;
     };
 
 export interface Client {

@@ -15,6 +15,7 @@ import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { journalOf } from '../../operations/history/journal.ts';
+import { countTerminations } from '../../operations/history/terminations.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { parsePastTime } from './parse-time.ts';
@@ -24,6 +25,7 @@ export interface UsageOptions {
   from: string;
   to?: string;
   month?: boolean;
+  terminations?: boolean;
   allNamespaces?: boolean;
   output?: string;
 }
@@ -50,11 +52,12 @@ interface Sum {
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-const groups: Readonly<Record<string, (stay: TaskRun) => string>> = {
-  namespace: ({ namespace = '' }) => namespace,
-  queue: ({ queue = '<none>' }) => queue,
-  job: ({ job = '<none>' }) => job,
-};
+const groups: Readonly<Record<string, (task: Pick<JournalEntry, 'namespace' | 'job' | 'queue'>) => string>> =
+  {
+    namespace: ({ namespace = '' }) => namespace,
+    queue: ({ queue = '<none>' }) => queue,
+    job: ({ job = '<none>' }) => job,
+  };
 
 export const usage: CommandFunction<UsageOptions> = async (context, _args, options) => {
   const { io, clock, signal } = context;
@@ -67,6 +70,11 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const fromMs = options.month ? startOfMonth(nowMs) : parsePastTime(options.from, '--from', nowMs);
   const toMs = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
   const scope = options.allNamespaces ? {} : { namespace: session.namespace };
+  if (options.terminations) {
+    const query = { from: fromMs, to: toMs, kind: names.Task.kind, ...scope };
+    io.out(await terminationReport(journalOf(session.client, query, signal), options));
+    return exitCodes.ok;
+  }
   const stays: TaskRun[] = [];
   // Read the journal up to the present, not just to the end of the requested time range. A finished task's
   // usage comes from the journal entry that records its termination. For a task that ran during the range,
@@ -92,6 +100,17 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   } else io.out(formatTable([head, ...rows]));
   return exitCodes.ok;
 };
+
+async function terminationReport(
+  entries: AsyncIterable<JournalEntry>,
+  { by, output }: UsageOptions,
+): Promise<string> {
+  const counts = await countTerminations(entries, groups[by] ?? (({ time }) => dayText(new Date(time))));
+  const rows = counts.map(({ group, cause, tasks }) => [group, cause, String(tasks)]);
+  return output === 'csv'
+    ? csvText([[by, 'cause', 'tasks'], ...rows])
+    : formatTable([[by.toUpperCase(), 'CAUSE', 'TASKS'], ...rows]);
+}
 
 function startOfMonth(nowMs: number): number {
   const date = new Date(nowMs);

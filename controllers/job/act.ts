@@ -21,6 +21,7 @@ import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
+import { deletionCause } from './deletion-cause.ts';
 import {
   type Action,
   type CreateTask,
@@ -142,9 +143,10 @@ async function deleteTasks(
     for (let from = 0; from < deletions.length; from += deletesAtOnce) {
       const batch = deletions.slice(from, from + deletesAtOnce);
       await allDone(
-        batch.map(async ({ task, reason }) => {
+        batch.map(async (deletion) => {
+          const { task, reason } = deletion;
           if (reason === 'ScaledDown') await markClaimsForDeletion(job, task, context.client);
-          const outcome = await deleteTask(task, reason, context.client);
+          const outcome = await deleteTask(job, deletion, context.client);
           if (outcome === 'deleted') done.push(`${task.metadata.name} (${reason})`);
           if (outcome === 'changed') changed.add(task.spec.index);
         }),
@@ -168,10 +170,12 @@ async function revert(job: Job, { template }: RevertTemplate, { client, events }
 }
 
 async function deleteTask(
-  { metadata }: Task,
-  reason: DeleteTask['reason'],
+  job: Job,
+  deletion: DeleteTask,
   client: Client,
 ): Promise<'deleted' | 'gone' | 'changed'> {
+  const { reason } = deletion;
+  const { metadata } = deletion.task;
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
@@ -182,7 +186,7 @@ async function deleteTask(
   };
   try {
     const atOnce = reason === 'Fenced' ? { gracePeriodSeconds: 0 } : {};
-    await client.delete(Task, metadata, { preconditions, ...atOnce });
+    await client.delete(Task, metadata, { preconditions, cause: deletionCause(job, deletion), ...atOnce });
     return 'deleted';
   } catch (error) {
     if (hasReason(error, 'NotFound')) return 'gone';

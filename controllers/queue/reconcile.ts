@@ -274,6 +274,6 @@ function releaseOf({ metadata }: Task): Write {
 }
 
 function deletionOf({ metadata }: Task): Write {
-  const options = { preconditions: { uid: metadata.uid ?? '' } };
+  const options = { preconditions: { uid: metadata.uid ?? '' }, cause: 'Preempted' } as const;
   return { verb: 'delete', resource: Task as Resource<KubeObject>, key: metadata, options };
 }

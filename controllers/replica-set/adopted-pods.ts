@@ -43,7 +43,8 @@ export async function deleteSurplusPods(
   const all = [...adopted, ...ofJob];
   const removed = new Set(inOrderOfKeeping(all, all).slice(replicas));
   const surplus = adopted.filter((pod) => removed.has(pod));
-  for (const { task } of surplus) await ignoringChanges(() => client.delete(Task, task.metadata));
+  for (const { task } of surplus)
+    await ignoringChanges(() => client.delete(Task, task.metadata, { cause: 'ScaledDown' }));
   return adopted.length - surplus.length;
 }
 

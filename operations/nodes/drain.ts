@@ -265,7 +265,7 @@ class Drain {
     const graceSeconds = Math.max(1, Math.floor(Math.min(ownMs, leftMs) / 1000));
     const options = { gracePeriodSeconds: graceSeconds, preconditions: { uid: uidOf(task) } };
     try {
-      if (isUrgent) await this.#context.client.delete(Task, task.metadata, options);
+      if (isUrgent) await this.#context.client.delete(Task, task.metadata, { ...options, cause: 'Drained' });
       else if ((await this.#evict(task, options)) === 'leaving') return await this.#follow(task);
       this.#terminated.add(uidOf(task));
       this.#context.onEvent({

@@ -30,6 +30,8 @@ export interface JournalEntry {
   startTime?: string;
   /** The names of the containers that ran in the task. */
   containers?: string[];
+  /** Why the task terminated (tasks/termination-cause.ts). Unset in the entries of earlier releases. */
+  cause?: string;
   queue?: string;
   /**
    * The task's resource requests. CPU is in millicores and memory is in bytes. `used`, below, is the task's

@@ -1,6 +1,7 @@
 /** Parses query parameters strictly: an invalid value is an error and never falls back to the default. */
 
 import { isJsonObject } from '../../../lib/json.ts';
+import { asTerminationCause, type TerminationCause } from '../../kinds/tasks/termination-cause.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { badParameter, flagOf, numberOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
@@ -32,7 +33,10 @@ export function isDryRun(values: unknown[]): boolean {
 }
 
 /** Parses DeleteOptions. Values in the body take precedence over query parameters. */
-export function deleteParameters(query: URLSearchParams, body: unknown): DeleteOptions & { dryRun: boolean } {
+export function deleteParameters(
+  query: URLSearchParams,
+  body: unknown,
+): DeleteOptions & { dryRun: boolean; cause?: TerminationCause } {
   const given = (body ?? {}) as Record<string, unknown>;
   const grace = given['gracePeriodSeconds'] ?? numberOf(query, 'gracePeriodSeconds');
   const policy = given['propagationPolicy'] ?? query.get('propagationPolicy') ?? orphanPolicy(query, given);
@@ -46,6 +50,8 @@ export function deleteParameters(query: URLSearchParams, body: unknown): DeleteO
     ...(grace == null ? {} : { gracePeriodSeconds: (grace as number) < 0 ? 1 : (grace as number) }),
     ...(policy === undefined ? {} : { propagationPolicy: policy as 'Background' }),
     ...(preconditions ? { preconditions } : {}),
+    // A cause that only a later release knows must not prevent the deletion.
+    cause: asTerminationCause(given['cause']),
     dryRun: isDryRun([...query.getAll('dryRun'), ...(Array.isArray(given['dryRun']) ? given['dryRun'] : [])]),
   };
 }

@@ -11,6 +11,7 @@ import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { accountedResources } from '../../kinds/tasks/task-accounting.ts';
 import { isTerminal, leavingCondition } from '../../kinds/tasks/task-phase.ts';
+import { terminationCauseOf } from '../../kinds/tasks/termination-cause.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
@@ -100,7 +101,8 @@ function ofTask(
   const queue = labels?.[queueLabel];
   const { nodeName, job } = task.spec;
   if (nodeName === undefined) return undefined;
-  const { containerStatuses = [], reason } = (next?.status ?? task.status) as Task['status'];
+  const status = (next?.status ?? task.status) as Task['status'];
+  const { containerStatuses = [], reason } = status;
   const exits = containerStatuses.flatMap(({ state }) => state?.terminated ?? []);
   const failed = exits.find(({ exitCode }) => exitCode !== 0);
   const how = failed ? `${reason ?? failed.reason ?? 'Error'}, exit code ${failed.exitCode}` : undefined;
@@ -111,6 +113,7 @@ function ofTask(
     namespace,
     name,
     what: 'Ended',
+    cause: terminationCauseOf({ metadata: task.metadata, status }),
     node: nodeName,
     message: [phase ?? 'deleted', ...(how === undefined ? removalReason(task) : [how])].join(': '),
     ...(uid === undefined ? {} : { uid }),

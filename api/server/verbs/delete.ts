@@ -4,6 +4,7 @@
  */
 
 import { apiVersionOf, names } from '../../kinds/names.ts';
+import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
 import { hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
@@ -15,6 +16,7 @@ import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
+import { kindId } from '../objects/keys.ts';
 import {
   checkPreconditions,
   isDoneDeleting,
@@ -102,7 +104,20 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
   const old = current.parse();
   checkDeletion(call, old, parameters);
   const next = markDeleted(kind, old, withGrace(call, parameters), call.backend.clock.now());
-  return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
+  if (isDoneDeleting(next)) return { type: 'remove' };
+  if (parameters.cause && old.metadata.deletionTimestamp === undefined && kindId(kind) === kindId(names.Task))
+    recordCause(call, next, parameters.cause);
+  return { type: 'put', object: next };
+}
+
+/** An eviction from a cordoned node counts as a drain, whichever tool requested it. Mutates `task`. */
+function recordCause({ backend }: Call, { metadata, spec }: AnyObject, cause: TerminationCause): void {
+  const node = backend.cache.kind(names.Node).get(String(spec?.['nodeName']));
+  const isDrain = cause === 'Evicted' && node?.parse().spec?.['unschedulable'] === true;
+  metadata.annotations = {
+    ...metadata.annotations,
+    [terminationCauseAnnotation]: isDrain ? 'Drained' : cause,
+  };
 }
 
 /**

@@ -64,7 +64,7 @@ export async function evict(call: Call): Promise<ApiResponse> {
     });
   const before = cache.kind(names.Task).get(key)?.parse() as Task | undefined;
   await disruptions.keep([{ key, overrides: false }], (guard) =>
-    deleteOne(call, key, { ...parameters, guard }),
+    deleteOne(call, key, { ...parameters, guard, cause: parameters.cause ?? 'Evicted' }),
   );
   if (before && !parameters.dryRun) await recordEvictionEvent(call, before, reasonIn(body));
   return jsonResponse(201, answer);
