@@ -20,6 +20,7 @@ import { composeFlags, convertRow } from './compose/compose-rows.ts';
 import { imageRows } from './images/image-rows.ts';
 import { jobRows } from './jobs/job-rows.ts';
 import { localClusterRows, machineRows } from './local-cluster-rows.ts';
+import { lockRow } from './lock/lock-row.ts';
 import { nodeRows } from './nodes/node-rows.ts';
 import { tokenRows } from './nodes/token-rows.ts';
 import { runRow } from './run/run-row.ts';
@@ -192,6 +193,7 @@ const metadataFlags = [{ flags: '--overwrite', description: 'replace existing va
 
 const writeRows: readonly CommandRow[] = [
   runRow,
+  lockRow,
   {
     name: 'apply',
     summary: 'create or update objects from manifests or Compose files',

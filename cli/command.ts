@@ -31,6 +31,8 @@ export interface CommandContext {
   kubeconfigFiles: readonly string[];
   /** Sets how long the command may take to exit after Ctrl-C. Defaults to half a second. */
   setExitTimeout(ms: number): void;
+  /** Passes the process's signals to `handler` instead of exiting. Unset if the command shares its process. */
+  handleSignals?(handler: (signal: NodeJS.Signals) => void): void;
 }
 
 /** Runs a command; resolves with its exit code. `options` are commander's parsed flags. */
@@ -45,8 +47,8 @@ export interface CommandRow {
   name: string;
   /** The positional arguments in commander's syntax: `<file>`, `[name...]`. */
   arguments?: string;
-  /** Whether the arguments are another program's command line, which must follow `--`. */
-  takesCommand?: true;
+  /** Set if the last arguments are another program's command line, which must follow `--`. */
+  takesCommand?: { argumentsBefore: number; example: string };
   summary: string;
   /** Usage examples, which `--help` shows after the flags. */
   examples?: string;

@@ -26,6 +26,7 @@ export interface CliEnvironment {
   terminal: Terminal;
   /** Sets how long the command may take to exit after Ctrl-C. Called by commands that need extra time. */
   setExitTimeout: (ms: number) => void;
+  handleSignals?: CommandContext['handleSignals'];
   /** Opens a session with the cluster. Outside of tests, this is the function `openSession`. */
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }

@@ -63,5 +63,17 @@ void runProgram(commandTable, argv.slice(2), {
   setExitTimeout: (ms) => {
     interruptGraceMs = ms;
   },
+  handleSignals: (handler) => {
+    for (const signal of [
+      'SIGINT',
+      'SIGTERM',
+      'SIGHUP',
+      'SIGQUIT',
+      'SIGUSR1',
+      'SIGUSR2',
+      'SIGWINCH',
+    ] as const)
+      process.removeAllListeners(signal).on(signal, handler);
+  },
   connect: openSession,
 }).then(exit);

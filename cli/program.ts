@@ -63,8 +63,8 @@ export async function runProgram(
   let called = 'gantry';
   program.hook('preAction', (_program, command) => {
     called = pathOf(command);
-    if (rows.some((row) => row.takesCommand && `gantry ${row.name}` === called))
-      checkCommandLine(command, words);
+    const { takesCommand } = rows.find((row) => `gantry ${row.name}` === called) ?? {};
+    if (takesCommand) checkCommandLine(command, words, takesCommand);
   });
   try {
     await program.parseAsync(plainFlags(words, rows), { from: 'user' });
@@ -129,10 +129,14 @@ function addCommand(
 }
 
 /** Without `--`, Gantry would take those flags of the other program that it has itself. */
-function checkCommandLine(command: Command, words: readonly string[]): void {
-  const { args } = command;
+function checkCommandLine(
+  command: Command,
+  words: readonly string[],
+  { argumentsBefore, example }: NonNullable<CommandRow['takesCommand']>,
+): void {
+  const args = command.args.slice(argumentsBefore);
   if (args[0] && words.indexOf('--') === words.length - args.length - 1) return;
-  const usage = `write the command after --, as in: ${pathOf(command)} --cpu 2 -- python train.py`;
+  const usage = `write the command after --, as in: ${pathOf(command)} ${example}`;
   const isLikeKubectl = args.length > 0 && command.opts()['image'] !== undefined;
   throw new UsageError(isLikeKubectl ? `${usage}\nTo start a single Pod, use 'kubectl run'.` : usage);
 }

@@ -46,6 +46,13 @@ export interface LeaderElectionOptions {
   onStarted: (signal: AbortSignal) => Promise<void> | void;
   /** Called after leadership has ended and `onStarted` has returned. */
   onStopped?: () => void;
+  /** Called after each attempt to acquire or renew the Lease, with its error if it failed. */
+  onAttempt?: (error?: unknown) => void;
+  /**
+   * Treats a missing Lease as one that was just deleted. Two candidates then never lead at once, but the very
+   * first leader waits for one lease duration.
+   */
+  waitsIfMissing?: boolean;
   /**
    * The timing of the election, with the same meanings as in client-go:
    * - `leaseDurationMs`: how long other candidates wait before they take over a Lease that is not being
@@ -145,6 +152,16 @@ export class LeaderElection {
     return this.#observed?.metadata.annotations ?? {};
   }
 
+  /** The Lease as last observed. */
+  get lease(): Lease | undefined {
+    return this.#observed;
+  }
+
+  /** How long this candidate remains the leader without another renewal. */
+  get remainingMs(): number {
+    return this.#term ? Math.max(0, this.#term.untilMs - this.#clock.monotonicMs()) : 0;
+  }
+
   /** Returns a client that rejects writes unless this candidate is the leader. */
   fence(client: Client): Client {
     return fencedClient(client, () => {
@@ -180,7 +197,9 @@ export class LeaderElection {
     const limit = this.#clock.after(this.#renewDeadlineMs / 2, () => request.abort());
     try {
       await this.#acquireOrRenew(request.signal);
+      this.#options.onAttempt?.();
     } catch (error) {
+      this.#options.onAttempt?.(error);
       // Ignore a conflict, which means that another candidate wrote the Lease first. The next attempt reads
       // the updated Lease.
       if (!hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
@@ -197,8 +216,8 @@ export class LeaderElection {
     this.#observe(lease);
     if (lease && ![this.identity, unknownHolder].includes(lease.spec.holderIdentity ?? ''))
       this.#endTerm('another candidate acquired the lease');
-    if (!lease && this.#observed && !this.isLeader) {
-      await this.#replaceDeleted(this.#observed, signal);
+    if (!lease && (this.#observed || this.#options.waitsIfMissing) && !this.isLeader) {
+      await this.#replaceDeleted(signal);
       return;
     }
     if (!this.#mayTake()) return;
@@ -230,7 +249,8 @@ export class LeaderElection {
     this.#renewTerm(sentMs);
   }
 
-  async #replaceDeleted({ spec: { leaseDurationSeconds = 0 } }: Lease, signal: AbortSignal): Promise<void> {
+  async #replaceDeleted(signal: AbortSignal): Promise<void> {
+    const { leaseDurationSeconds = 0 } = this.#observed?.spec ?? {};
     const promised = Math.max(leaseDurationSeconds, Math.ceil(this.#leaseDurationMs / 1000));
     const spec = { ...this.#claim(undefined), holderIdentity: unknownHolder, leaseDurationSeconds: promised };
     this.#observe(

@@ -92,6 +92,7 @@ const slow = [
   'test/nodeagent/fetch/fetch-files.test.ts',
   'test/nodeagent/logs/archive/bucket-archive.test.ts',
   'test/nodeagent/volumes/csi/csi-mounter.test.ts',
+  'test/operations/lock/guarded-program.test.ts',
   'test/operations/compose/oracle.test.ts',
   'test/operations/simulate/policies.test.ts',
   'test/processes.test.ts',

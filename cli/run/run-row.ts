@@ -5,7 +5,7 @@ import { output } from '../command-flags.ts';
 export const runRow: CommandRow = {
   name: 'run',
   arguments: '[command...]',
-  takesCommand: true,
+  takesCommand: { argumentsBefore: 0, example: '--cpu 2 -- python train.py' },
   summary:
     'run a command as a batch job in a copy of the current directory, print its output and return its exit code',
   flags: [

@@ -1,0 +1,109 @@
+/**
+ * Acquires a Lease as a lock, and renews it until it is released or lost.
+ *
+ * Invariant: a holder's token is the store revision at which it acquired the Lease, so tokens only grow, even
+ * if the Lease is deleted.
+ */
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { LeaderElection } from '../../client/leader-election.ts';
+import { type Clock, waitAtMost } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { silentLogger } from '../../lib/logger.ts';
+
+export interface LockRequest {
+  client: Client;
+  clock: Clock;
+  lease: { namespace: string; name: string };
+  identity: string;
+  ttlMs: number;
+  /** How long to wait for a live holder. The Lease of a dead one is always given the time to expire. */
+  timeoutMs: number;
+  /** Cancels the wait. */
+  signal: AbortSignal;
+  onWait: (reason: string) => void;
+  onRenewed: (remainingMs: number) => void;
+}
+
+export interface HeldLock {
+  token: string;
+  /** Aborts when the lock is lost. */
+  lost: AbortSignal;
+  remainingMs(): number;
+  release(): Promise<void>;
+}
+
+/** Shares of the TTL. A holder gives up after `renewDeadline`, and its work must end within `grace` of that. */
+export const lockTiming = { retry: 0.1, renewDeadline: 0.6, grace: 0.2 };
+
+/** Throws ApiError Timeout if the wait ends first, or the API server's error if a retry cannot help. */
+export function acquireLock(request: LockRequest): Promise<HeldLock> {
+  const { client, clock, lease, identity, ttlMs, signal } = request;
+  signal.throwIfAborted();
+  const checkWait = waitChecker(request);
+  return new Promise((resolve, reject) => {
+    const release = (): Promise<void> => waitAtMost(clock, ttlMs * lockTiming.grace, election.stop());
+    const giveUp = (error: unknown): void => {
+      reject(error);
+      void release();
+    };
+    const cancel = (): void => giveUp(signal.reason);
+    const election: LeaderElection = new LeaderElection({
+      client,
+      clock,
+      lease,
+      identity,
+      logger: silentLogger,
+      waitsIfMissing: true,
+      leaseDurationMs: ttlMs,
+      renewDeadlineMs: ttlMs * lockTiming.renewDeadline,
+      retryPeriodMs: ttlMs * lockTiming.retry,
+      onStarted: (lost) => {
+        signal.removeEventListener('abort', cancel);
+        resolve({
+          token: election.lease!.metadata.resourceVersion!,
+          lost,
+          remainingMs: () => election.remainingMs,
+          release,
+        });
+      },
+      onAttempt: (error) => {
+        if (election.terms === 1 && election.isLeader) request.onRenewed(election.remainingMs);
+        const failure = election.terms === 0 && !signal.aborted && checkWait(election, error);
+        if (failure) giveUp(failure);
+      },
+    });
+    signal.addEventListener('abort', cancel, { once: true });
+    election.start();
+  });
+}
+
+/** Returns a function that reports why an attempt did not get the lock, and returns an error to end the wait. */
+function waitChecker({
+  clock,
+  lease: { name },
+  timeoutMs,
+  onWait,
+}: LockRequest): (election: LeaderElection, error: unknown) => unknown {
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  let previous: { version: string | undefined; reason: string } | undefined;
+  return (election, error) => {
+    if (hasReason(error, 'Conflict', 'AlreadyExists')) return undefined;
+    if (hasReason(error, 'Unauthorized', 'Forbidden', 'Invalid', 'BadRequest')) return error;
+    if (hasReason(error, 'NotFound') && !election.lease) return error;
+    const reason = error ? messageOf(error) : holderText(election);
+    const version = election.lease?.metadata.resourceVersion;
+    const isHolderAlive = previous?.version !== undefined && version !== previous.version;
+    if (clock.monotonicMs() >= deadlineMs && (error || isHolderAlive))
+      return error ?? new ApiError('Timeout', `lock "${name}" was not acquired: ${reason}`);
+    if (reason !== previous?.reason) onWait(reason);
+    previous = { version, reason };
+    return undefined;
+  };
+}
+
+function holderText({ leaderIdentity, lease }: LeaderElection): string {
+  return leaderIdentity
+    ? `it is held by ${leaderIdentity}`
+    : `its Lease is new, so any earlier holder gets ${lease?.spec.leaseDurationSeconds} s to stop`;
+}

@@ -1,0 +1,76 @@
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Lease } from '../../../api/kinds/resources.ts';
+import { fencedClient } from '../../../client/client-interceptor.ts';
+import { onClock, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { ignore } from '../../../lib/logger.ts';
+import { acquireLock, type HeldLock, type LockRequest, lockTiming } from '../../../operations/lock/lock.ts';
+
+const lease = { namespace: 'default', name: 'backup' };
+const ttlMs = 15_000;
+let cluster: TestCluster;
+let locks: HeldLock[];
+
+beforeEach(async () => {
+  [cluster, locks] = [await testCluster(), []];
+});
+afterEach(async () => {
+  await onClock(cluster.clock, Promise.all(locks.map((held) => held.release())));
+  await cluster.stop();
+});
+
+async function acquire(identity: string, more: Partial<LockRequest> = {}): Promise<HeldLock> {
+  const { client, clock } = cluster;
+  const { signal } = new AbortController();
+  const held = await onClock(
+    clock,
+    acquireLock({
+      client,
+      clock,
+      lease,
+      identity,
+      ttlMs,
+      timeoutMs: 0,
+      signal,
+      onWait: ignore,
+      onRenewed: ignore,
+      ...more,
+    }),
+  );
+  locks.push(held);
+  return held;
+}
+
+it('a live holder keeps the lock until it releases it, even if the Lease is deleted', async () => {
+  const first = await acquire('a');
+  await expect(acquire('b', { timeoutMs: 20_000 })).rejects.toThrow('it is held by a');
+  await cluster.client.delete(Lease, lease);
+  await expect(acquire('b')).rejects.toThrow('it is held by a');
+  expect(first.lost.aborted).toBe(false);
+  await onClock(cluster.clock, first.release());
+  expect(Number((await acquire('b')).token)).toBeGreaterThan(Number(first.token));
+});
+
+it.each(['kept', 'deleted'])('a disconnected holder has time to stop if the Lease is %s', async (state) => {
+  let [isConnected, lostMs] = [true, Number.NaN];
+  const client = fencedClient(cluster.client, () => {
+    if (!isConnected) throw new Error('disconnected');
+  });
+  const first = await acquire('a', { client });
+  first.lost.onabort = () => {
+    lostMs = cluster.clock.monotonicMs();
+  };
+  isConnected = false;
+  if (state === 'deleted') await cluster.client.delete(Lease, lease);
+  const second = await acquire('b');
+  expect(cluster.clock.monotonicMs() - lostMs).toBeGreaterThan(ttlMs * lockTiming.grace);
+  expect(Number(second.token)).toBeGreaterThan(Number(first.token));
+});
+
+it('a missing permission or namespace ends the wait', async () => {
+  const timeoutMs = Number.POSITIVE_INFINITY;
+  const client = cluster.clientAs({ name: 'stranger', groups: ['system:authenticated'] });
+  await expect(acquire('a', { client, timeoutMs })).rejects.toThrow('forbidden');
+  await expect(acquire('a', { lease: { ...lease, namespace: 'absent' }, timeoutMs })).rejects.toThrow(
+    'not found',
+  );
+});
