@@ -201,7 +201,15 @@ const writeRows: readonly CommandRow[] = [
       filename,
       recursive,
       ...composeFlags,
-      { flags: '--atomic', description: 'apply all objects or none, in one transaction of up to 100 writes' },
+      {
+        flags: '--atomic',
+        description:
+          'apply all objects or none, in one transaction of up to 100 writes; with --wait, roll back if a workload fails',
+      },
+      {
+        flags: '--no-rollback',
+        description: 'with --atomic --wait, wait only for gantry.dev Jobs and keep a failed release',
+      },
       {
         flags: '--server-side',
         description: 'use server-side apply, which rejects changes to fields owned by other managers',

@@ -34,6 +34,7 @@ const slow = [
   'test/api/server/schema/fast-validation.test.ts',
   'test/api/store/embedded-crash.test.ts',
   'test/api/store/embedded-store.test.ts',
+  'test/cli/atomic-rollback.test.ts',
   'test/cli/backup.test.ts',
   'test/cli/commands.test.ts',
   'test/cli/compose.test.ts',

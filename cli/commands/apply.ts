@@ -4,12 +4,12 @@ import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { applyManifestObjects } from '../../operations/apply/apply-group.ts';
 import { type Applied, type ApplySettings, applyManager } from '../../operations/apply/apply-objects.ts';
+import type { AppliedObject } from '../../operations/apply/decide-rollback.ts';
 import { JobOrder } from '../../operations/apply/job-order.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
-import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followApplied } from '../jobs/follow-applied.ts';
@@ -27,6 +27,7 @@ export interface ApplyOptions extends FileOptions, WriteOptions {
   output?: string;
   atomic?: boolean;
   wait?: boolean;
+  rollback?: boolean;
   timeout?: string;
   serverSide?: boolean;
   forceConflicts?: boolean;
@@ -49,7 +50,7 @@ export async function applyManifests(
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
   const deadlineMs = clock.monotonicMs() + parseTimeout(options.timeout);
-  const applied: Fetched[] = [];
+  const applied: AppliedObject[] = [];
   const client = manifestClient(session, wanted, io);
   const onWait = (job: string): void => io.err(`job/${job}: waiting for the previous run to finish\n`);
   const settings = { ...settingsOf(options), rerunWait: { clock, signal, deadlineMs, onWait } };
@@ -63,7 +64,7 @@ export async function applyManifests(
     return () => {
       for (const [index, result] of results.entries()) {
         const { resource } = group[index]!;
-        applied.push({ resource, object: result.object });
+        applied.push({ ...result, resource });
         if (format.type === 'table') printApplied(context, resource, result, dryRunSuffix(dryRun));
       }
     };
@@ -77,6 +78,11 @@ export async function applyManifests(
   if (format.type !== 'table' && applied.length > 0)
     await printObjects(io, applied, { format, single: applied.length === 1 });
   if (!options.wait || dryRun !== 'none') return code;
+  if (options.atomic && options.rollback !== false) {
+    const { followRelease } = await import('../jobs/follow-release.ts');
+    const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
+    return Math.max(code, await followRelease(context, client, { applied, timeoutMs }));
+  }
   const objects = applied.map(({ object }) => object);
   return Math.max(code, await followApplied(context, client, { objects, deadlineMs }));
 }

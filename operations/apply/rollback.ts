@@ -1,0 +1,89 @@
+/** Reverts the objects of an atomic apply in one transaction, or none of them. */
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import type { Client, Write } from '../../client/client.ts';
+import { shownName } from '../objects/resource-names.ts';
+import { applyManager } from './apply-objects.ts';
+import { type AppliedObject, decideRollback, whyKept } from './decide-rollback.ts';
+import { lastAppliedAnnotation } from './three-way-merge.ts';
+
+export interface RollbackResult extends Pick<AppliedObject, 'resource' | 'object'> {
+  /** What happened, in words that follow the object's name. */
+  outcome: string;
+  /** Set if the rollback changed the object. */
+  write?: Write;
+}
+
+/** Controllers keep writing the status of workloads that are rolling out. */
+const maxAttempts = 20;
+
+/**
+ * Reads each object as it was just before the transaction, because another client may have changed it after the
+ * apply read it. Call this at once, while the store still has that revision.
+ */
+export function withExactOriginals(
+  client: Client,
+  applied: readonly AppliedObject[],
+): Promise<AppliedObject[]> {
+  return Promise.all(
+    applied.map(async (one) => {
+      if (one.verb !== 'configured' || whyKept(one)) return one;
+      const { metadata } = one.object;
+      const asOf = String(Number(metadata.resourceVersion) - 1);
+      return { ...one, before: await client.get(one.resource, metadata, { asOf }).catch(() => one.before) };
+    }),
+  );
+}
+
+/** Throws ApiError Conflict if another client has changed an applied field, because it may rely on the rest. */
+export async function rollBack(client: Client, applied: readonly AppliedObject[]): Promise<RollbackResult[]> {
+  for (let attempt = 1; ; attempt++) {
+    const steps = (await Promise.all(applied.map((one) => planStep(client, one)))).flatMap(
+      (step) => step ?? [],
+    );
+    const writes = steps.flatMap(({ write }) => write ?? []);
+    if (writes.length === 0) return steps;
+    try {
+      // A later server-side apply takes over the fields of this manager without a conflict.
+      const written = (await client.transact(writes, { fieldManager: applyManager })) as AnyObject[];
+      return steps.map((step) => (step.write ? { ...step, object: written.shift()! } : step));
+    } catch (error) {
+      if (attempt === maxAttempts || !hasReason(error, 'Conflict')) throw error;
+    }
+  }
+}
+
+async function planStep(client: Client, one: AppliedObject): Promise<RollbackResult | undefined> {
+  const { resource, object, verb } = one;
+  const unwritten = (outcome: string): RollbackResult | undefined =>
+    verb === 'unchanged' ? undefined : { resource, object, outcome };
+  const reason = whyKept(one);
+  if (reason) return unwritten(`kept: ${reason}`);
+  const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
+  if (!live || live.metadata.uid !== object.metadata.uid || live.metadata.deletionTimestamp)
+    return unwritten('skipped: it was deleted after the apply');
+  const { patch, keptFields, conflicts } = decideRollback({
+    before: verb === 'unchanged' ? object : one.before!,
+    applied: object,
+    live,
+  });
+  if (conflicts.length > 0) {
+    const what = conflicts.find((field) => !field.endsWith(lastAppliedAnnotation)) ?? 'the manifest';
+    throw new ApiError(
+      'Conflict',
+      `another client changed ${what} of ${shownName(resource, live.metadata.name)} after the apply, so nothing was rolled back`,
+    );
+  }
+  const exceptions = keptFields.length > 0 ? `, except for ${keptFields.join(' and ')}` : '';
+  if (Object.keys(patch).length === 0) return unwritten(`already rolled back${exceptions}`);
+  const body = {
+    ...patch,
+    metadata: { ...(patch['metadata'] as object), resourceVersion: live.metadata.resourceVersion },
+  };
+  return {
+    resource,
+    object,
+    outcome: `rolled back${exceptions}`,
+    write: { verb: 'patch', resource, key: live.metadata, patch: { type: 'merge', body } },
+  };
+}

@@ -1,0 +1,133 @@
+/** Tests `gantry apply --atomic --wait` with the real workload controllers. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ConfigMap, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
+import { onClock } from '../../cluster/testing/test-cluster.ts';
+import { sleep } from '../../lib/clock.ts';
+import { ControlPlane } from '../controllers/control-plane.ts';
+import { type CommandLine, commandLine, type RunOptions } from './command-line.ts';
+
+let line: CommandLine;
+let plane: ControlPlane;
+let stopped: AbortController;
+let agent: Promise<void>;
+
+beforeEach(async () => {
+  line = await commandLine();
+  plane = ControlPlane.around(line.cluster);
+  await plane.addNode('n1');
+  plane.startControllers(undefined, {
+    clock: line.cluster.clock,
+    isChosen: (name) => /^(job|deployment|replica-?set|stateful-?set)$/.test(name),
+  });
+  stopped = new AbortController();
+  agent = actAsAgent();
+});
+afterEach(async () => {
+  stopped.abort();
+  await onClock(line.cluster.clock, Promise.all([agent, plane.stopControllers()]));
+  await line.stop();
+});
+
+async function actAsAgent(): Promise<void> {
+  while (!stopped.signal.aborted) {
+    for (const { metadata, spec, status } of await plane.tasks())
+      if (status.phase === 'Pending' && spec.containers[0]!.image !== 'broken')
+        await plane.report([metadata.name], 'Running');
+    await sleep(line.cluster.clock, 1000, stopped.signal);
+  }
+}
+
+const template = (app: string, image: string): string =>
+  `template: {metadata: {labels: {app: ${app}}}, spec: {containers: [{name: main, image: ${image}, envFrom: [{configMapRef: {name: conf}}]}]}}`;
+const workload = (kind: string, name: string, image: string, more = ''): string =>
+  `---\n{apiVersion: apps/v1, kind: ${kind}, metadata: {name: ${name}}, spec: {selector: {matchLabels: {app: ${name}}}, ${template(name, image)}, ${more}}}\n`;
+const release = (version: string, { api = version, web = version, update = '' } = {}): string => `
+{apiVersion: v1, kind: ConfigMap, metadata: {name: conf}, data: {version: ${version}, ${version}: set}}
+---
+{apiVersion: gantry.dev/v1, kind: Job, metadata: {name: api}, spec: {type: Service, update: {follow: settings, ${update}}, ${template('api', api)}}}
+${workload('Deployment', 'web', web)}`;
+
+const key = (name: string) => ({ namespace: 'default', name });
+const apply = (stdin: string, flags = '', options: RunOptions = {}) =>
+  line.gantry(`apply -f - --atomic --wait --timeout 20s ${flags}`.trim(), { stdin, ...options });
+const config = async () => (await plane.client.get(ConfigMap, key('conf'))).data;
+const state = async () => [
+  await config(),
+  (await plane.client.get(Job, key('api'))).spec,
+  (await plane.client.get(Deployment, key('web'))).spec,
+];
+
+function duringWait(act: () => unknown): RunOptions {
+  let hasActed = false;
+  return {
+    onOut: () => {
+      if (!hasActed) act();
+      hasActed = true;
+    },
+  };
+}
+const editConfig = (data: object): RunOptions =>
+  duringWait(() => plane.client.patch(ConfigMap, key('conf'), { type: 'merge', body: { data } }));
+
+it.each(['', '--server-side'])(
+  'a timeout reverts every object, and the next apply works (%s)',
+  async (flags) => {
+    expect(await apply(release('v1'), flags)).toMatchObject({ code: 0, err: '' });
+    const before = await state();
+    const { code, out, err } = await apply(release('v2', { web: 'broken' }), flags);
+    expect([code, err]).toEqual([1, expect.stringContaining('The release failed and was rolled back.')]);
+    expect(out.match(/ rolled back\n/g)).toHaveLength(3);
+    expect(await state()).toEqual(before);
+    expect(await apply(release('v3'), flags)).toMatchObject({ code: 0, err: '' });
+    expect(await config()).toEqual({ version: 'v3', v3: 'set' });
+  },
+);
+
+it('a job that reverts itself takes the others with it', async () => {
+  const update = 'autoRevert: true, progressDeadlineSeconds: 8';
+  await apply(release('v1', { update }));
+  const before = await state();
+  expect((await apply(release('v2', { api: 'broken', update }))).err).toMatch(
+    /job\/api: was rolled back.*The release failed and was rolled back/s,
+  );
+  expect(await state()).toEqual(before);
+});
+
+it('later changes are never overwritten', async () => {
+  await apply(release('v1'));
+  await apply(release('v2', { web: 'broken' }), '', editConfig({ other: 'theirs' }));
+  expect(await config()).toEqual({ version: 'v1', v1: 'set', other: 'theirs' });
+  const { err } = await apply(release('v2', { web: 'broken' }), '', editConfig({ version: 'theirs' }));
+  expect(err).toContain(
+    'another client changed data.version of configmap/conf after the apply, so nothing was rolled back',
+  );
+  expect(await config()).toMatchObject({ version: 'theirs', v2: 'set' });
+});
+
+it('new objects stay, and so do replicas whose claims would be deleted', async () => {
+  const database = (replicas: number): string =>
+    workload(
+      'StatefulSet',
+      'db',
+      'v1',
+      `serviceName: db, replicas: ${replicas}, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}`,
+    );
+  await apply(database(1));
+  const { out } = await apply(release('broken') + database(2));
+  expect(out).toContain('configmap/conf kept: it is new');
+  expect(out).toContain('/db rolled back, except for spec.replicas');
+  expect((await plane.client.get(StatefulSet, key('db'))).spec.replicas).toBe(2);
+});
+
+it('an interrupt, --no-rollback and a paused Deployment revert nothing', async () => {
+  await apply(release('v1'));
+  const interrupt = new AbortController();
+  const { err } = await apply(release('v2', { api: 'broken' }), '', {
+    signal: interrupt.signal,
+    ...duringWait(() => interrupt.abort()),
+  });
+  expect(err).toContain('Nothing was rolled back');
+  expect((await apply(release('v3', { api: 'broken' }), '--no-rollback')).code).toBe(1);
+  expect(await config()).toMatchObject({ version: 'v3' });
+  expect((await apply(workload('Deployment', 'web', 'broken', 'paused: true'))).code).toBe(0);
+});
