@@ -26,6 +26,7 @@ const restorableKinds = [
   names.CronJob,
   names.BatchCronJob,
   names.Deployment,
+  names.FleetDeployment,
   names.StatefulSet,
   names.DaemonSet,
   names.ReplicaSet,

@@ -51,7 +51,7 @@ function rolloutOf(
     progress: async () =>
       isBatch
         ? batchProgress(await client.get(BatchJob, key))
-        : workloadProgress(await client.get(resource as Resource<Workload>, key)),
+        : workloadProgress(await client.get(resource as Resource<Workload>, key), key.generation),
     tasks: { namespace: key.namespace, labelSelector: formatLabelSelector(object.spec?.['selector'] ?? {}) },
     timeoutMs,
   };
