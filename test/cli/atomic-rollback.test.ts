@@ -17,7 +17,7 @@ beforeEach(async () => {
   await plane.addNode('n1');
   plane.startControllers(undefined, {
     clock: line.cluster.clock,
-    isChosen: (name) => /^(job|deployment|replica-?set|stateful-?set)$/.test(name),
+    isChosen: (name) => /^(job|release|deployment|replica-?set|stateful-?set)$/.test(name),
   });
   stopped = new AbortController();
   agent = actAsAgent();
@@ -90,6 +90,19 @@ it('a job that reverts itself takes the others with it', async () => {
   expect((await apply(release('v2', { api: 'broken', update }))).err).toMatch(
     /job\/api: was rolled back.*The release failed and was rolled back/s,
   );
+  expect(await state()).toEqual(before);
+});
+
+it('a staged release that fails takes the others with it', async () => {
+  const staged = (manifest: string): string =>
+    manifest.replace(
+      '{name: web}, spec: {',
+      `{name: web, annotations: {gantry.dev/release: '{"steps": [{"replicas": 1}]}'}}, spec: {replicas: 2, progressDeadlineSeconds: 8, `,
+    );
+  await apply(staged(release('v1')));
+  const before = await state();
+  const { err } = await apply(staged(release('v2', { web: 'broken' })));
+  expect(err).toMatch(/web: was rolled back.*The release failed and was rolled back/s);
   expect(await state()).toEqual(before);
 });
 

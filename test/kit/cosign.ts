@@ -2,7 +2,6 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import type { TestRegistry } from './registry.ts';
 
 export interface Signer {
   publicKey: string;
@@ -10,7 +9,10 @@ export interface Signer {
   attest(image: string): Promise<unknown>;
 }
 
-export async function createSigner(registry: TestRegistry, name: string): Promise<Signer> {
+export async function createSigner(
+  registry: { directory: string; caFile: string; user: string },
+  name: string,
+): Promise<Signer> {
   const cwd = join(registry.directory, name);
   mkdirSync(cwd);
   const env = { PATH: process.env['PATH'], HOME: cwd, COSIGN_PASSWORD: '', SSL_CERT_FILE: registry.caFile };
