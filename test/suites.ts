@@ -71,6 +71,7 @@ const slow = [
   'test/controllers/node-pool/reconcile.test.ts',
   'test/controllers/preemption-grace/preemption-grace.test.ts',
   'test/controllers/release/reconcile.test.ts',
+  'test/controllers/release/resize.test.ts',
   'test/controllers/queue/fair-share.test.ts',
   'test/controllers/queue/hierarchy.test.ts',
   'test/controllers/queue/reconcile.test.ts',

@@ -6,6 +6,7 @@ import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Deployment, Job, ReplicaSet, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { resizesInPlace } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { revisionAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { type ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
@@ -34,6 +35,7 @@ import { ProgressLimiter, sameConditionsHold } from '../workloads/progress-limit
 import { withReplicaFailure } from '../workloads/replica-failure.ts';
 import { workloadOptions } from '../workloads/workload-controller.ts';
 import { statusBody } from '../writes.ts';
+import { resizableSet, resizedPods, withRevisionOf } from './resize-in-place.ts';
 import {
   asCurrent,
   currentReplicaSet,
@@ -68,7 +70,8 @@ const recreatingDeployment: KeyMapping<Task> = (task, caches) => {
 
 const affectsRollout: Predicate<Job> = (change) =>
   [change.object, ...(change.type === 'updated' ? [change.old] : [])].some(
-    ({ spec, status }) => spec.queue !== undefined || spec.update.release || status.release,
+    ({ spec, status }) =>
+      spec.queue !== undefined || spec.update.release || spec.update.resize || status.release,
   );
 
 export function deploymentController(): ControllerDefinition {
@@ -101,18 +104,24 @@ async function reconcileDeployment(
   const current = currentReplicaSet(deployment, byAge);
   const sets = { current, old: byAge.filter((set) => set !== current) };
   if (current && (await updateRevision(deployment, { current, old: sets.old }, context))) return undefined;
+  const resizable = resizableSet(deployment, sets);
+  if (resizable && current) return exchangeRevisions(resizable, current, context);
   const [job] = cache(Job).ownedBy(deployment);
   const stage = stageOf(deployment, sets, job);
   const step = nextStep(deployment, { sets, byAge, stage }, context);
   const refusal =
     step === 'create'
-      ? await createReplicaSet(deployment, { ...sets, isEmpty: stage !== undefined }, context)
+      ? await createReplicaSet(deployment, { ...sets, isEmpty: Boolean(stage ?? resizable) }, context)
       : undefined;
   // After a write, its watch event triggers another reconcile, which reports the result.
   if (step === 'create' ? !refusal : await resize(deployment, step, context)) return undefined;
+  const resized =
+    current && job && resizesInPlace(deployment)
+      ? resizedPods(current, job, podsOf(current, context))
+      : undefined;
   let status = deploymentStatus(
     deployment,
-    { ...sets, release: releaseCondition(deployment, stage, job) },
+    { ...sets, resized, release: releaseCondition(deployment, stage, job) },
     clock.now(),
   );
   if (refusal) {
@@ -184,6 +193,17 @@ async function updateRevision(
     await ignoringChanges(() => client.patch(Deployment, deployment.metadata, { type: 'merge', body }));
   } else return false;
   return true;
+}
+
+function exchangeRevisions(
+  active: ReplicaSet,
+  empty: ReplicaSet,
+  { client }: ReconcileContext,
+): Promise<undefined> {
+  const objects = [withRevisionOf(active, empty), withRevisionOf(empty, active)];
+  return ignoringChanges(() =>
+    client.transact(objects.map((object) => ({ verb: 'update', resource: ReplicaSet, object }))),
+  );
 }
 
 /** Creates the ReplicaSet for the Deployment's template. Returns the error if the API server refuses it. */

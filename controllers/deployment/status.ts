@@ -21,6 +21,8 @@ const noDeadline = 2 ** 31 - 1;
 interface Rollout extends ReplicaSets {
   /** The condition that reports a staged release or its rollback. */
   release?: NewCondition | undefined;
+  /** If the Deployment resizes in place, the number of pods that have the current resources. */
+  resized?: number | undefined;
 }
 
 /** The deadline of a staged release applies to each step, and the release controller enforces it. */
@@ -33,11 +35,12 @@ const staged: NewCondition = {
 
 export function deploymentStatus(
   deployment: Deployment,
-  { release, ...sets }: Rollout,
+  { release, resized, ...sets }: Rollout,
   nowMs: number,
 ): Status {
   const { metadata, status: before } = deployment;
   const counts = countsOf(sets);
+  if (resized !== undefined) counts.updatedReplicas = Math.min(counts.updatedReplicas, resized);
   let conditions = (before.conditions ?? []).filter(
     (known) => known.type === release?.type || ![releasingCondition, 'Reverted'].includes(known.type),
   );

@@ -32,6 +32,7 @@ import {
 } from './plan.ts';
 import { previousVersion } from './proportional-scaling.ts';
 import { jobOfReplicaSet, replicaSetNamed, workloadNameOf } from './replica-sets.ts';
+import { applyResize } from './resize-tasks.ts';
 import { taskDraft } from './task-template.ts';
 
 export interface ActContext {
@@ -55,6 +56,7 @@ export async function act(job: Job, { actions, status }: JobDecision, context: A
   const written = job.spec.update.replicaSets
     ? await changeReplicaSets(job, { actions, status }, context)
     : await changeTasks(job, { actions, status }, ofJob);
+  for (const action of actions) if (action.type === 'resize') await applyResize(job, action, ofJob);
   if (actions.some(({ type }) => type === 'deleteJob')) await deleteJob(job, context.client, Job);
   for (const action of actions) if (action.type === 'revert') await revert(job, action, ofJob);
   return written ?? job;

@@ -20,7 +20,8 @@ import type { Job } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { resolveCount } from '../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
-import type { Action, DeleteReason, DeleteTask, Plan } from './plan.ts';
+import { type Action, type DeleteReason, type DeleteTask, earlier, type Plan } from './plan.ts';
+import { planResizes } from './plan-resize.ts';
 import { isUnproven, withPreviousVersion } from './proportional-scaling.ts';
 import {
   dueRetries,
@@ -62,7 +63,18 @@ export interface Indexes {
   nowMs: number;
 }
 
-export function planIndexes(
+export function planIndexes(job: Job, facts: readonly TaskFacts[], wanted: Indexes): Plan {
+  const { maxSurge, maxUnavailable } = updateLimits(job, wanted.indexes.size);
+  const resizes = planResizes(job, facts, { ...wanted, atOnce: Math.max(maxSurge, maxUnavailable) });
+  const replacements = planReplacements(job, resizes.facts, wanted);
+  const wakeAtMs = earlier(resizes.wakeAtMs, replacements.wakeAtMs);
+  return {
+    actions: [...replacements.actions, ...resizes.actions],
+    ...(wakeAtMs === undefined ? {} : { wakeAtMs }),
+  };
+}
+
+function planReplacements(
   job: Job,
   facts: readonly TaskFacts[],
   { indexes, isTied = false, nowMs }: Indexes,

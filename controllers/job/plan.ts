@@ -61,7 +61,14 @@ export interface RevertTemplate {
   template: Job['spec']['template'];
 }
 
-export type Action = CreateTask | DeleteTask | DeleteJob | RevertTemplate;
+/** One stage of an in-place resize: a new template hash label, or a spec with the new resources. */
+export interface ResizeTask {
+  type: 'resize';
+  task: Task;
+  change: { hash: string } | { spec: Task['spec'] };
+}
+
+export type Action = CreateTask | DeleteTask | ResizeTask | DeleteJob | RevertTemplate;
 
 /** The final result of a batch job. */
 export interface Outcome {

@@ -4,7 +4,13 @@
  */
 import type { JobReplicaSet } from '../../api/kinds/jobs/job-update.ts';
 import type { Deployment, Job } from '../../api/kinds/resources.ts';
-import { jsonAnnotation, releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
+import { withResources } from '../../api/kinds/tasks/task-resize.ts';
+import {
+  jsonAnnotation,
+  releaseAnnotation,
+  resizeAnnotation,
+  resizesInPlace,
+} from '../../api/kinds/workloads/deployment-annotations.ts';
 import { sameJson } from '../../lib/json.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { asKnownTo, belongingTo, followOf, taskTemplateOf } from '../workloads/job-of.ts';
@@ -46,7 +52,7 @@ export function desiredJobSpec(
     (before && workloadNameOf(before) === name ? before : undefined);
   // The template of a Deployment's ReplicaSet does not change, but that of any other may.
   const mayHaveChanged = isOwnJob && set.status.observedGeneration !== generation;
-  const own = known && !mayHaveChanged ? known : templateOf(set, job, haveNetworks);
+  const own = known && !mayHaveChanged ? withResourcesOf(set, known) : templateOf(set, job, haveNetworks);
   const template = isCurrent || isOwnJob || !before ? own : before;
   const entry = { name, uid, replicas, template: own };
   const all = entries.some((other) => other.name === name)
@@ -74,6 +80,12 @@ export function desiredJobSpec(
   } as Spec;
 }
 
+/** A Deployment that resizes in place changes the resources of its ReplicaSets, which keep its annotation. */
+function withResourcesOf(set: Replicated, template: Spec['template']): Spec['template'] {
+  if (set.metadata.annotations?.[resizeAnnotation] === undefined) return template;
+  return { ...template, spec: withResources(template.spec, templateOf(set, undefined, false).spec) };
+}
+
 function updateSettings(kept: Partial<Spec['update']>, { set, isOwnJob, deployment }: Wanted): object {
   // As in Kubernetes, changing a ReplicaSet's template does not affect its existing pods.
   if (isOwnJob) return { ...kept, minReadySeconds: set.spec.minReadySeconds ?? 0, onDelete: true };
@@ -88,6 +100,7 @@ function updateSettings(kept: Partial<Spec['update']>, { set, isOwnJob, deployme
     progressDeadlineSeconds,
     ...followOf(deployment.object),
     ...(release === undefined ? {} : { release }),
+    ...(resizesInPlace(deployment.object) ? { resize: 'InPlace' } : {}),
     ...(paused ? { paused } : {}),
   };
 }

@@ -2,13 +2,13 @@
  * Resizes running tasks, or moves them to other nodes, as planned by decide.ts. Each resize or move is an
  * independent API write. If some of the writes fail or are skipped, the next reconcile handles those tasks.
  */
-import { type Job, Task } from '../../api/kinds/resources.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { evictTask } from '../../client/evict-task.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { resizeTask } from '../job/resize-tasks.ts';
 import type { Events } from '../workloads/owner-events.ts';
-import type { Resize, SizingPlan } from './decide.ts';
+import type { SizingPlan } from './decide.ts';
 
 /** The maximum number of resizes per reconcile, since each one causes several writes in the cluster. */
 const resizesPerReconcile = 100;
@@ -35,7 +35,7 @@ export async function applySizes(
   let done = 0;
   for (let from = 0; from < batch.length && refusal === undefined; from += resizesAtOnce) {
     const refusals = await Promise.all(
-      batch.slice(from, from + resizesAtOnce).map((one) => resize(one, context.client)),
+      batch.slice(from, from + resizesAtOnce).map((one) => resizeTask(one, context.client)),
     );
     refusal = refusals.find((problem) => problem !== undefined);
     done += refusals.filter((problem) => problem === undefined).length;
@@ -49,27 +49,6 @@ export async function applySizes(
     ...(refusal === undefined ? {} : { refusal }),
     isMore: refusal === undefined && batch.length < resizes.length,
   };
-}
-
-/**
- * Resizes one task and returns the error message if the API server rejects the resize. A task that was
- * changed or deleted in the meantime is left for the next reconcile.
- */
-async function resize({ task, spec }: Resize, client: Context['client']): Promise<string | undefined> {
-  try {
-    const { uid, resourceVersion } = task.metadata;
-    const { containers, initContainers } = spec;
-    const body = {
-      metadata: { uid, resourceVersion },
-      spec: { containers, ...(initContainers ? { initContainers } : {}) },
-    };
-    await client.patch(Task, task.metadata, { type: 'merge', body }, { subresource: 'resize' });
-    return undefined;
-  } catch (error) {
-    if (hasReason(error, 'Conflict', 'NotFound')) return undefined;
-    if (hasReason(error, 'Invalid', 'Forbidden')) return messageOf(error);
-    throw error;
-  }
 }
 
 /**

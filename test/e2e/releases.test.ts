@@ -112,4 +112,17 @@ describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout:
       }
     },
   );
+
+  it.concurrent.each(['job', 'deploy'])('a %s gets new resources without a restart', async (kind) => {
+    const name = `sized-${kind}`;
+    const resize = (memory: string) =>
+      rollOut(kind, name, { resize: 'InPlace', template: templateOf(name, 200, { limits: { memory } }) });
+    await resize('64Mi');
+    const before = await tasksOf(name);
+    expect(await resize('96Mi')).toMatchObject({ exitCode: 0 });
+    const status = { containerStatuses: [{ restartCount: 0, resources: { limits: { memory: '96Mi' } } }] };
+    expect(await tasksOf(name)).toMatchObject(
+      before.map(({ metadata: { uid } }) => ({ metadata: { uid }, status })),
+    );
+  });
 });

@@ -80,6 +80,12 @@ export const updateShape = closedObject(
       ),
     ),
     release: optional(releaseShape),
+    resize: optional(
+      oneOf(
+        ['InPlace', 'Replace'],
+        'How tasks are updated if only their resources change. InPlace, the default, resizes running tasks where possible and replaces the others. Replace always replaces them.',
+      ),
+    ),
     minReadySeconds: withDefault(
       count('The number of seconds for which a new task must be ready before it counts as available.'),
       0,

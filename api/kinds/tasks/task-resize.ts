@@ -19,11 +19,10 @@ export const resizeInProgress = 'PodResizeInProgress';
 
 const resizable = ['cpu', 'memory', networkBandwidth, diskBandwidth];
 
+type Containers = Pick<TaskSpec, 'containers' | 'initContainers'>;
+
 /** Returns a copy of `spec` with the container resources from `proposed`. Containers are matched by name. */
-export function withResources(
-  spec: TaskSpec,
-  proposed: Pick<TaskSpec, 'containers' | 'initContainers'>,
-): TaskSpec {
+export function withResources<S extends Containers>(spec: S, proposed: Containers): S {
   const take = <C extends Container>(own: C[], theirs: readonly Container[]): C[] =>
     own.map((container) => {
       const resources = theirs.find(({ name }) => name === container.name)?.resources;

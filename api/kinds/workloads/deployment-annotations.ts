@@ -3,6 +3,12 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 
 /** Holds `spec.update.release` as JSON. */
 export const releaseAnnotation = 'gantry.dev/release';
+/** Holds `spec.update.resize`. For a Deployment, the default is Replace. */
+export const resizeAnnotation = 'gantry.dev/resize';
+
+export function resizesInPlace({ metadata }: KubeObject): boolean {
+  return metadata.annotations?.[resizeAnnotation] === 'InPlace';
+}
 
 /**
  * Returns the parsed value of an annotation. Text that is not JSON is returned as it is, so that the validation

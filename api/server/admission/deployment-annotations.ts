@@ -3,7 +3,11 @@ import { type ReleasePlan, releaseCauses, releaseShape } from '../../kinds/jobs/
 import { names } from '../../kinds/names.ts';
 import type { Deployment } from '../../kinds/resources.ts';
 import { closedObject } from '../../kinds/shapes.ts';
-import { jsonAnnotation, releaseAnnotation } from '../../kinds/workloads/deployment-annotations.ts';
+import {
+  jsonAnnotation,
+  releaseAnnotation,
+  resizeAnnotation,
+} from '../../kinds/workloads/deployment-annotations.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { suggestionText } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -12,7 +16,7 @@ import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { type CompiledSchema, compileSchema } from '../schema/schema.ts';
 
-const annotationNames = [releaseAnnotation];
+const validators = Object.entries({ [releaseAnnotation]: stagingCauses, [resizeAnnotation]: resizeCauses });
 const otherWorkloads = [names.StatefulSet, names.DaemonSet, names.BatchJob, names.Job].map(kindId);
 const releaseSchema = compileSchema(closedObject({ value: releaseShape }));
 
@@ -31,14 +35,14 @@ export function admitDeploymentAnnotations(
   const isChecked = (key: string): boolean =>
     key in annotations &&
     (path.subresource === undefined || annotations[key] !== old?.metadata.annotations?.[key]);
-  const checked = annotationNames.filter(isChecked);
+  const checked = validators.filter(([key]) => isChecked(key));
   if (kind.kind !== names.Deployment.kind) {
     warnings.push(
-      ...checked.map((key) => `${fieldOf(key)}: has no effect, because it applies only to Deployments`),
+      ...checked.map(([key]) => `${fieldOf(key)}: has no effect, because it applies only to Deployments`),
     );
     return;
   }
-  const causes = checked.flatMap(() => stagingCauses(object as unknown as Deployment));
+  const causes = checked.flatMap(([, validate]) => validate(object as unknown as Deployment));
   if (causes.length > 0) throw invalidError(kind, name, causes);
 }
 
@@ -49,6 +53,22 @@ function stagingCauses(deployment: Deployment): Cause[] {
   const plan = jsonAnnotation(deployment, releaseAnnotation);
   const causes = schemaCauses(releaseSchema, plan, field);
   return causes.length > 0 ? causes : releaseCauses(plan as ReleasePlan, field);
+}
+
+function resizeCauses({ metadata: { annotations = {} }, spec }: Deployment): Cause[] {
+  const [field, value] = [fieldOf(resizeAnnotation), annotations[resizeAnnotation]];
+  if (value === 'Replace') return [];
+  if (value !== 'InPlace')
+    return [{ field, message: `must be "InPlace" or "Replace", not ${JSON.stringify(value)}` }];
+  if (spec.strategy.type === 'Recreate') return [{ field, message: 'requires the strategy RollingUpdate' }];
+  return releaseAnnotation in annotations
+    ? [
+        {
+          field,
+          message: `cannot be combined with ${releaseAnnotation}, because a resize would skip the steps`,
+        },
+      ]
+    : [];
 }
 
 function schemaCauses(schema: CompiledSchema, value: unknown, field: string): Cause[] {

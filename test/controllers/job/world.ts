@@ -92,7 +92,8 @@ export class World {
     if (action.type === 'deleteJob') this.#deleteJob();
     else if (action.type === 'revert') this.#revert(action.template);
     else if (action.type === 'create') this.#create(action);
-    else this.delete(action.task.metadata.name, action.reason);
+    else if (action.type === 'delete') this.delete(action.task.metadata.name, action.reason);
+    else throw new Error('this model does not change the resources of tasks');
   }
 
   #revert(template: Job['spec']['template']): void {
