@@ -72,6 +72,7 @@ const slow = [
   'test/controllers/preemption-grace/preemption-grace.test.ts',
   'test/controllers/release/reconcile.test.ts',
   'test/controllers/release/resize.test.ts',
+  'test/controllers/release/surplus.test.ts',
   'test/controllers/queue/fair-share.test.ts',
   'test/controllers/queue/hierarchy.test.ts',
   'test/controllers/queue/reconcile.test.ts',

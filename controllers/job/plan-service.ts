@@ -33,6 +33,7 @@ import {
   slotsOf,
   type UpdateSlot,
 } from './slots.ts';
+import { checkedForSurplus, surplusClasses, withSurplusClass } from './surplus.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
@@ -66,10 +67,12 @@ export interface Indexes {
 export function planIndexes(job: Job, facts: readonly TaskFacts[], wanted: Indexes): Plan {
   const { maxSurge, maxUnavailable } = updateLimits(job, wanted.indexes.size);
   const resizes = planResizes(job, facts, { ...wanted, atOnce: Math.max(maxSurge, maxUnavailable) });
-  const replacements = planReplacements(job, resizes.facts, wanted);
+  const classes = surplusClasses(job, wanted.indexes);
+  const checked = resizes.facts.map((fact) => checkedForSurplus(fact, classes));
+  const replacements = planReplacements(job, checked, wanted);
   const wakeAtMs = earlier(resizes.wakeAtMs, replacements.wakeAtMs);
   return {
-    actions: [...replacements.actions, ...resizes.actions],
+    actions: [...replacements.actions.map((action) => withSurplusClass(action, classes)), ...resizes.actions],
     ...(wakeAtMs === undefined ? {} : { wakeAtMs }),
   };
 }

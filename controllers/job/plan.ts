@@ -40,6 +40,8 @@ export interface CreateTask {
   isBefore?: boolean;
   /** The name of the ReplicaSet that the task is for, if the job has `spec.update.replicaSets`. */
   replicaSet?: string;
+  /** The PriorityClass of a task beyond the job's core replicas. */
+  surplusClass?: string;
   /** The environment variables of the index, if the job has `spec.indexEnv`. */
   variables?: Readonly<Record<string, string>>;
 }

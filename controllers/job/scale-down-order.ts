@@ -1,7 +1,10 @@
 /**
  * Decides which pods a ReplicaSet or a batch job keeps when it scales down. The order is that of Kubernetes,
- * except that the index ranks before the age, so that the indexes stay contiguous. Pure functions.
+ * except that the index ranks before the age, so that the indexes stay contiguous.
+ * Ready core replicas outlast surplus ones. Pure functions.
  */
+
+import { surplusLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskFacts } from './task-facts.ts';
 
@@ -29,6 +32,7 @@ export function inOrderOfKeeping<T extends Candidate>(
       Number(nodeName !== undefined),
       phaseOrder.indexOf(task.status.phase),
       Number(ready),
+      Number(task.metadata.labels?.[surplusLabel] === undefined),
       deletionCostOf(task),
       Number(available),
       -(onNode.get(nodeName) ?? 0),

@@ -11,6 +11,7 @@ import {
   jobNameLabel,
   keptVersionAnnotation,
   queueLabel,
+  surplusLabel,
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
@@ -71,10 +72,10 @@ function hashOf(spec: Job['spec']): string {
 }
 
 export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
-  const { index, attempt, failures } = action;
+  const { index, attempt, failures, surplusClass } = action;
   const { metadata: templateMetadata } = job.spec.template;
   const taskSpec = sizedSpec(job, job.spec.template.spec);
-  const priorityClassName = taskSpec.priorityClassName ?? job.spec.priorityClassName;
+  const priorityClassName = surplusClass ?? taskSpec.priorityClassName ?? job.spec.priorityClassName;
   const { namespace } = job.metadata;
   const { identity } = job.spec;
   const gang = gangOf(job.spec);
@@ -89,6 +90,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
         [taskIndexLabel]: String(index),
         [templateHashLabel]: templateHash(job),
         ...(job.spec.queue === undefined ? {} : { [queueLabel]: job.spec.queue }),
+        ...(surplusClass === undefined ? {} : { [surplusLabel]: surplusClass }),
         ...(identity ? { [podNameLabel]: name, [podIndexLabel]: String(index) } : {}),
       },
       annotations: {

@@ -10,6 +10,7 @@ import {
   releaseAnnotation,
   resizeAnnotation,
   resizesInPlace,
+  surplusAnnotation,
 } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { sameJson } from '../../lib/json.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
@@ -69,8 +70,11 @@ export function desiredJobSpec(
     autoRevert: _revert,
     ...kept
   } = job?.spec.update ?? {};
+  const { surplus: knownSurplus, ...rest } = job?.spec ?? {};
+  const surplus = deployment ? jsonAnnotation(deployment.object, surplusAnnotation) : knownSurplus;
   return {
-    ...job?.spec,
+    ...rest,
+    ...(surplus === undefined ? {} : { surplus }),
     type: 'Service',
     replicas: deployment
       ? Math.max(0, deployment.object.spec.replicas - deployment.otherPods)

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Ingress, Task } from '../../api/kinds/resources.ts';
+import type { Ingress, Node, Task } from '../../api/kinds/resources.ts';
+import { formatAmount, resourceAmounts } from '../../api/meta/quantity.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { needs, onRequest } from '../kit/prerequisites.ts';
@@ -124,5 +125,34 @@ describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout:
     expect(await tasksOf(name)).toMatchObject(
       before.map(({ metadata: { uid } }) => ({ metadata: { uid }, status })),
     );
+  });
+
+  it('a service yields its surplus replicas to other work, and gets them back', async () => {
+    const { items } = await cluster.json<{ items: Node[] }>('get', 'nodes');
+    const { cpu = 0 } = resourceAmounts(items[0]?.status.allocatable);
+    const requests = { cpu: formatAmount('cpu', Math.floor(cpu * 0.26)) };
+    const run = async (name: string, fields: object) => {
+      const file = join(cluster.directory, '..', `${name}.json`);
+      const containers = [{ name: 'main', command: ['sleep', '600'], resources: { requests } }];
+      const template = {
+        metadata: { labels: { app: name } },
+        spec: { containers, lentRoom: 'Never', terminationGracePeriodSeconds: 1 },
+      };
+      const spec = { type: 'Service', priorityClassName: 'production', template, ...fields };
+      writeFileSync(
+        file,
+        JSON.stringify({ apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name }, spec }),
+      );
+      await cluster.succeed('apply', '--wait', '-f', file);
+    };
+    const running = async () =>
+      (await tasksOf('elastic'))
+        .filter(({ status }) => status.phase === 'Running')
+        .map(({ metadata }) => metadata.name);
+    await run('elastic', { replicas: 3, surplus: { coreReplicas: 1, priorityClassName: 'best-effort' } });
+    await run('urgent', { replicas: 2 });
+    expect(await running()).toEqual(['elastic-0-0']);
+    await cluster.succeed('delete', 'job/urgent');
+    await eventually('the surplus replicas', async () => (await running()).length === 3);
   });
 });

@@ -59,6 +59,7 @@ import {
 import { problemFields } from './job-problem.ts';
 import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
 import { defaultBackoffLimit, desiredTaskCount, isFinished, isWorkQueue, readiness } from './job-state.ts';
+import { surplusCauses, surplusShape } from './job-surplus.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
 import { noEstimateReasons, positionText, startText } from './queue-position.ts';
@@ -147,6 +148,7 @@ export const jobSpecShape = closedObject(
     priorityClassName: optional(
       text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
     ),
+    surplus: optional(surplusShape),
     queue: optional(
       text(
         "The name of the Queue that admits the job's tasks. Defaults to the queue of the namespace, if it has one. Can be changed only while the job is suspended.",
@@ -429,6 +431,7 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
   return [
     ...typeCauses(job),
     ...updateCauses(job.spec),
+    ...surplusCauses(job.spec),
     ...scaleCauses(job.spec.scale, 'spec.scale'),
     ...identityCauses(job, old),
     ...gangSizeCauses(job),

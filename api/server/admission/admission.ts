@@ -53,6 +53,7 @@ import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
 import { admitStoredImages } from './stored-images.ts';
+import { admitSurplusClass } from './surplus-class.ts';
 import { assignPriority } from './task-priority.ts';
 import { admitWorkflowSchedule } from './workflow-schedules.ts';
 import { admitWorkflow } from './workflow-templates.ts';
@@ -90,6 +91,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     if (old) admitClaimSize(call, object, old);
   }
   admitDeploymentAnnotations(call, object, old);
+  admitSurplusClass(call, object, old);
   admitPriority(call, object, old);
   if (id === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
   if (old && id === kindId(names.CustomResourceDefinition)) warnOfDataLoss(call, object, old);

@@ -1,4 +1,6 @@
 /** Validates the annotations that stand for fields of a Deployment's job, with the schemas of those fields. */
+
+import { surplusShape } from '../../kinds/jobs/job-surplus.ts';
 import { type ReleasePlan, releaseCauses, releaseShape } from '../../kinds/jobs/staged-release.ts';
 import { names } from '../../kinds/names.ts';
 import type { Deployment } from '../../kinds/resources.ts';
@@ -7,6 +9,7 @@ import {
   jsonAnnotation,
   releaseAnnotation,
   resizeAnnotation,
+  surplusAnnotation,
 } from '../../kinds/workloads/deployment-annotations.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { suggestionText } from '../../meta/field-path.ts';
@@ -16,9 +19,14 @@ import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { type CompiledSchema, compileSchema } from '../schema/schema.ts';
 
-const validators = Object.entries({ [releaseAnnotation]: stagingCauses, [resizeAnnotation]: resizeCauses });
+const validators = Object.entries({
+  [releaseAnnotation]: stagingCauses,
+  [resizeAnnotation]: resizeCauses,
+  [surplusAnnotation]: surplusCauses,
+});
 const otherWorkloads = [names.StatefulSet, names.DaemonSet, names.BatchJob, names.Job].map(kindId);
 const releaseSchema = compileSchema(closedObject({ value: releaseShape }));
+const surplusSchema = compileSchema(closedObject({ value: surplusShape }));
 
 const fieldOf = (annotation: string): string => `metadata.annotations[${annotation}]`;
 
@@ -69,6 +77,14 @@ function resizeCauses({ metadata: { annotations = {} }, spec }: Deployment): Cau
         },
       ]
     : [];
+}
+
+function surplusCauses(deployment: Deployment): Cause[] {
+  return schemaCauses(
+    surplusSchema,
+    jsonAnnotation(deployment, surplusAnnotation),
+    fieldOf(surplusAnnotation),
+  );
 }
 
 function schemaCauses(schema: CompiledSchema, value: unknown, field: string): Cause[] {

@@ -57,7 +57,7 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
   }
 }
 
-function isGuardedClass(object: AnyObject): boolean {
+export function isGuardedClass(object: AnyObject): boolean {
   return needsPermission(object as PriorityClass);
 }
 
