@@ -4,9 +4,10 @@
  */
 import type { ReleaseStatus } from '../../api/kinds/jobs/staged-release.ts';
 import type { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
-import { releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
+import { jsonAnnotation, releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
+import { sameJson } from '../../lib/json.ts';
 import { activeRelease, releasing, stagedReplicas } from '../job/release-step.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { withoutHash } from './revisions.ts';
@@ -22,20 +23,23 @@ export interface Stage {
 
 /** Returns undefined unless a release limits the current ReplicaSet. */
 export function stageOf(
-  { metadata, spec }: Deployment,
+  deployment: Deployment,
   { current, old }: ReplicaSets,
   job: Job | undefined,
 ): Stage | undefined {
-  if (metadata.annotations?.[releaseAnnotation] === undefined || !job?.status.stableTemplate)
-    return undefined;
+  const plan = jsonAnnotation(deployment, releaseAnnotation);
+  if (plan === undefined || !job?.status.stableTemplate) return undefined;
   const stableName = workloadNameOf(job.status.stableTemplate);
   const stable = old.find((set) => set.metadata.name === stableName);
   const version = current?.metadata.name ?? '';
+  const release = activeRelease(job, version);
+  // A new start time or first step may arrive together with the template, and reaches the job a moment later.
+  const isKnown = release !== undefined || sameJson(plan, job.spec.update.release);
   return (
     stable && {
       stable,
-      replicas: stagedReplicas(job, spec.replicas, version),
-      release: activeRelease(job, version),
+      release,
+      replicas: isKnown ? stagedReplicas(job, deployment.spec.replicas, version) : 0,
     }
   );
 }

@@ -92,12 +92,13 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
 
   test('waits for its start time, and for a Probe of its own namespace', async () => {
     await createProbe('/up', 'kube-system');
-    await web.deploy({
-      release: { ...gated, startTime: timestamp(web.line.cluster.clock.now() + 1_800_000) },
-    });
-    await web.setContainer({ image: 'v2' });
+    await web.deploy({ release: gated });
+    const startTime = timestamp(web.line.cluster.clock.now() + 1_800_000);
+    const body = web.manifest({ release: { ...gated, startTime } }, { image: 'v2' });
+    await web.client.patch(web.resource, key, { type: 'merge', body });
     await pass(29);
     expect([(await release())?.phase, await images()]).toEqual(['Scheduled', 'v1 v1 v1 v1']);
+    expect((await web.line.gantry('get events')).out).not.toContain('web-0-1');
     await pass(1);
     await reaches('GateHasNoData', 'v1 v1 v1 v2');
     await gantry('rollout promote');

@@ -52,11 +52,11 @@ export class ServiceCluster {
     await this.line.stop();
   }
 
-  /** Returns the manifest of a service with four replicas of the image v1. */
-  manifest(features: Features): { metadata: KubeObject['metadata']; spec: object } {
+  /** Returns the manifest of a service with four replicas, by default of the image v1. */
+  manifest(features: Features, container = {}): { metadata: KubeObject['metadata']; spec: object } {
     const { surplus, ...update } = features;
     const limits = { maxSurge: 1, maxUnavailable: 0 };
-    const spec = { replicas: 4, template: templateOf({}) };
+    const spec = { replicas: 4, template: templateOf(container) };
     if (this.resource === Job)
       return { metadata: key, spec: { ...spec, type: 'Service', surplus, update: { ...limits, ...update } } };
     const annotations = Object.fromEntries(
