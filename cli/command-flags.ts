@@ -57,3 +57,7 @@ export const profile: CommandFlag = {
   description:
     "scheduling profile to use instead of the scheduler's current one: a built-in name such as 'spread', or a YAML file",
 };
+export const memberCluster: CommandFlag = {
+  flags: '--cluster <member>',
+  description: 'read from this member cluster, through the hub',
+};

@@ -11,12 +11,14 @@ import {
   fieldSelector,
   filename,
   ignoreNotFound,
+  memberCluster,
   output,
   recursive,
   selector,
   validate,
 } from './command-flags.ts';
 import { composeFlags, convertRow } from './compose/compose-rows.ts';
+import { memberRows } from './fleet/member-rows.ts';
 import { imageRows } from './images/image-rows.ts';
 import { jobRows } from './jobs/job-rows.ts';
 import { localClusterRows, machineRows } from './local-cluster-rows.ts';
@@ -61,6 +63,8 @@ const readRows: readonly CommandRow[] = [
       selector,
       fieldSelector,
       allNamespaces,
+      memberCluster,
+      { flags: '--all-clusters', description: 'list the objects of all member clusters' },
       { flags: '--show-labels', description: 'add a column with all labels' },
       { flags: '-L, --label-columns <keys>', description: 'add a column for each of these labels' },
       { flags: '--sort-by <path>', description: 'sort by a field, such as .metadata.creationTimestamp' },
@@ -436,6 +440,7 @@ const programRows: readonly CommandRow[] = [
 const sections: Record<string, readonly CommandRow[]> = {
   'Local cluster': localClusterRows,
   'Multi-machine cluster': machineRows,
+  'Several clusters': memberRows,
   'Inspect objects': readRows,
   'Change objects': writeRows,
   'Work with running tasks': taskRows,

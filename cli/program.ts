@@ -35,6 +35,7 @@ export const groups: Record<string, string> = {
   key: 'manage the encryption keys for Secrets',
   volume: 'snapshot, back up, restore and move the volumes of claims',
   storage: 'set up and inspect replicated storage that all nodes share',
+  member: 'register the clusters to which this one sends work',
 };
 
 const firstSteps = `

@@ -40,6 +40,9 @@ import { disruptionController } from './disruption/reconcile.ts';
 import type { ControllerFilter } from './enabled-controllers.ts';
 import { endpointsController, jobEndpointsController } from './endpoints/reconcile.ts';
 import { fleetDeploymentController } from './fleet/deployment/reconcile.ts';
+import { abandonedCopyController } from './fleet/jobs/abandoned-copies.ts';
+import { jobDispatchController } from './fleet/jobs/dispatch.ts';
+import { jobPlacementController } from './fleet/jobs/placement.ts';
 import { type ConnectMember, MemberPool } from './fleet/members/pool.ts';
 import { memberClusterController } from './fleet/members/reconcile.ts';
 import { CollectedKinds } from './garbage-collector/collected-kinds.ts';
@@ -133,6 +136,9 @@ const controllers = (
   artifactCleanupController,
   cronWorkflowController,
   backfillController,
+  jobPlacementController(members),
+  jobDispatchController(members),
+  abandonedCopyController(members),
   memberClusterController(members),
   fleetDeploymentController(members),
   queueController,

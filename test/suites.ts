@@ -60,6 +60,8 @@ const slow = [
   'test/controllers/cron-workflow/reconcile.test.ts',
   'test/controllers/deployment/reconcile.test.ts',
   'test/controllers/endpoints/reconcile.test.ts',
+  'test/controllers/fleet/jobs/dispatch.test.ts',
+  'test/controllers/fleet/jobs/faults.test.ts',
   'test/controllers/ingress/annotations/reports.test.ts',
   'test/controllers/job/after/sync-release.test.ts',
   'test/controllers/job/follow-settings.test.ts',

@@ -9,6 +9,7 @@ import { fetchTable, type Query, type Table } from '../../operations/objects/tab
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import { claimArguments, volumeTable } from '../../operations/volumes/volume-table.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { memberSession } from '../fleet/member-session.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
@@ -19,11 +20,22 @@ import type { Session } from '../session.ts';
 
 export const get: CommandFunction<GetOptions> = async (context, args, given) => {
   const format = parseOutputFormat(given.output);
-  const session = await context.session();
+  if (given.at !== undefined && (given.cluster !== undefined || given.allClusters))
+    throw new UsageError('--at cannot be combined with --cluster or --all-clusters');
+  const own = await context.session();
+  const session = given.cluster === undefined ? own : await memberSession(own, given.cluster);
   const options = await atRevision(given, session, context);
   const claims = await claimArguments(args, session.discovery);
   const targets = await parseTargets(claims ?? args, session.discovery);
   checkSelectors(targets, options);
+  if (options.allClusters) {
+    const { getAllClusters } = await import('../fleet/get-all-clusters.ts');
+    return getAllClusters(
+      context,
+      targets.flatMap((target) => queriesOf(target, session, options)),
+      options,
+    );
+  }
   if (options.watch || options.watchOnly) {
     if (options.at !== undefined) throw new UsageError('--at cannot be combined with -w');
     const { watchObjects } = await import('./get-watch.ts');

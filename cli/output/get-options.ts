@@ -9,6 +9,8 @@ export interface GetOptions {
   selector?: string;
   fieldSelector?: string;
   allNamespaces?: boolean;
+  cluster?: string;
+  allClusters?: boolean;
   headers: boolean;
   showLabels?: boolean;
   showManagedFields?: boolean;

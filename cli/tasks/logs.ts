@@ -13,6 +13,8 @@ import { checkName } from '../../operations/objects/target.ts';
 import { byName, isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
 import { type LogQuery, logSources } from '../../operations/watch/task-logs.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { clusterOfJob } from '../fleet/dispatched-job.ts';
+import { memberSession } from '../fleet/member-session.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { endedTasks } from './ended-tasks.ts';
@@ -31,6 +33,7 @@ export interface LogsOptions {
   allContainers?: boolean;
   selector?: string;
   step?: string;
+  cluster?: string;
   /**
    * Whether to prefix each log line with the task or container that wrote it. If unset, lines are prefixed
    * only when more than one log is shown.
@@ -58,12 +61,21 @@ interface LogCall {
 
 export const logs: CommandFunction<LogsOptions> = async (context, args, options) => {
   const session = await context.session();
-  const call: LogCall = { context, session, query: logQuery(options), options };
-  const scope = await scopeOf(args, session, options);
+  const call = await inCluster({ context, session, query: logQuery(options), options }, options.cluster);
+  const scope = await scopeOf(args, call.session, options);
   if ('workflow' in scope) return showWorkflow(call, scope.workflow);
   if (options.step !== undefined) throw new UsageError('--step applies only to workflow/NAME');
   return 'task' in scope ? showNamed(call, scope.task) : showTasks(call, scope);
 };
+
+/** Directs a call to a member cluster, if one is named. */
+async function inCluster(call: LogCall, cluster: string | undefined): Promise<LogCall> {
+  if (cluster === undefined) return call;
+  const session = await memberSession(call.session, cluster);
+  if (session.member.type === 'Kubernetes' && call.query.grep)
+    throw new UsageError(`--grep is not available, because member cluster ${cluster} runs Kubernetes`);
+  return { ...call, session, options: { ...call.options, cluster } };
+}
 
 /** Prints the logs of a workflow's steps in order. A step whose job has no tasks is left out. */
 async function showWorkflow(call: LogCall, name: string): Promise<number> {
@@ -185,11 +197,13 @@ async function jobScope(name: string, { client, namespace }: Session, isPast = f
  * list if neither flag is set.
  */
 async function deletedTasks(
-  { context, session, query }: LogCall,
+  { context, session, query, options }: LogCall,
   wanted: Parameters<typeof endedTasks>[1],
   present: readonly Task[],
 ): Promise<Task[]> {
   const { sinceSeconds, sinceTime } = query;
+  // The hub does not serve the journal of a member cluster.
+  if (options.cluster !== undefined) return [];
   if (sinceSeconds === undefined && sinceTime === undefined) return [];
   const from =
     sinceTime === undefined ? context.clock.now() - (sinceSeconds ?? 0) * 1000 : Date.parse(sinceTime);
@@ -223,7 +237,9 @@ async function showTask(call: LogCall, task: Task): Promise<number> {
 
 /** Prints the logs of a set of tasks, ordered by index and attempt. */
 async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
-  const { session, options } = call;
+  const { context, session, query, options } = call;
+  const cluster = scope.job && !options.cluster && (await clusterOfJob(context, scope.job, query.follow));
+  if (cluster) return showTasks(await inCluster(call, cluster), scope);
   const printer = new LinePrinter(call.context.io, options.prefix ?? true);
   if (call.query.follow) return followTasks(call, scope, printer);
   const { labelSelector } = scope;

@@ -1,6 +1,6 @@
 /** The entries in the CLI's command table for logs, exec, attach, cp and port-forward. */
 import type { CommandRow } from '../command.ts';
-import { selector } from '../command-flags.ts';
+import { memberCluster, selector } from '../command-flags.ts';
 
 export const taskRows: readonly CommandRow[] = [
   {
@@ -25,6 +25,7 @@ export const taskRows: readonly CommandRow[] = [
         description: "print the log of the container's previous run, before its last restart",
       },
       selector,
+      memberCluster,
       { flags: '--step <name>', description: 'for a workflow, print only the logs of this step' },
       {
         flags: '--prefix',

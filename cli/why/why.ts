@@ -1,25 +1,30 @@
 /** `gantry why`: explains the state of any object, or lists what is wrong in the cluster. */
 import { shellWord } from '../../lib/shell-quote.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { parseReference } from '../../operations/objects/task-name.ts';
 import { diagnoseInDetail } from '../../operations/why/diagnose.ts';
 import { diagnosisJson, type Remedy } from '../../operations/why/diagnosis.ts';
 import { listProblems } from '../../operations/why/problems.ts';
 import type { CommandFunction } from '../command.ts';
+import { memberSession } from '../fleet/member-session.ts';
 import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
-import type { GlobalOptions } from '../session.ts';
+import type { GlobalOptions, Session } from '../session.ts';
 import { whyConnection } from './connection.ts';
 import { diagnosisText, problemsText } from './diagnosis-text.ts';
 
 export interface WhyOptions extends GlobalOptions {
   output?: string;
   profile?: string;
+  cluster?: string;
 }
 
 /** The exit code is 0 whenever the command has an answer, even if the answer is that something is broken. */
 export const why: CommandFunction<WhyOptions> = async (context, args, options) => {
   const json = wantsJson(options.output);
+  if (options.cluster !== undefined && args.length === 0)
+    throw new UsageError('--cluster needs an object, such as job/NAME');
   const { io, clock } = context;
-  const session = await context.session();
+  const session = await inCluster(await context.session(), options);
   const { client, namespace, namespaceFlag = '', discovery } = session;
   const [first, ...parties] = args;
   if (first === undefined) {
@@ -54,8 +59,23 @@ export const why: CommandFunction<WhyOptions> = async (context, args, options) =
   return 0;
 };
 
+async function inCluster(hub: Session, { cluster }: WhyOptions): Promise<Session> {
+  if (cluster === undefined) return hub;
+  const session = await memberSession(hub, cluster);
+  if (session.member.type === 'Kubernetes')
+    throw new UsageError(
+      `member cluster ${cluster} runs Kubernetes; ask about the job at the hub, without --cluster`,
+    );
+  return session;
+}
+
 /** Repeats the flags that chose the cluster, so that a pasted command cannot change another one. */
-function inSameCluster(remedies: readonly Remedy[], { kubeconfig, context, name }: GlobalOptions): Remedy[] {
+function inSameCluster(
+  remedies: readonly Remedy[],
+  { kubeconfig, context, name, cluster }: WhyOptions,
+): Remedy[] {
+  // A command for an object of a member cluster would act on the hub.
+  if (cluster !== undefined) return [];
   const flags = Object.entries({ kubeconfig, context, name }).map(([flag, value]) =>
     value ? ` --${flag} ${shellWord(value)}` : '',
   );

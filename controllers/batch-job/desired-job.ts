@@ -2,6 +2,8 @@
  * Builds the desired Gantry Job for a batch/v1 Job: copies the common fields and converts the pod template to
  * a task template. Pure functions.
  */
+
+import { annotatedPlacement } from '../../api/kinds/fleet/dispatch-names.ts';
 import type { BatchJob, Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import { sameJson } from '../../lib/json.ts';
@@ -19,6 +21,7 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   const hostname = completionMode === 'Indexed' && !metadata.name.includes('.') ? metadata.name : undefined;
   return {
     type: 'Batch',
+    placement: annotatedPlacement(batchJob),
     ...mutableFields(batchJob),
     completionMode,
     podFailurePolicy,

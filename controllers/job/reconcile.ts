@@ -74,6 +74,8 @@ export function jobController(): ControllerDefinition {
     .reads(PersistentVolumeClaim)
     .options({ name: 'job', concurrency: 16 })
     .reconcile(async (job, context) => {
+      // Such a job runs in a member cluster (controllers/fleet/jobs).
+      if (job.spec.placement) return undefined;
       const followed = await follow(job, context, recent);
       // If the job was just updated, stop here. The watch event for that update triggers another reconcile.
       if (followed === 'written' || (await syncRelease(job, context))) return undefined;

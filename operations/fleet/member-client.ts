@@ -1,5 +1,6 @@
 /** Reads from member clusters through the hub, with the user's permissions at the hub. */
 import { clustersPath, type MemberSummary } from '../../api/kinds/fleet/member-state.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Client } from '../../client/client.ts';
 import { HttpClient } from '../../client/http-client.ts';
 import { withQuery } from '../../client/resource-path.ts';
@@ -11,19 +12,35 @@ export async function listMembers(hub: Client, namespace: string | undefined): P
 }
 
 /** Returns a read-only client for a member. */
-export function memberClient(hub: Client, member: string): Client {
+export function memberClient(
+  hub: Client,
+  member: string,
+  translate = (path: string): string => path,
+): Client {
   const prefix = `${clustersPath}/${encodeURIComponent(member)}`;
   const head = { status: 200, headers: {} };
   const transport: Transport = {
     async request({ method, path, headers: { accept }, signal }) {
-      const body = await hub.raw(prefix + path, { method, accept, signal });
+      const body = await hub.raw(prefix + translate(path), { method, accept, signal });
       return { ...head, body: Buffer.from(JSON.stringify(body)) };
     },
     stream: async ({ path, headers: { accept }, signal }) => ({
       ...head,
-      chunks: hub.stream(prefix + path, signal, accept),
+      chunks: hub.stream(prefix + translate(path), signal, accept),
     }),
     close: () => {},
   };
   return new HttpClient({ transport });
+}
+
+/** Like `memberClient`, but reads Pods and batch/v1 Jobs where a Kubernetes member is asked for tasks and jobs. */
+export function workloadClient(hub: Client, { name, type }: MemberSummary): Client {
+  return memberClient(hub, name, type === 'Kubernetes' ? asKubernetesPath : undefined);
+}
+
+function asKubernetesPath(path: string): string {
+  return path
+    .replace(/^\/apis\/gantry\.dev(\/v1\/namespaces\/[^/]+)\/tasks\b/, '/api$1/pods')
+    .replace(/^\/apis\/gantry\.dev(\/v1\/namespaces\/[^/]+\/(cron)?jobs)\b/, '/apis/batch$1')
+    .replace(encodeURIComponent(`${jobNameLabel}=`), encodeURIComponent('job-name='));
 }

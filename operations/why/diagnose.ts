@@ -19,6 +19,7 @@ import { detailsJson } from './details-json.ts';
 import { type ChainLink, type Diagnosis, type Evidence, idOf, type Remedy } from './diagnosis.ts';
 import { readChange, readEvents, readLog } from './evidence.ts';
 import { type FindScope, findObject } from './find-object.ts';
+import { readMemberEvidence } from './member-evidence.ts';
 import { ObjectGraph } from './object-graph.ts';
 import { ObjectReader } from './read-objects.ts';
 import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
@@ -117,9 +118,11 @@ async function traceObject(
 
 async function collectEvidence({ chain, cause, graph }: Traced, scope: DetailsRequest): Promise<Collected> {
   const root = chain.at(-1)!;
-  if (!cause && graph.health(root)?.state !== 'Progressing') return { evidence: [] };
   const optional = <T>(what: string, read: Promise<T>): Promise<T | undefined> =>
     read.catch((error: unknown) => void scope.onWarning(`cannot read ${what}: ${messageOf(error)}`));
+  if (isKind(root, Job) && root.status.dispatch?.uid)
+    return { evidence: (await optional('the pods', readMemberEvidence(root, scope))) ?? [] };
+  if (!cause && graph.health(root)?.state !== 'Progressing') return { evidence: [] };
   const task = chain.findLast((each) => isKind(each, Task));
   const container = task && task.status.phase !== 'Unknown' ? failingContainer(task, graph) : undefined;
   const secrets = task && container ? await secretValuesOf(task, scope.client) : [];

@@ -16,6 +16,7 @@ type JobState = Parameters<typeof desiredTaskCount>[0] & {
     running?: number;
     succeeded?: number;
     problem?: Health;
+    dispatch?: { cluster?: string };
     conditions?: Condition[];
   };
 };
@@ -37,11 +38,13 @@ export function jobHealth(job: JobState): Health {
   return problemOf(job) ?? progressOf(job);
 }
 
-/** Returns the STATUS column of a job: the reason of its problem, or else its phase. */
+/** Returns the STATUS column of a job: the reason of its problem, or else its phase, and its member cluster. */
 export function jobStatusCell(job: JobState): string {
   if (job.metadata.deletionTimestamp !== undefined) return 'Terminating';
   const current = jobHealth(job);
-  return isProblem(current) && current.state !== 'Failed' ? current.reason : (job.status.phase ?? 'Pending');
+  const { phase = 'Pending', dispatch } = job.status;
+  const state = isProblem(current) && current.state !== 'Failed' ? current.reason : phase;
+  return dispatch?.cluster ? `${state} (${dispatch.cluster})` : state;
 }
 
 function problemOf({ spec, status }: JobState): Health | undefined {

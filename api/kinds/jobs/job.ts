@@ -20,6 +20,9 @@ import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.t
 import { withBehaviorDefaults } from '../autoscaling/scaling-defaults.ts';
 import { sizingCauses } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { dispatchShape, jobPlacementCauses } from '../fleet/dispatch.ts';
+import { dispatchFinalizer } from '../fleet/dispatch-names.ts';
+import { placementShape } from '../fleet/placement.ts';
 import { defaultRunPolicy, names } from '../names.ts';
 import {
   closedObject,
@@ -155,6 +158,7 @@ export const jobSpecShape = closedObject(
         { minLength: 1 },
       ),
     ),
+    placement: optional(placementShape),
     gang: optional(gangShape),
     distributed: optional(distributedShape),
     disruption: optional(disruptionShape),
@@ -256,6 +260,7 @@ const jobStatusShape = closedObject(
     release: optional(releaseStatusShape),
     admission: optional(admissionShape),
     distributed: optional(distributedStatusShape),
+    dispatch: optional(dispatchShape),
     waiting: optional(waitingShape),
     recommendation: optional(recommendationShape),
     scale: optional(scaleStatusShape),
@@ -379,6 +384,8 @@ export const jobKind = defineKind<Job>({
       // `replicas` in the update takes precedence.
       if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= desiredTaskCount(old);
       defaultJob(job);
+      if (!old && job.spec.placement)
+        job.metadata.finalizers = [...new Set(job.metadata.finalizers).add(dispatchFinalizer)];
       // An update can add `spec.after` together with a new template. Only the API server still has the template
       // that must keep running in the meantime.
       if (old && !old.spec.after?.length && job.spec.after?.length)
@@ -438,6 +445,7 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
     ...distributedCauses(job.spec),
     ...policyCauses(job.spec),
     ...jobDataCauses(job.spec),
+    ...jobPlacementCauses(job.spec, old?.spec),
     ...sizingCauses(job.spec),
     ...notifyCauses(job.spec.notify, 'spec.notify'),
     ...(old ? changeCauses(job, old) : []),

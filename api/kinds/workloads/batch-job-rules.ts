@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
+import { placementAnnotationCauses } from '../fleet/dispatch.ts';
 import { policyCauses } from '../jobs/batch-policy-rules.ts';
 import { maxJobNameLength } from '../jobs/job-labels.ts';
 import type { BatchJob, BatchJobSpec } from './batch-job-spec.ts';
@@ -10,7 +11,7 @@ import { selectorCauses, templateCauses } from './pod-template.ts';
 
 export function batchJobCauses(job: BatchJob, old?: BatchJob): Cause[] {
   const { metadata, spec } = job;
-  const causes = batchSpecCauses(spec, old?.spec);
+  const causes = [...batchSpecCauses(spec, old?.spec), ...placementAnnotationCauses(job, old)];
   if (metadata.name.length > maxJobNameLength)
     causes.push({ field: 'metadata.name', message: `must be no more than ${maxJobNameLength} characters` });
   if (spec.manualSelector && spec.selector === undefined) causes.push(requiredValue('spec.selector'));

@@ -183,6 +183,8 @@ function chooseQueue(
   { object, old, own }: { object: AnyObject; old: AnyObject | undefined; own: string | undefined },
 ): void {
   const spec = (object.spec ??= {});
+  // Such a job uses no resources of this cluster. It joins the queue of its namespace in the member cluster.
+  if (spec['placement']) return;
   const queue = old ? old.spec?.['queue'] : own;
   if (spec['queue'] === undefined && queue !== undefined) spec['queue'] = queue;
   if (!old || spec['queue'] === queue) return;

@@ -54,6 +54,11 @@ export class MemberPool {
     return connection?.isReady ? connection.member : undefined;
   }
 
+  /** Returns whether the member is ready, or is still filling its caches. */
+  isConnected(name: string): boolean {
+    return this.#connections.has(name);
+  }
+
   /** Triggers a controller when an object that has `Member.labels` changes in any member. */
   watches<T extends KubeObject>(
     resource: Resource<T>,

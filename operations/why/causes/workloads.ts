@@ -32,6 +32,11 @@ import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
 import { programFailures } from './tasks.ts';
 
 export function examineJob(job: Job, graph: ObjectGraph): Finding {
+  const { dispatch, problem } = job.status;
+  if (dispatch && problem && job.metadata.deletionTimestamp !== undefined)
+    return {
+      cause: { reason: problem.reason, message: `the job cannot be deleted yet: ${problem.message}` },
+    };
   const waiting = examineWait(job, graph);
   if (waiting) return waiting;
   const cause = jobCause(job, graph);

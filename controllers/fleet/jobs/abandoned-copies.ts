@@ -1,0 +1,48 @@
+/**
+ * Deletes the suspended copies that an interrupted dispatch left in a member cluster. It never deletes a copy that
+ * was started, so members keep their work even if the hub loses its data.
+ */
+import { BatchJob, Job, type Resource } from '../../../api/kinds/resources.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
+import {
+  type Caches,
+  type ControllerDefinition,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../client/controller.ts';
+import { found } from '../../found.ts';
+import { deleteJob } from '../../job/act.ts';
+import type { Member } from '../members/member.ts';
+import { type MemberPool, withSources } from '../members/pool.ts';
+import { type Copy, isAbandoned, preparedFor } from './copy.ts';
+
+/** Most copies have started after this long, and then cost no request. */
+const checkAfterMs = 5_000;
+const copyResources: readonly Resource<Copy>[] = [Job, BatchJob];
+
+export function abandonedCopyController(pool: MemberPool): ControllerDefinition {
+  const keysOf = (copy: Copy, _caches: Caches, { name }: Member): string[] =>
+    preparedFor(copy) ? [`${name}/${keyOf(copy)}`] : [];
+  const definition = controller(Job)
+    .when(() => false)
+    .options({ name: 'abandoned-copies', gatherMs: checkAfterMs })
+    .reconcileKey((_key, context) => collect(pool, context));
+  return withSources(definition, ...copyResources.map((resource) => pool.watches(resource, keysOf)));
+}
+
+async function collect(pool: MemberPool, { key, client }: ReconcileContext): Promise<Result | undefined> {
+  const [cluster = '', namespace, name = ''] = key.split('/');
+  const member = pool.ready(cluster);
+  // A member that reconnects reports all its copies again.
+  if (!member) return pool.isConnected(cluster) ? { requeueAfterMs: checkAfterMs } : undefined;
+  let result: Result | undefined;
+  for (const resource of copyResources) {
+    const copy = member.cached(resource, { namespace, name });
+    if (!copy || !preparedFor(copy)) continue;
+    if (isAbandoned(copy, await found(() => client.get(Job, { namespace, name }))))
+      await deleteJob(copy, member.client, resource);
+    else result = { requeueAfterMs: checkAfterMs };
+  }
+  return result;
+}

@@ -1,0 +1,126 @@
+/** Chooses a member cluster for each waiting job, or explains why the job must wait. It does no I/O. */
+import { notReadyReason, placementMismatch, servesNamespace } from '../../../api/kinds/fleet/member-state.ts';
+import { concurrencyIgnoringQueue, gangOf } from '../../../api/kinds/jobs/job-state.ts';
+import type { Job, MemberCluster } from '../../../api/kinds/resources.ts';
+import { gantryOnlySetting, isOfBatchJob } from './copy.ts';
+import { type FreeCapacity, needsOf } from './free-capacity.ts';
+import { type Explanation, waitingForCapacity } from './status.ts';
+
+export interface Candidate {
+  cluster: MemberCluster;
+  /** Unset while the hub is not connected to the member. */
+  free: FreeCapacity | undefined;
+}
+
+export type Choice =
+  | { cluster: string; clusterId: string | undefined; apiVersion: 'gantry.dev/v1' | 'batch/v1' }
+  | Explanation;
+
+const maxExplainedMembers = 12;
+const knownClasses = new WeakMap<Job, string>();
+
+/** Decides for the jobs in order, and reserves the capacity of each in `candidates`. */
+export function* decidePlacements(
+  jobs: readonly Job[],
+  candidates: readonly Candidate[],
+  nowMs: number,
+): Generator<[Job, Choice]> {
+  // Capacity only shrinks during a pass, so a job waits if an equivalent one does.
+  const waits = new Map<string, Explanation>();
+  for (const job of jobs) {
+    const choice = waits.get(classOf(job)) ?? choose(job, candidates, nowMs);
+    if ('reason' in choice) waits.set(classOf(job), choice);
+    yield [job, choice];
+  }
+}
+
+function classOf(job: Job): string {
+  if (!knownClasses.has(job)) {
+    const {
+      placement,
+      template: { spec },
+    } = job.spec;
+    const ofTasks = [
+      needsOf(spec).requests,
+      spec.nodeSelector,
+      spec.affinity,
+      spec.tolerations,
+      minTasks(job),
+    ];
+    knownClasses.set(
+      job,
+      JSON.stringify([
+        job.metadata.namespace,
+        placement,
+        job.status.dispatch?.refusals,
+        gantryOnlySetting(job),
+        ofTasks,
+      ]),
+    );
+  }
+  return knownClasses.get(job)!;
+}
+
+function minTasks({ spec }: Job): number {
+  return gangOf(spec)?.minMember ?? 1;
+}
+
+/** Prefers the member that can start the most tasks now, then the cheapest, then the one with the most free CPU. */
+function choose(job: Job, candidates: readonly Candidate[], nowMs: number): Choice {
+  const needs = needsOf(job.spec.template.spec);
+  const wanted = Math.max(minTasks(job), concurrencyIgnoringQueue(job));
+  const allowed = candidates.filter(({ cluster }) => servesNamespace(cluster, job.metadata.namespace));
+  const [best] = allowed
+    .flatMap(({ cluster, free }) =>
+      free && !obstacle(job, cluster, nowMs) ? [{ cluster, free, tasks: free.count(needs, wanted) }] : [],
+    )
+    .sort(
+      (left, right) =>
+        right.tasks - left.tasks ||
+        left.cluster.spec.cost - right.cluster.spec.cost ||
+        right.free.milliCpu - left.free.milliCpu,
+    );
+  if (!best || best.tasks < minTasks(job)) return explain(job, allowed, nowMs);
+  best.free.reserve(needs, best.tasks);
+  const { metadata, status } = best.cluster;
+  const apiVersion = status.type === 'Gantry' && !isOfBatchJob(job) ? 'gantry.dev/v1' : 'batch/v1';
+  return { cluster: metadata.name, clusterId: status.clusterId, apiVersion };
+}
+
+/** Returns why a member cannot run the job, apart from its capacity. */
+function obstacle(job: Job, cluster: MemberCluster, nowMs: number): string | undefined {
+  const mismatch = placementMismatch(cluster, job.spec.placement ?? {});
+  if (mismatch) return mismatch;
+  if (cluster.spec.unschedulable) return 'unschedulable';
+  if (notReadyReason(cluster)) return `not ready (${notReadyReason(cluster)})`;
+  const setting = cluster.status.type === 'Kubernetes' && gantryOnlySetting(job);
+  if (setting) return `Kubernetes does not support ${setting}`;
+  return job.status.dispatch?.refusals?.find(
+    (each) => each.cluster === cluster.metadata.name && Date.parse(each.retryTime) > nowMs,
+  )?.message;
+}
+
+function explain(job: Job, allowed: readonly Candidate[], nowMs: number): Explanation {
+  if (allowed.length === 0)
+    return {
+      reason: 'NoEligibleCluster',
+      message: `no MemberCluster lists namespace ${job.metadata.namespace} in spec.namespaces`,
+    };
+  const isTooSmall = (free: FreeCapacity): boolean =>
+    free.count(needsOf(job.spec.template.spec), minTasks(job), 'empty') < minTasks(job);
+  const obstacles = allowed.map(
+    ({ cluster, free }) =>
+      obstacle(job, cluster, nowMs) ??
+      (free && isTooSmall(free)
+        ? "too few nodes match the job's requests, node selector and tolerations"
+        : undefined),
+  );
+  const lines = allowed
+    .map(({ cluster }, index) => `${cluster.metadata.name}: ${obstacles[index] ?? 'no free capacity'}`)
+    .sort();
+  const more = lines.length > maxExplainedMembers ? `; and ${lines.length - maxExplainedMembers} more` : '';
+  return {
+    reason: obstacles.includes(undefined) ? waitingForCapacity : 'NoEligibleCluster',
+    message: `no member cluster can start the job (${lines.slice(0, maxExplainedMembers).join('; ')}${more})`,
+  };
+}
