@@ -36,6 +36,11 @@ export const schedulingRows: readonly CommandRow[] = [
         flags: '-A, --all-namespaces',
         description: "with 'gantry plan resize', include jobs in all namespaces",
       },
+      {
+        flags: '--node-time <duration>',
+        description:
+          "with 'gantry plan maintenance', the time that one node takes (default: the mean of the latest round, or 5m)",
+      },
       ...moveFlags,
       profile,
     ],
@@ -43,6 +48,7 @@ export const schedulingRows: readonly CommandRow[] = [
   gantry plan resize                                 which jobs request too much or too little
   gantry plan drain node/n2                          what would happen if a node were drained
   gantry plan lose topology.kubernetes.io/zone=a     what would happen if these nodes were lost
+  gantry plan maintenance -f patch.yaml              the order and duration of a NodeMaintenance
   gantry plan rebalance --for pack                   which task moves would free up nodes`,
     load: async () => (await import('./plan/plan.ts')).plan,
   },

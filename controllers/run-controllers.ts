@@ -64,6 +64,8 @@ import type { ClusterRange } from './node-ipam/cluster-range.ts';
 import { nodeIpamController } from './node-ipam/reconcile.ts';
 import { NodeLifecycle } from './node-lifecycle/node-lifecycle.ts';
 import type { EvictionRates } from './node-lifecycle/zones.ts';
+import { nodeHealthCheckController } from './node-maintenance/health-check/reconcile.ts';
+import { nodeMaintenanceController } from './node-maintenance/reconcile.ts';
 import { ProviderCalls } from './node-pool/provider/calls.ts';
 import { nodePoolController } from './node-pool/reconcile.ts';
 import { preemptionGraceController } from './preemption-grace/reconcile.ts';
@@ -186,6 +188,8 @@ const controllers = (
   scaleFromZeroController,
   verticalAutoscalerController(),
   nodePoolController(calls),
+  nodeMaintenanceController,
+  nodeHealthCheckController,
   nodeIpamController(clusterRanges),
   jobAlertController,
   cronJobAlertController,

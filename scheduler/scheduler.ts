@@ -10,7 +10,7 @@
  * - Only the API server knows for certain whether a task is bound.
  */
 import { defaultScheduler, names, systemNamespace } from '../api/kinds/names.ts';
-import { Lease, NodePool, PriorityClass, Task, VolumeMove } from '../api/kinds/resources.ts';
+import { Lease, NodeMaintenance, NodePool, PriorityClass, Task, VolumeMove } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
@@ -28,6 +28,7 @@ import type { Explanation } from './core/explain.ts';
 import { Profile } from './core/profile.ts';
 import { byName, type NodeOrder, orderOf } from './core/snapshot/node-order.ts';
 import { DecisionRing } from './decision-ring.ts';
+import { MaintenanceLoop } from './maintenance/maintenance-loop.ts';
 import { MovePlacer } from './move-placement.ts';
 import { PendingReporter } from './pending-reporter.ts';
 import { PlanCommitter } from './plan-committer.ts';
@@ -119,6 +120,8 @@ interface Term {
   pools?: AutoscalerLoop;
   /** Chooses the target nodes of volume moves. Only the default scheduler does. */
   moves?: MovePlacer;
+  /** Selects the nodes that a maintenance drains next. Only the default scheduler does. */
+  maintenance?: MaintenanceLoop;
 }
 
 export class Scheduler {
@@ -147,6 +150,7 @@ export class Scheduler {
    */
   readonly #pools: Informer<NodePool> | undefined;
   readonly #moves: Informer<VolumeMove> | undefined;
+  readonly #maintenances: Informer<NodeMaintenance> | undefined;
   #term: Term | undefined;
 
   constructor(options: SchedulerOptions) {
@@ -187,6 +191,8 @@ export class Scheduler {
     this.#informers = [this.#tasks, ...others];
     if (name === defaultScheduler) this.#pools = new Informer({ ...shared, resource: NodePool });
     if (name === defaultScheduler) this.#moves = new Informer({ ...shared, resource: VolumeMove });
+    if (name === defaultScheduler)
+      this.#maintenances = new Informer({ ...shared, resource: NodeMaintenance });
   }
 
   #onTask(task: Task, isDeleted: boolean): void {
@@ -227,10 +233,13 @@ export class Scheduler {
     for (const informer of this.#informers) informer.start();
     this.#pools?.start();
     this.#moves?.start();
+    this.#maintenances?.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#informers, this.#pools, this.#moves].map((informer) => informer?.stop()));
+    await Promise.all(
+      [...this.#informers, this.#pools, this.#moves, this.#maintenances].map((informer) => informer?.stop()),
+    );
   }
 
   /**
@@ -249,9 +258,10 @@ export class Scheduler {
     term.loop.start();
     term.pools?.start();
     term.moves?.start();
+    term.maintenance?.start();
     await ended;
     this.#term = undefined;
-    await Promise.all([term.loop.stop(), term.pools?.stop(), term.moves?.stop()]);
+    await Promise.all([term.loop.stop(), term.pools?.stop(), term.moves?.stop(), term.maintenance?.stop()]);
     await term.volumes.stop();
     await term.committer.whenIdle();
     await term.reporter.stop();
@@ -306,6 +316,7 @@ export class Scheduler {
       term.pools = new AutoscalerLoop({
         ...shared,
         pools: this.#pools,
+        maintenances: this.#maintenances,
         moves: this.#moves,
         informers: this.#informers,
         waiting: () => this.queue.waiting(),
@@ -316,6 +327,13 @@ export class Scheduler {
       term.moves = new MovePlacer({
         ...shared,
         moves: this.#moves,
+        informers: this.#informers,
+        profile: this.#profile,
+      });
+    if (this.#maintenances)
+      term.maintenance = new MaintenanceLoop({
+        ...shared,
+        maintenances: this.#maintenances,
         informers: this.#informers,
         profile: this.#profile,
       });

@@ -53,6 +53,7 @@ const slow = [
   'test/controllers/fleet/deployment/reconcile.test.ts',
   'test/controllers/backups/backups.test.ts',
   'test/controllers/backups/restores.test.ts',
+  'test/controllers/node-maintenance/reconcile.test.ts',
   'test/controllers/backups/schedules.test.ts',
   'test/controllers/certificate-signer/certificate-signer.test.ts',
   'test/controllers/certificate-signer/chains.test.ts',

@@ -94,6 +94,8 @@ export const names = {
     namespaced: false,
     categories: ['gantry'],
   },
+  NodeMaintenance: deriveNames('NodeMaintenance', { ...gantryOnly, namespaced: false }),
+  NodeHealthCheck: deriveNames('NodeHealthCheck', { ...gantryOnly, namespaced: false }),
   Reservation: deriveNames('Reservation', { ...gantry, shortNames: ['rsv'] }),
   Probe: deriveNames('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
   MemberCluster: deriveNames('MemberCluster', {

@@ -37,6 +37,8 @@ import { imagePolicyKind } from './images/image-policy.ts';
 import { storedImageKind } from './images/stored-image.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
 import { jobKind } from './jobs/job.ts';
+import { nodeHealthCheckKind } from './maintenance/node-health-check.ts';
+import { nodeMaintenanceKind } from './maintenance/node-maintenance.ts';
 import { frameworkKind } from './mesos/framework.ts';
 import { offerKind } from './mesos/offer.ts';
 import { ingressClassKind, ingressKind } from './networking/ingress.ts';
@@ -108,6 +110,8 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(fleetDeploymentKind),
   anyKind(queueKind),
   anyKind(nodePoolKind),
+  anyKind(nodeMaintenanceKind),
+  anyKind(nodeHealthCheckKind),
   anyKind(reservationKind),
   anyKind(probeKind),
   anyKind(memberClusterKind),

@@ -54,6 +54,14 @@ export const Queue = resource<import('./scheduling/queue.ts').Queue>(names.Queue
 export type Queue = import('./scheduling/queue.ts').Queue;
 export const NodePool = resource<import('./autoscaling/node-pool.ts').NodePool>(names.NodePool);
 export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
+export const NodeMaintenance = resource<import('./maintenance/node-maintenance.ts').NodeMaintenance>(
+  names.NodeMaintenance,
+);
+export type NodeMaintenance = import('./maintenance/node-maintenance.ts').NodeMaintenance;
+export const NodeHealthCheck = resource<import('./maintenance/node-health-check.ts').NodeHealthCheck>(
+  names.NodeHealthCheck,
+);
+export type NodeHealthCheck = import('./maintenance/node-health-check.ts').NodeHealthCheck;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const VolumeMove = resource<import('./storage/volume-move.ts').VolumeMove>(names.VolumeMove);
 export type VolumeMove = import('./storage/volume-move.ts').VolumeMove;
@@ -339,6 +347,8 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   PriorityClass,
   Queue,
   NodePool,
+  NodeMaintenance,
+  NodeHealthCheck,
   Framework,
   Offer,
   PodDisruptionBudget,

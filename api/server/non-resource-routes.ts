@@ -26,6 +26,7 @@ import { handleJournal, journalPermission } from './journal/journal-handler.ts';
 import { handleMeasurements, measurementsPermission } from './journal/measurements-handler.ts';
 import { stateMetrics, statePath } from './state-metrics/state-metrics.ts';
 import type { User } from './user.ts';
+import { componentNames } from './user.ts';
 
 /** The parts of the server that the handlers use. */
 export interface RouteServices {
@@ -78,6 +79,14 @@ export type NonResourceRoute = PublicRoute | ProtectedRoute;
 
 function clusterAdmin({ user }: AuthenticatedRequest): RequestAttributes {
   return { user, verb: '*', group: '*', resource: '*' };
+}
+
+/** The controllers read the health of etcd before they take a server down for maintenance. */
+function controlPlanePermission(authenticated: AuthenticatedRequest): RequestAttributes | 'granted' {
+  const { user, request } = authenticated;
+  return request.method === 'GET' && user.name === componentNames.controllers
+    ? 'granted'
+    : clusterAdmin(authenticated);
 }
 
 function secretKeysPermission(authenticated: AuthenticatedRequest): RequestAttributes | 'granted' {
@@ -135,7 +144,7 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
   },
   {
     paths: [controlPlanePath, serverPath('*')],
-    permission: clusterAdmin,
+    permission: controlPlanePermission,
     handle: ({ backend }, authenticated) => handleControlPlane(backend, authenticated),
   },
   {

@@ -3,8 +3,6 @@
  * drain, and the loss of the node that announces the Gateway's address. The three nodes and the external
  * client are network namespaces. Requires root.
  */
-import { once } from 'node:events';
-import { join } from 'node:path';
 import type { Service, Task } from '../../api/kinds/resources.ts';
 import { announcingNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -13,42 +11,11 @@ import { type SeparateMachine, separateMachines } from '../../test/e2e/separate-
 import { eventually } from '../../test/kit/eventually.ts';
 import type { RequestResult } from '../kit/steady-load.ts';
 import type { Table } from '../kit/table.ts';
+import { gatewayAddress, startLoad, webObjects } from '../kit/web-service.ts';
 
 type Machines = Record<'n1' | 'n2' | 'n3' | 'visitor', SeparateMachine>;
 
-const address = '198.51.100.200';
 const afterwardsMs = 5000;
-
-/** The backend's script. The server exits immediately on SIGTERM, without draining connections. */
-const serve = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string ok\\n' > /tmp/cfg
-exec haproxy -db -f /tmp/cfg`;
-const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1 };
-const template = {
-  metadata: { labels: { app: 'web' } },
-  spec: { hostNetwork: false, containers: [{ name: 'main', command: ['sh', '-c', serve], readinessProbe }] },
-};
-const object = (apiVersion: string, kind: string, spec: object) => ({
-  apiVersion,
-  kind,
-  metadata: { name: 'web' },
-  spec,
-});
-const gatewayApi = 'gateway.networking.k8s.io/v1';
-const items = [
-  object('gantry.dev/v1', 'Job', { type: 'Service', replicas: 4, update: { maxSurge: 1 }, template }),
-  object('v1', 'Service', { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] }),
-  object('networking.k8s.io/v1', 'Ingress', {
-    defaultBackend: { service: { name: 'web', port: { number: 80 } } },
-  }),
-  object(gatewayApi, 'Gateway', {
-    gatewayClassName: 'gantry',
-    listeners: [{ name: 'http', port: 80, protocol: 'HTTP' }],
-  }),
-  object(gatewayApi, 'HTTPRoute', {
-    parentRefs: [{ name: 'web' }],
-    rules: [{ backendRefs: [{ name: 'web', port: 80 }] }],
-  }),
-];
 
 /**
  * The disruptions to test. Each may return the time from which requests are counted. None affects n1, whose
@@ -81,7 +48,7 @@ export async function run(): Promise<Table> {
   const { machines, remove } = await separateMachines('n1', 'n2', 'n3', 'visitor');
   try {
     await startCluster(machines);
-    const ways = { Gateway: `http://${address}/`, Ingress: `http://${machines.n1.address}/` };
+    const ways = { Gateway: `http://${gatewayAddress}/`, Ingress: `http://${machines.n1.address}/` };
     const rows: Table['rows'] = [];
     for (const [name, happen] of Object.entries(events)) {
       await untilReady(machines, Object.values(ways));
@@ -104,13 +71,13 @@ export async function run(): Promise<Table> {
 }
 
 async function startCluster({ n1, n2, n3 }: Machines): Promise<void> {
-  const flags = ['--address', n1.address, '--load-balancer-addresses', address];
+  const flags = ['--address', n1.address, '--load-balancer-addresses', gatewayAddress];
   const { stdout } = await n1.run('server', '--node-name', 'n1', ...flags);
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   for (const machine of [n2, n3])
     await machine.run('join', n1.address, '--token', token, '--node-name', machine.name);
   await n1.gantry('cordon', 'n1');
-  await n1.apply({ apiVersion: 'v1', kind: 'List', items });
+  await n1.apply({ apiVersion: 'v1', kind: 'List', items: webObjects });
 }
 
 async function list<T>({ n1 }: Machines, ...words: string[]): Promise<T[]> {
@@ -139,25 +106,6 @@ function answeringNode(machines: Machines): Promise<SeparateMachine> {
     const node = service?.metadata.annotations?.[announcingNodeAnnotation];
     return Object.values(machines).find(({ name }) => name === node);
   });
-}
-
-/** Starts the load generator. Resolves with a function that stops it and returns the results. */
-async function startLoad(
-  from: SeparateMachine,
-  url: string,
-): Promise<(fromMs: number) => Promise<RequestResult[]>> {
-  const running = from.start(
-    process.execPath,
-    '--import',
-    'tsx',
-    join(import.meta.dirname, '../kit/steady-load.ts'),
-    url,
-  );
-  await once(running.stdout, 'data');
-  return async (fromMs) => {
-    running.stdin.end(String(fromMs));
-    return JSON.parse((await running).stdout.split('\n').at(-1) ?? '');
-  };
 }
 
 function cellsOf(endings: readonly RequestResult[]): (string | number)[] {

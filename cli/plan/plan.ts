@@ -3,7 +3,7 @@
  * draining nodes or losing nodes. The output shows where tasks would be placed and which other tasks would be
  * preempted. It also shows which tasks would stay pending, and why.
  *
- * The command can also preview a rebalancing of tasks across nodes, and changes to resource requests.
+ * The command can also preview a rebalancing of tasks across nodes, node maintenance, and changes to resource requests.
  */
 
 import type { Output } from '../../lib/terminal/output.ts';
@@ -24,6 +24,7 @@ export interface PlanOptions extends Omit<FileOptions, 'profile'>, RebalanceFlag
   output?: string;
   profile?: string;
   allNamespaces?: boolean;
+  nodeTime?: string;
 }
 
 /** The command's exit code if the plan shows that a task would stay pending or wait in its queue. */
@@ -33,6 +34,13 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   const { io, clock } = context;
   const { profile } = options;
   const json = wantsJson(options.output);
+  if (args[0] === 'maintenance') {
+    const { printMaintenancePlan } = await import('./maintenance.ts');
+    const { blocked } = await printMaintenancePlan(context, args.slice(1), { ...options, json });
+    return blocked.length > 0 ? exitCodePending : 0;
+  }
+  if (options.nodeTime !== undefined)
+    throw new UsageError("--node-time applies only to 'gantry plan maintenance'");
   if (args[0] === 'rebalance') {
     if (args.length > 1)
       throw new UsageError(`plan rebalance considers all nodes and takes no arguments, got ${args[1]}`);
@@ -79,7 +87,7 @@ function isPending({ node }: PlannedTask): boolean {
 function lossOf([kind = '', ...targets]: readonly string[]): { kind: 'drain' | 'lose'; targets: string[] } {
   if (kind !== 'drain' && kind !== 'lose')
     throw new UsageError(
-      `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE (simulates node failure), rebalance or resize`,
+      `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE (simulates node failure), maintenance, rebalance or resize`,
     );
   const named = targets.map((target) => target.replace(/^(nodes?|no)\//, ''));
   if (named.length === 0)

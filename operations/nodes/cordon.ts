@@ -1,4 +1,6 @@
 /** Marks a node as unschedulable or schedulable. Running tasks are not affected. */
+
+import { cordonedByAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 
@@ -14,10 +16,15 @@ export async function setUnschedulable(
   name: string,
   unschedulable: boolean,
 ): Promise<CordonResult> {
-  const { spec } = await client.get(Node, { name });
+  const { metadata, spec } = await client.get(Node, { name });
   const changed = (spec.unschedulable ?? false) !== unschedulable;
-  if (changed) {
-    const body = { spec: { unschedulable: unschedulable ? true : null } };
+  // The operator takes over a controller's cordon, so that the controller does not lift it.
+  const hasOwner = metadata.annotations?.[cordonedByAnnotation] !== undefined;
+  if (changed || hasOwner) {
+    const body = {
+      ...(hasOwner ? { metadata: { annotations: { [cordonedByAnnotation]: null } } } : {}),
+      spec: { unschedulable: unschedulable ? true : null },
+    };
     await client.patch(Node, { name }, { type: 'merge', body }, { fieldManager: 'gantry' });
   }
   return { node: name, unschedulable, changed };

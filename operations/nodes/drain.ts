@@ -12,6 +12,8 @@
  * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself. If
  * the node holds shared data, the drain ends only when the node can be stopped safely.
  */
+
+import { needsForce, replacementProblem } from '../../api/kinds/disruptions/drain-rules.ts';
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
@@ -28,7 +30,6 @@ import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
 import { DrainMoves, type MoveEvent, type StopRule } from './drain-moves.ts';
 import { notMovedError } from './remaining-volumes.ts';
-import { replacementProblem } from './replacements.ts';
 
 export interface DrainRequest {
   node: string;
@@ -131,9 +132,7 @@ export async function drainNode(
 }
 
 function refuseBareTasks(tasks: readonly Task[]): void {
-  const bare = tasks.filter(
-    (task) => !isDataTask(task) && !task.metadata.ownerReferences?.some(({ controller }) => controller),
-  );
+  const bare = tasks.filter(needsForce);
   if (bare.length === 0) return;
   throw new ApiError(
     'Conflict',
@@ -299,7 +298,10 @@ class Drain {
       this.#context.onEvent({ type: 'replacing', task: nameOf(task), band: this.#band.name });
       return;
     }
-    const problem = await replacementProblem(this.#context.client, task);
+    const { namespace = '' } = task.metadata;
+    const fieldSelector = `spec.job=${task.spec.job}`;
+    const { items } = await this.#context.client.list(Task, { namespace, fieldSelector });
+    const problem = replacementProblem(task, items);
     if (problem !== undefined) this.#refused(task, problem);
   }
 

@@ -11,7 +11,17 @@
  * The decisions use an in-memory copy of the cluster, which informers keep up to date. If there are no node
  * pools, the autoscaler keeps no such copy and does nothing.
  */
-import { Job, Node, NodePool, PersistentVolume, Task, type VolumeMove } from '../../api/kinds/resources.ts';
+
+import { nodesInMaintenance } from '../../api/kinds/maintenance/round.ts';
+import {
+  Job,
+  Node,
+  type NodeMaintenance,
+  NodePool,
+  PersistentVolume,
+  Task,
+  type VolumeMove,
+} from '../../api/kinds/resources.ts';
 import { leavesOnScaleDown } from '../../api/kinds/storage/move-rules.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -40,6 +50,7 @@ export interface AutoscalerLoopOptions {
   client: Client;
   pools: Informer<NodePool>;
   moves?: Informer<VolumeMove> | undefined;
+  maintenances?: Informer<NodeMaintenance> | undefined;
   /** The informers for every kind that the scheduler watches. */
   informers: readonly AnyKindInformer[];
   waiting: () => Iterable<SchedulingTask>;
@@ -148,9 +159,14 @@ export class AutoscalerLoop {
       informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
     const jobs = informers.find(({ resource }) => resource.kind === Job.kind)?.cache.list() as Job[];
     const moves = this.#options.moves?.cache.list() ?? [];
+    // A node in maintenance is empty only for a while, so its pool keeps it like a node with data.
+    const inMaintenance = [...nodesInMaintenance(this.#options.maintenances?.cache.list() ?? []).keys()];
     const nodesOf = (isKept: (volume: PersistentVolume) => boolean): Set<string> =>
       new Set(
-        (volumes as PersistentVolume[]).filter(isKept).flatMap((volume) => nodeWithDataOf(volume) ?? []),
+        (volumes as PersistentVolume[])
+          .filter(isKept)
+          .flatMap((volume) => nodeWithDataOf(volume) ?? [])
+          .concat(inMaintenance),
       );
     const withData = nodesOf(() => true);
     const withUnmovableData = nodesOf((volume) => !leavesOnScaleDown(volume, moves));

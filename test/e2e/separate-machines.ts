@@ -3,6 +3,8 @@
  * shared link, and runs only the commands that a user would run. The machines share the host's cgroups, so no
  * two test files may use the same node name (test/structure/node-names.test.ts).
  */
+
+import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   existsSync,
@@ -33,6 +35,8 @@ export class SeparateMachine {
   readonly ipv6Address: string;
   readonly directory: string;
   readonly #namespace: string;
+  /** A command prefix that replaces the kernel's boot ID. */
+  #withBootId: string[] = [];
 
   constructor(
     name: string,
@@ -77,7 +81,7 @@ export class SeparateMachine {
   }
 
   async tryGantry(...args: string[]): Promise<CommandResult> {
-    const words = this.#inside(...builtCommand(...args));
+    const words = this.#inside(...this.#withBootId, ...builtCommand(...args));
     const env = {
       HOME: this.directory,
       KUBECONFIG: join(this.directory, 'kubeconfig'),
@@ -142,6 +146,17 @@ export class SeparateMachine {
       readIfThere(`/proc/${pid}/cgroup`).includes(`/gantry/${this.name}/`),
     );
     await execa('kill', ['-KILL', ...stdout.split('\n'), ...inContainers], { reject: false });
+  }
+
+  /** Cuts the power and reconnects the machine. Components that start afterwards see a new boot ID. */
+  async powerCycle(): Promise<void> {
+    await this.cutPower();
+    writeFileSync(join(this.directory, 'boot-id'), `${randomUUID()}\n`);
+    // A container in a user namespace may mount /proc only if an unmodified mount of it exists.
+    const script = `mkdir -p "$0/proc"; mount -t proc proc "$0/proc"
+mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
+    this.#withBootId = ['unshare', '--mount', 'sh', '-ec', script, this.directory];
+    await this.plug('up');
   }
 
   /** Kills the machine and deletes its disk. */

@@ -31,7 +31,7 @@ const orders: Record<string, readonly string[]> = {
   'api/kinds': [
     'health registry',
     'resources',
-    'backups disruptions mesos networking reservations workflows workloads',
+    'backups disruptions maintenance mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',
     'autoscaling services snapshots stored-only',
     'images pods protobuf scheduling storage',

@@ -1,10 +1,11 @@
 /** The health of nodes, node pools, queues, reservations, autoscalers and certificate requests. Pure functions. */
 import { type Health, health } from '../../meta/health.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { cordonOwnerOf } from '../nodes/cordon-owner.ts';
 import type { Node } from '../resources.ts';
 import { byConditions } from './conditions.ts';
 
-export function nodeHealth({ spec, status }: Node): Health {
+export function nodeHealth({ metadata, spec, status }: Node): Health {
   const problem = byConditions(status, {
     'Ready=False': 'Unavailable',
     'Ready=Unknown': 'Unavailable',
@@ -17,7 +18,9 @@ export function nodeHealth({ spec, status }: Node): Health {
     'Certificate=False': 'Degraded',
   });
   if (problem) return problem;
-  if (spec.unschedulable) return health('Suspended', 'Cordoned', 'the node accepts no new tasks');
+  const owner = cordonOwnerOf({ metadata });
+  const cause = owner === undefined ? '' : `, because ${owner} cordoned it`;
+  if (spec.unschedulable) return health('Suspended', 'Cordoned', `the node accepts no new tasks${cause}`);
   const ready = byConditions(status, { 'Ready=True': 'Healthy' });
   return ready
     ? { ...ready, reason: 'Ready' }
@@ -71,5 +74,26 @@ export function signingRequestHealth({ status }: AnyObject): Health {
       'Failed=True': 'Failed',
       'Approved=True': 'Progressing',
     }) ?? health('Progressing', 'Pending', 'the request has not been approved yet')
+  );
+}
+
+export function maintenanceHealth({ status }: AnyObject): Health {
+  return (
+    byConditions(status, {
+      'Failed=True': 'Failed',
+      'Complete=True': 'Complete',
+      'Progressing=True': 'Progressing',
+      'Progressing=False': status?.['phase'] === 'Paused' ? 'Suspended' : 'Degraded',
+    }) ?? health('Progressing', 'Pending')
+  );
+}
+
+export function nodeCheckHealth({ status }: AnyObject): Health {
+  return (
+    byConditions(status, {
+      'Healthy=False': 'Degraded',
+      'Healthy=Unknown': 'Unknown',
+      'Healthy=True': 'Healthy',
+    }) ?? health('Progressing', 'Pending')
   );
 }

@@ -13,6 +13,8 @@ import { Job, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import {
   autoscalerHealth,
+  maintenanceHealth,
+  nodeCheckHealth,
   nodeHealth,
   nodePoolHealth,
   queueHealth,
@@ -59,6 +61,8 @@ const rules: Readonly<Record<string, Rule>> = {
   'gantry.dev/Backfill': [backfillHealth],
   'gantry.dev/FleetDeployment': [fleetDeploymentHealth],
   'gantry.dev/NodePool': [nodePoolHealth],
+  'gantry.dev/NodeMaintenance': [maintenanceHealth],
+  'gantry.dev/NodeHealthCheck': [nodeCheckHealth],
   'gantry.dev/Queue': [queueHealth],
   'gantry.dev/Reservation': [reservationHealth],
   'gantry.dev/Probe': [probeHealth],

@@ -153,6 +153,9 @@ const schedulerRules: readonly Rule[] = [
   // pool.
   { verbs: read, group: 'gantry.dev', resources: ['nodepools'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['nodepools/status'] },
+  // The scheduler selects the nodes that a maintenance drains next.
+  { verbs: read, group: 'gantry.dev', resources: ['nodemaintenances'] },
+  { verbs: ['update'], group: 'gantry.dev', resources: ['nodemaintenances/status'] },
   // The scheduler chooses the target node of each volume move.
   { verbs: read, group: 'gantry.dev', resources: ['volumemoves'] },
   { verbs: ['update'], group: 'gantry.dev', resources: ['volumemoves/status'] },

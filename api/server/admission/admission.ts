@@ -39,6 +39,7 @@ import { admitImages } from './image-names.ts';
 import { warnOfIngressAnnotations } from './ingress-annotations.ts';
 import { warnOfLikelyMistakes } from './likely-mistakes.ts';
 import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
+import { admitNodeCommands, kindsWithNodeCommands } from './node-commands.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
 import { admitPod } from './pod-defaults.ts';
@@ -115,6 +116,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (id === kindId(names.FleetDeployment)) admitFleetDeployment(call, object, old);
   admitSecretUse(call, object, old);
   admitBackupUse(call, object, old);
+  if (kindsWithNodeCommands.includes(id)) admitNodeCommands(call, object, old);
   admitHostClaims(call, object, old);
   warnOfIngressAnnotations(call, object);
   if (!old && limited.includes(id)) admitLimits(call, object);

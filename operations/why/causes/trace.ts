@@ -2,6 +2,8 @@
  * Follows the chain from an object to its root cause, such as Ingress, Service, job, task, claim. The rule for
  * each kind names a cause, the next object, or both, and the last cause wins. Pure functions.
  */
+
+import { cordonOwnerOf } from '../../../api/kinds/nodes/cordon-owner.ts';
 import {
   BatchCronJob,
   CronJob,
@@ -148,6 +150,11 @@ function examineNode(node: Node, graph: ObjectGraph): Finding {
     return { cause: { reason, message: `node ${name} is not ready: ${message || reason}`, inspect } };
   }
   if (reason !== 'Cordoned') return {};
+  const owner = cordonOwnerOf(node);
+  if (owner !== undefined) {
+    const inspect = remedies.inNamespace('Show why', 'why', owner);
+    return { cause: { reason, message: `node ${name} was cordoned by ${owner}`, inspect } };
+  }
   const fix = remedies.inNamespace('Let the node accept tasks again', 'uncordon', name);
   return { cause: { reason, message: `node ${name} is cordoned`, fix } };
 }

@@ -15,9 +15,9 @@ import { sharedStorage, statusLease } from '../../../api/kinds/storage/shared-st
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { found } from '../../../controllers/found.ts';
+import { readSharedHealth, reasonToKeep } from '../../../controllers/shared-storage/spare-nodes.ts';
 import { disableSharedStorage } from '../../../operations/volumes/disable-shared-storage.ts';
 import { enableSharedStorage } from '../../../operations/volumes/enable-shared-storage.ts';
-import { readSharedHealth, reasonToKeep } from '../../../operations/volumes/shared-storage-health.ts';
 import { StorageCluster } from './storage-cluster.ts';
 
 let cluster: StorageCluster;

@@ -11,8 +11,8 @@ import { type TestCluster, testCluster } from '../../../cluster/testing/test-clu
 import type { CephStatus, TreeEntry } from '../../../controllers/shared-storage/operator/ceph.ts';
 import type { Session } from '../../../controllers/shared-storage/operator/mounts.ts';
 import { operatorRuntime } from '../../../controllers/shared-storage/operator/runtime.ts';
+import { readSharedHealth } from '../../../controllers/shared-storage/spare-nodes.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { readSharedHealth } from '../../../operations/volumes/shared-storage-health.ts';
 import { ControlPlane } from '../control-plane.ts';
 
 export class CephStandIn {

@@ -1,0 +1,38 @@
+/**
+ * A NodeMaintenance or NodeHealthCheck runs commands as root on nodes, including the servers that hold the
+ * cluster's keys. Its author must therefore have all permissions already.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { names } from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { qualified } from '../objects/object-lifecycle.ts';
+import { componentNames } from '../user.ts';
+
+export const kindsWithNodeCommands: readonly string[] = [names.NodeMaintenance, names.NodeHealthCheck].map(
+  kindId,
+);
+
+const components: readonly string[] = [componentNames.controllers, componentNames.scheduler];
+
+/** Throws ApiError Forbidden. The status is protected too, because it determines where a command runs next. */
+export function admitNodeCommands(
+  { user, served, path, backend }: Call,
+  object: AnyObject,
+  old?: AnyObject,
+): void {
+  const isExempt =
+    path.subresource === 'status'
+      ? components.includes(user.name)
+      : isDeepStrictEqual(object.spec, old?.spec);
+  if (isExempt || authorize({ user, verb: '*', group: '*', resource: '*' }, backend.grants).allowed) return;
+  const { name } = object.metadata;
+  throw new ApiError(
+    'Forbidden',
+    `${qualified(served.kind)} ${JSON.stringify(name)} is forbidden: it can run commands as root on nodes, so user ${JSON.stringify(user.name)} needs the role cluster-admin in the whole cluster`,
+    { group: served.kind.group, kind: served.kind.plural, name },
+  );
+}

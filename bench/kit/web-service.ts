@@ -1,0 +1,61 @@
+/** A web service behind a Gateway and an Ingress on simulated machines, and a steady load for it. */
+import { once } from 'node:events';
+import { join } from 'node:path';
+import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
+import type { RequestResult } from './steady-load.ts';
+
+export const gatewayAddress = '198.51.100.200';
+
+/** The backend's script. The server exits immediately on SIGTERM, without draining connections. */
+const serve = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string ok\\n' > /tmp/cfg
+exec haproxy -db -f /tmp/cfg`;
+const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1 };
+const template = {
+  metadata: { labels: { app: 'web' } },
+  spec: {
+    hostNetwork: false,
+    terminationGracePeriodSeconds: 10,
+    containers: [{ name: 'main', command: ['sh', '-c', serve], readinessProbe }],
+  },
+};
+const object = (apiVersion: string, kind: string, spec: object) => ({
+  apiVersion,
+  kind,
+  metadata: { name: 'web' },
+  spec,
+});
+const gatewayApi = 'gateway.networking.k8s.io/v1';
+export const webObjects = [
+  object('gantry.dev/v1', 'Job', { type: 'Service', replicas: 4, update: { maxSurge: 1 }, template }),
+  object('v1', 'Service', { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] }),
+  object('networking.k8s.io/v1', 'Ingress', {
+    defaultBackend: { service: { name: 'web', port: { number: 80 } } },
+  }),
+  object(gatewayApi, 'Gateway', {
+    gatewayClassName: 'gantry',
+    listeners: [{ name: 'http', port: 80, protocol: 'HTTP' }],
+  }),
+  object(gatewayApi, 'HTTPRoute', {
+    parentRefs: [{ name: 'web' }],
+    rules: [{ backendRefs: [{ name: 'web', port: 80 }] }],
+  }),
+];
+
+/** Starts the load generator. Resolves with a function that stops it and returns the results. */
+export async function startLoad(
+  from: SeparateMachine,
+  url: string,
+): Promise<(fromMs: number) => Promise<RequestResult[]>> {
+  const running = from.start(
+    process.execPath,
+    '--import',
+    'tsx',
+    join(import.meta.dirname, 'steady-load.ts'),
+    url,
+  );
+  await once(running.stdout, 'data');
+  return async (fromMs) => {
+    running.stdin.end(String(fromMs));
+    return JSON.parse((await running).stdout.split('\n').at(-1) ?? '');
+  };
+}
