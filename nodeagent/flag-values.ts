@@ -7,12 +7,13 @@ import type { Taint } from '../api/kinds/nodes/node.ts';
 import { rateProblem } from '../api/kinds/tasks/bandwidth.ts';
 import { dottedSysctl, sysctlNamespace } from '../api/kinds/tasks/sysctls.ts';
 import { ApiError } from '../api/meta/api-error.ts';
-import { dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
+import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
 import { canonicalAddress, familyOf, parseRanges, rangeText } from '../lib/ip-address.ts';
 import { type ArchiveLocation, parseArchiveLocation } from './logs/archive/open-archive.ts';
 import { otlpUrl } from './logs/archive/otlp-export.ts';
+import type { RuntimeHandler } from './runtime/runtime.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';
 
 /** Parses a flag's value. `name` is the flag's name without the leading `--`. */
@@ -35,6 +36,17 @@ export function sysctlPatterns(given: string, name: string): string[] {
     throw invalidFlag(
       name,
       `must list sysctls within net.*, kernel.shm*, kernel.msg*, kernel.sem or fs.mqueue.*, not ${JSON.stringify(pattern)}`,
+    );
+  });
+}
+
+export function runtimeHandlers(given: string, name: string): RuntimeHandler[] {
+  return list(given).map((entry) => {
+    const [, handler = '', path = ''] = /^([^=]*)=(\/.+)$/.exec(entry) ?? [];
+    if (!dnsLabelError(handler)) return { name: handler, path };
+    throw invalidFlag(
+      name,
+      `must list entries such as youki=/usr/local/bin/youki, not ${JSON.stringify(entry)}`,
     );
   });
 }

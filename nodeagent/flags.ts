@@ -56,6 +56,12 @@ const rows = {
     '--plain-for-all',
     'with the unconfined driver, accept all tasks, not only those that tolerate the gantry.dev/unconfined taint',
   ),
+  runtimeHandlers: flag(
+    '--runtime-handlers <name=/path,…>',
+    read.runtimeHandlers,
+    '',
+    'additional OCI runtimes that a RuntimeClass can select with the oci driver; runc, runsc and crun are detected',
+  ),
   criEndpoint: optional(
     '--cri-endpoint <unix:///path>',
     read.unixSocket,

@@ -335,6 +335,7 @@ async function createRegistration(
       capacity,
       driver,
       driverReason,
+      runtimeHandlers: facts.runtimeHandlers?.map((handler) => handler.name) ?? [],
       plainForAll: flags.plainForAll,
       labels: cgroups ? { [cpuPolicyLabel]: flags.cpuPolicy, ...flags.labels } : flags.labels,
       taints: flags.taints,

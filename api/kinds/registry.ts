@@ -65,7 +65,7 @@ import { secretKind } from './storage/secret.ts';
 import { storageClassKind } from './storage/storage-class.ts';
 import { uploadKind } from './storage/upload.ts';
 import { volumeMoveKind } from './storage/volume-move.ts';
-import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
+import { flowSchemaKind, priorityLevelKind } from './stored-only/cluster-policies.ts';
 import {
   deviceClassKind,
   resourceClaimKind,
@@ -92,6 +92,7 @@ import { deploymentKind } from './workloads/deployment.ts';
 import { fleetDeploymentKind } from './workloads/fleet-deployment.ts';
 import { replicaSetKind } from './workloads/replica-set.ts';
 import { replicationControllerKind } from './workloads/replication-controller.ts';
+import { runtimeClassKind } from './workloads/runtime-class.ts';
 import { statefulSetKind } from './workloads/stateful-set.ts';
 import { podTemplateKind } from './workloads/stored-template.ts';
 

@@ -252,6 +252,9 @@ export const ReferenceGrant = resource<import('./gateways/reference-grant.ts').R
 );
 export type ReferenceGrant = import('./gateways/reference-grant.ts').ReferenceGrant;
 
+export const RuntimeClass = resource<import('./workloads/runtime-class.ts').RuntimeClass>(names.RuntimeClass);
+export type RuntimeClass = import('./workloads/runtime-class.ts').RuntimeClass;
+
 export const CSINode = resource<import('./stored-only/storage.ts').CsiNode>(names.CSINode);
 export type CSINode = import('./stored-only/storage.ts').CsiNode;
 export const CSIDriver = resource<import('./stored-only/storage.ts').CsiDriver>(names.CSIDriver);
@@ -265,7 +268,6 @@ export type VolumeAttachment = import('./stored-only/storage.ts').VolumeAttachme
 const foreignResources = [
   names.ServiceCIDR,
   names.IPAddress,
-  names.RuntimeClass,
   names.CSIStorageCapacity,
   names.VolumeAttributesClass,
   names.ResourceClaim,
@@ -331,6 +333,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   GatewayClass,
   CSINode,
   CSIDriver,
+  RuntimeClass,
   VolumeAttachment,
   ...foreignResources,
   CertificateSigningRequest,

@@ -5,7 +5,7 @@
 import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { taskCgroup } from '../hooks/cgroup.ts';
+import { containerCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
@@ -15,7 +15,7 @@ import type { TaskRecord } from '../task/task-record.ts';
  */
 export async function limitDisk(
   node: Pick<NodeFacts, 'cgroups' | 'cgroupParent' | 'disk'>,
-  record: Pick<TaskRecord, 'uid'>,
+  record: Pick<TaskRecord, 'uid' | 'task'>,
   container: Container,
   cid: string,
 ): Promise<string | undefined> {
@@ -25,7 +25,7 @@ export async function limitDisk(
   if (!cgroups || disk === undefined)
     return `the disk bandwidth limit of container ${container.name} is not enforced: the node has no block device that supports I/O limits`;
   try {
-    await cgroups.limitDisk(`${taskCgroup(node, record)}/${cid}`, disk, rate);
+    await cgroups.limitDisk(containerCgroup(node, record, cid), disk, rate);
     return undefined;
   } catch (error) {
     return `the disk bandwidth limit of container ${container.name} is not enforced: ${messageOf(error)}`;

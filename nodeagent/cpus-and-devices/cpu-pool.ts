@@ -7,10 +7,13 @@
  * then on, no other container is placed on those CPUs. Containers that were already using them are moved to
  * other CPUs.
  */
+
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
+import { holderId } from '../runtime/shared-processes.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
 import { chooseCpus, exclusiveCpuCount } from './choose-cpus.ts';
 import { formatCpuList, parseCpuList } from './cpu-list.ts';
@@ -97,11 +100,8 @@ export class CpuPool {
     const { records, cgroups, groupOf, logger } = this.#options;
     const shared = this.#shared();
     for (const record of records()) {
-      for (const container of record.containers) {
-        const cid = liveCid(container);
-        if (cid === undefined) continue;
+      for (const { cid, wanted } of cpusetsOf(record, shared)) {
         const path = `${groupOf(record)}/${cid}`;
-        const wanted = container.cpus ?? shared;
         const present = cgroups.cpus(path);
         // `present` is the container's current cpuset. It is undefined if the container has not started yet
         // or has exited.
@@ -115,4 +115,15 @@ export class CpuPool {
       }
     }
   }
+}
+
+/** Returns the CPUs for each live container of a task. A gVisor sandbox gets those of all its containers. */
+function cpusetsOf({ uid, task, containers }: TaskRecord, shared: string): { cid: string; wanted: string }[] {
+  const live = containers.flatMap((container) => {
+    const cid = liveCid(container);
+    return cid === undefined ? [] : [{ cid, wanted: container.cpus ?? shared }];
+  });
+  if (live.length === 0 || !isGvisor(task.spec.runtimeHandler)) return live;
+  const all = new Set(live.flatMap(({ wanted }) => parseCpuList(wanted)));
+  return [{ cid: holderId(uid), wanted: formatCpuList([...all].sort((left, right) => left - right)) }];
 }

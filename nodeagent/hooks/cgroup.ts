@@ -4,7 +4,9 @@
  */
 
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { holderId } from '../runtime/shared-processes.ts';
 import { cpuShares, wholeTaskLimits } from '../task/limits.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { StartHook } from './hook.ts';
@@ -34,4 +36,13 @@ export function taskCgroup(
   { uid }: Pick<TaskRecord, 'uid'>,
 ): string {
   return `${cgroupParent}/${uid}`;
+}
+
+/** Returns the cgroup in which a container runs. Under gVisor, all containers run in that of the sandbox. */
+export function containerCgroup(
+  node: Pick<NodeFacts, 'cgroupParent'>,
+  record: Pick<TaskRecord, 'uid' | 'task'>,
+  cid: string,
+): string {
+  return `${taskCgroup(node, record)}/${isGvisor(record.task.spec.runtimeHandler) ? holderId(record.uid) : cid}`;
 }

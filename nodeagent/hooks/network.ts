@@ -3,6 +3,7 @@
  * first container and shared by all of them.
  */
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { userRangeOf } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
@@ -23,7 +24,7 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;
-  const userRange = hasUsers ? userRangeOf(record, tasks) : undefined;
+  const userRange = hasUsers && !isGvisor(spec.handler?.name) ? userRangeOf(record, tasks) : undefined;
   try {
     const rates = networkRates(record.task);
     const request = { ports, userRange, rates, offline };

@@ -33,6 +33,7 @@ import { pointInTimeHook } from './point-in-time.ts';
 import { populateVolumesHook } from './populate-volumes.ts';
 import { portsHook } from './ports.ts';
 import { processHook } from './process.ts';
+import { runtimeHandlerHook } from './runtime-handler.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
 import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
@@ -48,6 +49,7 @@ export const startHooks: readonly StartHook[] = [
   allowedSysctlsHook,
   portsHook,
   devicesHook,
+  runtimeHandlerHook,
   imageVolumesHook,
   imageHook,
   uploadsHook,

@@ -2,10 +2,14 @@
  * Runs the container in a user namespace, using the range of user IDs that is assigned to its task. This
  * applies only if the node supports user namespaces and the task's settings allow one.
  */
+
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
+  // gVisor creates its own user namespace.
+  if (isGvisor(spec.handler?.name)) return undefined;
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
   // With `shareProcessNamespace`, a pause container creates the task's PID namespace. Run that container in

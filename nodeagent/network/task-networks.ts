@@ -237,13 +237,13 @@ export class TaskNetworks {
 
   /**
    * Checks an existing task network with CNI CHECK. Returns the problem, or undefined if the network is
-   * healthy.
+   * healthy. CNI CHECK is skipped without `hasAddresses`; see `restoreAddresses`.
    */
-  async check(uid: string): Promise<string | undefined> {
+  async check(uid: string, { hasAddresses = true } = {}): Promise<string | undefined> {
     const path = join(this.#directory, uid);
     if (!(await isMounted(path))) return 'the network namespace no longer exists';
     const known = await this.#attachment(uid);
-    if (!known || known.offline) return undefined;
+    if (!known || known.offline || !hasAddresses) return undefined;
     try {
       // Skip CNI CHECK for the portmap plugin. Its check fails wrongly, because it looks for IPv6 rules that
       // it never created.
@@ -312,6 +312,19 @@ async function readAttachment(file: string): Promise<Attachment | undefined> {
     return JSON.parse(await readFile(file, 'utf8')) as Attachment;
   } catch {
     return undefined;
+  }
+}
+
+/**
+ * Gives a task's interface its addresses and routes again. gVisor moves them into its own network stack, and does
+ * not return them when the sandbox ends. Must not be called while a sandbox uses the namespace.
+ */
+export async function restoreAddresses({ path }: NetworkNamespace): Promise<void> {
+  const { ips = [] } = (await readAttachment(`${path}.json`))?.result ?? {};
+  // One batch of `ip` handles only one IP family.
+  for (const { address, gateway } of ips) {
+    const input = `address replace ${address} dev eth0\nroute replace default via ${gateway}\n`;
+    await runCommand('nsenter', [`--net=${path}`, 'ip', '-batch', '-'], { input });
   }
 }
 

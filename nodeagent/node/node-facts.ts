@@ -13,6 +13,7 @@ import type { RetainedLogs } from '../logs/retained-logs.ts';
 import type { NodePolicies } from '../network/policies/node-policies.ts';
 import type { ServiceData } from '../network/service-data.ts';
 import type { TaskNetworks } from '../network/task-networks.ts';
+import type { RuntimeHandler } from '../runtime/runtime.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
 import type { ClaimDirectories } from '../volumes/claim-directories.ts';
@@ -70,6 +71,8 @@ export interface NodeFacts {
   sharedDirectories?: readonly AllowedPath[];
   /** The unsafe sysctls that tasks may set, as names or as prefixes that end in `*`. Defaults to none. */
   allowedUnsafeSysctls?: readonly string[];
+  /** The OCI runtimes that RuntimeClasses can select. Defaults to none. */
+  runtimeHandlers?: readonly RuntimeHandler[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
   /**

@@ -29,6 +29,7 @@ import { NodeNetwork } from '../network/node-network.ts';
 import { claimNetwork } from '../network/remove-network.ts';
 import { linkMtu } from '../network/routes/node-routes.ts';
 import { TaskNetworks } from '../network/task-networks.ts';
+import { findHandlers } from '../runtime/oci/handlers.ts';
 import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
 import type { Eviction, TaskRecord } from '../task/task-record.ts';
@@ -224,6 +225,12 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     hostRoot,
     sharedDirectories,
     allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
+    runtimeHandlers: await findHandlers({
+      configured: flags.runtimeHandlers,
+      driver,
+      hasTaskNetworks,
+      logger,
+    }),
     bootId: bootId(),
     programs,
     uploads: new UploadSource(client, clock),

@@ -34,6 +34,7 @@ export interface NodeIdentity {
    */
   taskRange?: string;
   driver: DriverName;
+  runtimeHandlers?: readonly string[];
   /**
    * Applies only to a node with the `unconfined` driver, which runs tasks without isolation. If true, the
    * node accepts all tasks. If false, it accepts only tasks that tolerate the gantry.dev/unconfined taint.
@@ -122,6 +123,8 @@ export function nodeStatus(
           message: 'the node agent is ready to run tasks',
         },
   ];
+  const { kubeletVersion: agentVersion } = identity.nodeInfo;
+  const runtimeHandlers = (identity.runtimeHandlers ?? []).map((name) => ({ name, agentVersion }));
   const lastHeartbeatTime = heartbeat(known, nowMs, identity.startedMs);
   return {
     ...capacityOf(identity, state, known),
@@ -138,6 +141,7 @@ export function nodeStatus(
     ],
     daemonEndpoints: { kubeletEndpoint: { Port: identity.port } },
     nodeInfo: identity.nodeInfo,
+    ...(runtimeHandlers.length > 0 || known.runtimeHandlers ? { runtimeHandlers } : {}),
     ...(identity.volumeDirectory === undefined ? {} : { volumeDirectory: identity.volumeDirectory }),
     ...(state.volumeTypes?.length || known.volumeTypes ? { volumeTypes: state.volumeTypes ?? [] } : {}),
     ...(state.volumeLimits?.length || known.volumeLimits ? { volumeLimits: state.volumeLimits ?? [] } : {}),

@@ -18,6 +18,8 @@ export interface ContainerSpec {
   cid: string;
   /** The task's cgroup. The container's own cgroup is created below it. */
   cgroupPath: string;
+  /** The OCI runtime of the task's RuntimeClass. Only nodes with the `oci` driver have handlers. */
+  handler?: RuntimeHandler;
   logPath: string;
   hostname: string;
   args: string[];
@@ -68,6 +70,12 @@ export interface ContainerSpec {
    * Device Interface).
    */
   deviceEdits?: ContainerEdits[];
+}
+
+/** An OCI runtime that a RuntimeClass can select, with the absolute path of its program. */
+export interface RuntimeHandler {
+  name: string;
+  path: string;
 }
 
 /** A file or directory on the node that is mounted into the container at `destination`. */

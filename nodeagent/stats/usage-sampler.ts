@@ -11,6 +11,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
+import { containerCgroup } from '../hooks/cgroup.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';
 import { machineUsage } from './machine-usage.ts';
@@ -260,7 +261,9 @@ export class UsageSampler {
         const { life } = container;
         if (life.state !== 'running') continue;
         const { cid, startedAtMs: beganAtMs } = life;
-        const part = { key: cid, group: `${group}/${cid}`, beganAtMs };
+        // The same goes for the usage of a gVisor sandbox.
+        const path = container === first ? containerCgroup(this.#options, record, cid) : `${group}/${cid}`;
+        const part = { key: cid, group: path, beganAtMs };
         this.#measure(containers, this.#containers, part, container === first ? network : {});
       }
     }

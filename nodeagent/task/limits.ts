@@ -65,10 +65,15 @@ export function oomQosClass(spec: TaskSpec): QosClass {
 /**
  * Computes the limits of the task's cgroup. The limits must cover every set of containers that run at the
  * same time. Each init container runs together with the sidecars. Later, all main containers run together
- * with the sidecars.
+ * with the sidecars. The overhead of the task's RuntimeClass raises the limits that exist.
  */
 export function wholeTaskLimits(
-  { containers, initContainers = [], lent }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
+  {
+    containers,
+    initContainers = [],
+    lent,
+    overhead,
+  }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent' | 'overhead'>,
   nodeMemoryBytes: number,
 ): GroupLimits {
   const limitsOf = (parts: readonly Container[]): GroupLimits =>
@@ -78,6 +83,10 @@ export function wholeTaskLimits(
   const limits = inits
     .map((init) => limitsOf([init, ...sidecars]))
     .reduce(largerLimits, limitsOf([...containers, ...sidecars]));
+  const { cpu = 0, memory = 0 } = resourceAmounts(overhead);
+  if (cpu > 0) limits.cpuShares += cpuShares(cpu);
+  if (limits.cpuMilli !== undefined) limits.cpuMilli += cpu;
+  if (limits.memoryBytes !== undefined) limits.memoryBytes += memory;
   return lent ? { ...limits, cpuShares: minShares, isIdle: true } : limits;
 }
 

@@ -1,6 +1,7 @@
 /** Keeps a task's record of its listening ports up to date. The task's sync loop calls it. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
@@ -33,7 +34,8 @@ export class PortCheck {
     const record = this.#record;
     const { node, clock } = this.#options;
     const { cgroups } = node;
-    if (!cgroups || record.stop) return;
+    // The node's kernel does not know the sockets in a gVisor sandbox.
+    if (!cgroups || record.stop || isGvisor(record.task.spec.runtimeHandler)) return;
     const running = record.containers.flatMap(({ life }) => (life.state === 'running' ? [life] : []));
     const ageMs = clock.now() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
     if (running.length === 0 || ageMs < minAgeMs) return this.#store(undefined);

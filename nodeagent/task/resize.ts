@@ -12,7 +12,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
-import { taskCgroup } from '../hooks/cgroup.ts';
+import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { containerLimits, oomQosClass, wholeTaskLimits } from './limits.ts';
@@ -145,7 +145,7 @@ export class Resizer {
 
   #usedBytes(cid: string): number {
     const { node } = this.#options;
-    return node.cgroups?.usage(`${taskCgroup(node, this.#record)}/${cid}`).workingSetBytes ?? 0;
+    return node.cgroups?.usage(containerCgroup(node, this.#record, cid)).workingSetBytes ?? 0;
   }
 }
 

@@ -4,6 +4,7 @@
  * the task from its init containers. The kubelet does the same for a lost pod sandbox.
  */
 
+import { usesNetstack } from '../../api/kinds/tasks/gvisor.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -60,7 +61,9 @@ export class SandboxCheck {
   async #checkNetwork(): Promise<void> {
     const { node, save, onEvent, clock } = this.#options;
     const { uid, task, containers } = this.#record;
-    const problem = await node.networks?.check(uid);
+    const problem = await node.networks?.check(uid, {
+      hasAddresses: !usesNetstack(task.spec.runtimeHandler),
+    });
     if (problem === undefined) return;
     const message = `the task's network is broken; recreating it and restarting the containers: ${problem}`;
     onEvent('Warning', 'SandboxChanged', message);

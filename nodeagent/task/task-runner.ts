@@ -14,7 +14,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { removeTaskCgroup, taskCgroup } from '../hooks/cgroup.ts';
+import { containerCgroup, removeTaskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import { volumeImageOwner } from '../hooks/image-volumes.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
@@ -265,7 +265,7 @@ export class TaskRunner {
       const { node } = this.#context;
       if (state.oomKilled)
         termination.peakMemoryBytes = node.cgroups?.details(
-          `${taskCgroup(node, this.record)}/${cid}`,
+          containerCgroup(node, this.record, cid),
         ).peakBytes;
       if (termination.exitCode !== 0) await node.devices?.checkAfterFailure(this.record);
       await this.#end.settle(container, termination);

@@ -72,8 +72,8 @@ function smallerRequests({ task, answer }: PendingTaskExplanation, graph: Object
   const idea = answer.counterfactuals.find(({ kinds }) => kinds.join() === 'request');
   const smaller = idea?.assumptions[0]?.task?.(task);
   if (!idea || !smaller) return undefined;
-  const before = taskRequests(task.spec);
-  const changed = Object.entries(taskRequests(smaller.spec)).filter(
+  const before = taskRequests({ containers });
+  const changed = Object.entries(taskRequests({ containers: smaller.spec.containers })).filter(
     ([name, amount]) => amount !== before[name],
   );
   // The request of any other resource must equal its limit.

@@ -5,6 +5,7 @@
 
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import { nodeFit } from '../../api/kinds/jobs/node-fit.ts';
+import { anyRuntimeHandler } from '../../api/kinds/nodes/runtime-handlers.ts';
 import type { Job, Node, NodePool } from '../../api/kinds/resources.ts';
 import { anyVolumeType } from '../../api/kinds/storage/volume-access.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -21,7 +22,13 @@ export function newMachine(pool: NodePool, name: string): Node {
   // The scheduler only checks that a node has a volume directory, and does not use the path.
   return {
     ...node,
-    status: { ...node.status, allocatable, volumeDirectory: '/', volumeTypes: [anyVolumeType] },
+    status: {
+      ...node.status,
+      allocatable,
+      volumeDirectory: '/',
+      volumeTypes: [anyVolumeType],
+      runtimeHandlers: [{ name: anyRuntimeHandler }],
+    },
   };
 }
 

@@ -155,13 +155,14 @@ export class PoolScaler {
       resource,
       Math.min(amount, facts.allocatable[resource] ?? 0),
     ]);
-    const { provisionsVolumes, volumeTypes = [], volumeLimits = [] } = facts;
+    const { provisionsVolumes, volumeTypes = [], volumeLimits = [], runtimeHandlers = [] } = facts;
     return {
       ...machine,
       allocatable: Object.fromEntries(real),
       provisionsVolumes,
       volumeTypes,
       volumeLimits,
+      runtimeHandlers,
     };
   }
 

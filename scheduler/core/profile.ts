@@ -23,6 +23,7 @@ import { nodeDevices } from './plugins/node-devices.ts';
 import { nodePorts } from './plugins/node-ports.ts';
 import { nodeReady } from './plugins/node-ready.ts';
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts';
+import { nodeRuntime } from './plugins/node-runtime.ts';
 import { nodeUnschedulable } from './plugins/node-unschedulable.ts';
 import { prioritySort } from './plugins/priority-sort.ts';
 import { reservedCapacity } from './plugins/reserved-capacity.ts';
@@ -84,6 +85,7 @@ export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: nodeReady },
   { plugin: taintToleration, weight: 3 },
   { plugin: nodeAffinity, weight: 2 },
+  { plugin: nodeRuntime },
   { plugin: nodePorts },
   { plugin: nodeResourcesFit },
   { plugin: reservedCapacity, weight: 20 },

@@ -3,7 +3,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
-import { formatAmount, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
 import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 
@@ -27,7 +27,7 @@ export function demandIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
  * `others` lists other hypothetical changes. The suggestions assume that those changes are also made.
  */
 export function requestIdeas(cluster: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
-  const requests = taskRequests(task.spec);
+  const requests = ownRequests(task.spec);
   const single = Object.keys(requests)
     .filter((resource) => resource !== 'pods')
     .flatMap((resource) => largestRequest(cluster, task, { resource, others }) ?? []);
@@ -37,7 +37,7 @@ export function requestIdeas(cluster: WhatIfCluster, task: Task, others: readonl
   if (!shortages) return [];
   const lower = shortages.map(({ resource, missing, requested }): [string, number] => [
     resource,
-    roundedDown(resource, requested - missing),
+    roundedDown(resource, requested - missing - overheadOf(task, resource)),
   ]);
   return lower.every(([, amount]) => amount > 0) ? [requestIdea(lower)] : [];
 }
@@ -52,8 +52,12 @@ function largestRequest(
   task: Task,
   { resource, others }: { resource: string; others: readonly Assumption[] },
 ): Idea | undefined {
-  const requested = taskRequests(task.spec)[resource] ?? 0;
-  const amounts = new Set(freeAmounts(cluster, resource).map((amount) => roundedDown(resource, amount)));
+  const requested = ownRequests(task.spec)[resource] ?? 0;
+  const amounts = new Set(
+    freeAmounts(cluster, resource).map((amount) =>
+      roundedDown(resource, amount - overheadOf(task, resource)),
+    ),
+  );
   const candidates = [...amounts].filter((amount) => amount > 0 && amount < requested);
   candidates.sort((left, right) => left - right);
   const fits = (amount: number): boolean =>
@@ -84,13 +88,22 @@ function roundedDown(resource: string, amount: number): number {
   return Math.floor(amount / unit) * unit;
 }
 
+/** Returns the requests that the task's author can lower, which exclude the overhead of its RuntimeClass. */
+function ownRequests({ overhead: _fixed, ...spec }: Spec): ResourceAmounts {
+  return taskRequests(spec);
+}
+
+function overheadOf({ spec }: Task, resource: string): number {
+  return resourceAmounts(spec.overhead)[resource] ?? 0;
+}
+
 function requestIdea(lower: readonly (readonly [string, number])[]): Idea {
   const limits = lower.map(([resource, amount]) => `${resource} <= ${formatAmount(resource, amount)}`);
   return {
     kind: 'request',
     text: `if it requested ${limits.join(' and ')}`,
     assumption: withSpec((spec) => ({
-      containers: withRequests(spec, { ...taskRequests(spec), ...Object.fromEntries(lower) }),
+      containers: withRequests(spec, { ...ownRequests(spec), ...Object.fromEntries(lower) }),
     })),
   };
 }

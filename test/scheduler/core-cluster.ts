@@ -23,6 +23,7 @@ export interface TestNodeOptions {
   devices?: string[];
   provisionsVolumes?: boolean;
   volumeTypes?: string[];
+  runtimeHandlers?: string[];
   created?: string;
 }
 
@@ -69,6 +70,7 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
       ...(devices ? { devices: devices.map((one) => ({ name: one })) } : {}),
       ...(provisionsVolumes ? { volumeDirectory: '/volumes' } : {}),
       ...(volumeTypes ? { volumeTypes } : {}),
+      ...(words.runtimeHandlers ? { runtimeHandlers: words.runtimeHandlers.map((name) => ({ name })) } : {}),
     },
   };
 }

@@ -210,9 +210,11 @@ const spec = closed('The containers to run, and the constraints on where to run 
   hostUsers: flag("Whether the containers use the node's user namespace."),
   shareProcessNamespace: flag('If true, the containers share one PID namespace.'),
   runtimeClassName: text(
-    'The RuntimeClass of the pod. Not supported: a pod that sets this field gets a scheduling gate and stays Pending.',
+    'The RuntimeClass that selects the container runtime, such as gVisor. Defaults to the class that the namespace requires, if any.',
   ),
-  overhead: open('The resources that the container runtime itself needs for the pod. Has no effect.'),
+  overhead: open(
+    'The resources that the container runtime itself needs for the pod. The API server sets them from the RuntimeClass.',
+  ),
   os: named('The operating system that the pod requires. Only linux is supported.'),
   resources: open('Pod-level resource requests and limits. Has no effect; set resources on the containers.'),
   resourceClaims: listOf(

@@ -25,6 +25,7 @@ export const taskOnlyFields = [
   'lent',
   'lentRoom',
   'runPolicy',
+  'runtimeHandler',
   'offline',
   'executor',
   'executorOf',
@@ -47,8 +48,16 @@ export function asPodSpec(spec: Json, podOnlyFields?: string): Json {
     ...withoutTaskOnlyFields(spec),
     ...(volumes ? { volumes: (volumes as Json[]).map(({ foreign: _foreign, ...volume }) => volume) } : {}),
   };
-  return podOnlyFields === undefined ? shown : (applyDifference(shown, JSON.parse(podOnlyFields)) as Json);
+  if (podOnlyFields === undefined) return shown;
+  const difference = JSON.parse(podOnlyFields) as Json;
+  // The class that a namespace requires replaces an empty name in a pod template.
+  return applyDifference(
+    shown,
+    spec['runtimeClassName'] ? omitFields(difference, runtimeClassFields) : difference,
+  ) as Json;
 }
+
+export const runtimeClassFields: ReadonlySet<string> = new Set(['runtimeClassName', 'overhead']);
 
 const taskOnly: ReadonlySet<string> = new Set(taskOnlyFields);
 

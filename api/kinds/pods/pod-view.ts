@@ -17,7 +17,14 @@ import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
 import { applyDifference } from './difference.ts';
 import { shownOwners, storedOwners } from './pod-owner.ts';
-import { asPodSpec, asTaskSpec, podOnlyFieldsOf, taskOnlyFields } from './pod-spec.ts';
+import {
+  asPodSpec,
+  asTaskSpec,
+  podOnlyFieldsOf,
+  runtimeClassFields,
+  taskOnlyFields,
+  withoutTaskOnlyFields,
+} from './pod-spec.ts';
 import { podStatus, taskStatus } from './pod-status.ts';
 
 type Json = Record<string, unknown>;
@@ -43,6 +50,9 @@ export const podView: View = {
     if (before?.spec)
       for (const field of taskOnlyFields)
         if (before.spec[field] !== undefined) taskSpec[field] = before.spec[field];
+    if (before?.spec) preserveRuntimeClass(taskSpec, before.spec);
+    // Admission adds the handler to a new Pod, but only the task shows it.
+    const podSpec = spec['runtimeHandler'] === undefined ? spec : withoutTaskOnlyFields(spec);
     return {
       ...rest,
       apiVersion: apiVersionOf(names.Task),
@@ -50,7 +60,7 @@ export const podView: View = {
       metadata: {
         ...metadata,
         ...storedOwners(metadata, before?.metadata),
-        ...annotationsWith(metadata, podOnlyFieldsOf(spec, taskSpec)),
+        ...annotationsWith(metadata, podOnlyFieldsOf(podSpec, taskSpec)),
       },
       spec: taskSpec,
       status: taskStatus(status, before?.status),
@@ -68,6 +78,14 @@ function withoutIgnoredFields(spec: Json, before: AnyObject | undefined): Json {
   const shown = hostAccessKeys(applyDifference(asPodSpec(before.spec), JSON.parse(more)) as Json);
   const inEffect = hostAccessKeys(before.spec);
   return withoutHostAccess(spec, (key) => shown.has(key) && !inEffect.has(key));
+}
+
+/** A stored task can have these fields in its annotation, where admission has not applied them. */
+function preserveRuntimeClass(taskSpec: Json, before: Json): void {
+  for (const field of runtimeClassFields) {
+    if (before[field] !== undefined) taskSpec[field] = before[field];
+    else if (field in taskSpec) delete taskSpec[field];
+  }
 }
 
 export function withPodViewDefaults(spec: Json): Json {

@@ -33,6 +33,8 @@ interface Rule {
   unless?: (value: unknown) => boolean;
   /** True if tasks have the field too, and only some of its values are unsupported. */
   inTasks?: true;
+  /** A field of the same parent. If it has a value, the rule does not apply. */
+  supportedWith?: string;
 }
 
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
@@ -44,13 +46,12 @@ const noSeLinux = 'Gantry does not apply SELinux labels';
 const noResourceClaims = 'dynamic resource allocation is not supported';
 
 const podRules: readonly Rule[] = [
-  {
-    field: 'runtimeClassName',
-    because: 'RuntimeClasses are not supported, because each node has a single runtime',
-  },
+  // Charts often leave the name empty, which is the same as leaving it out.
+  { field: 'runtimeClassName', because: 'it is empty', pod: 'runs', supportedWith: 'runtimeClassName' },
   {
     field: 'overhead',
-    because: 'RuntimeClasses are not supported, because each node has a single runtime',
+    because: 'it requires runtimeClassName',
+    supportedWith: 'runtimeClassName',
     pod: 'runs',
   },
   {
@@ -236,7 +237,8 @@ function applicableRules(spec: Json, specPath: string): Match[] {
   ): void => {
     if (!isJsonObject(owner)) return;
     for (const rule of rules)
-      if (Object.hasOwn(owner, rule.field)) matches.push({ owner, parent, path, rule });
+      if (Object.hasOwn(owner, rule.field) && !(rule.supportedWith && owner[rule.supportedWith]))
+        matches.push({ owner, parent, path, rule });
     inner.forEach((place, field) => {
       const member = owner[field];
       if (Array.isArray(member))

@@ -94,9 +94,11 @@ export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): Re
   return used;
 }
 
-function podUsage(spec: Parts): ResourceAmounts {
+function podUsage(spec: Parts & { overhead?: Record<string, string> }): ResourceAmounts {
   const { pods = 1, ...requests } = taskRequests(spec);
   const { pods: _pods, ...limits } = taskRequests(withLimitsAsRequests(spec));
+  for (const [name, amount] of Object.entries(resourceAmounts(spec.overhead)))
+    if (limits[name]) limits[name] += amount;
   return {
     pods,
     ...requests,

@@ -1,7 +1,7 @@
 /**
- * Defines the kinds of API Priority and Fairness (flowcontrol.apiserver.k8s.io/v1) and RuntimeClass
- * (node.k8s.io/v1). Gantry stores these objects for compatibility, but they have no effect. Its API server
- * has its own request limits (api/server/http/overload.ts), and each node has only one container runtime.
+ * Defines the kinds of API Priority and Fairness (flowcontrol.apiserver.k8s.io/v1). Gantry stores these objects
+ * for compatibility, but they have no effect. Its API server has its own request limits
+ * (api/server/http/overload.ts).
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
@@ -83,17 +83,4 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
       (level) => cellOrNone(queuing(level)?.queueLengthLimit),
     ],
   ],
-});
-
-export const runtimeClassKind = messageKind<KubeObject & { handler: string }>(names.RuntimeClass, {
-  description: 'A RuntimeClass names a container runtime that pods can request.',
-  columns: [
-    [
-      'Handler',
-      'The name of the container runtime configuration, such as runc, that this RuntimeClass selects.',
-      ({ handler }) => handler,
-    ],
-  ],
-  validate: ({ handler }, old) =>
-    old && old.handler !== handler ? [{ field: 'handler', message: 'field is immutable' }] : [],
 });

@@ -13,6 +13,7 @@ export interface NetworkChoice {
 interface RequestSpec extends NetworkChoice {
   containers: Container[];
   initContainers?: InitContainer[];
+  overhead?: Record<string, string>;
 }
 
 /**
@@ -78,9 +79,9 @@ export function isDynamicHostPort(number: number): boolean {
  * Returns a task's effective requests, including `pods: 1`, which counts against the node's pod limit. cpu is
  * in millicores, and all other resources are in whole units. As in KEP-753, each request is the larger of two
  * amounts. The first is the sum over all regular containers and sidecars. The second is the highest sum of
- * one init container and the sidecars that start before it.
+ * one init container and the sidecars that start before it. The RuntimeClass's overhead is added to that.
  */
-export function taskRequests({ containers, initContainers = [] }: RequestSpec): ResourceAmounts {
+export function taskRequests({ containers, initContainers = [], overhead }: RequestSpec): ResourceAmounts {
   const sidecars: ResourceAmounts = {};
   const initial: ResourceAmounts = {};
   for (const { resources, restartPolicy } of initContainers) {
@@ -95,6 +96,7 @@ export function taskRequests({ containers, initContainers = [] }: RequestSpec): 
   for (const { resources } of containers) addAmounts(requests, resourceAmounts(resources.requests));
   for (const [name, amount] of Object.entries(initial))
     requests[name] = Math.max(requests[name] ?? 0, amount);
+  if (overhead) addAmounts(requests, resourceAmounts(overhead));
   return { ...requests, pods: 1 };
 }
 

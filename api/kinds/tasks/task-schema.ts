@@ -116,6 +116,11 @@ export const taskSpecShape = closedObject(
         'Whether the task runs on reclaimed resources: cpu and memory that other tasks request but do not use. The task is evicted if those tasks need the resources back. Set when the task is bound.',
       ),
     ),
+    runtimeHandler: optional(
+      text(
+        'The runtime handler that runs the task, such as runsc. The API server sets it from runtimeClassName.',
+      ),
+    ),
     priority: optional(
       Type.Integer({
         description: 'The priority of the task. The API server sets it from priorityClassName.',

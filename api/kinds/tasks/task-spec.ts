@@ -6,6 +6,8 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
+import { isQuantity } from '../../meta/quantity.ts';
+import { unsupported } from '../causes.ts';
 import { defaultScheduler } from '../names.ts';
 import {
   atomic,
@@ -16,6 +18,7 @@ import {
   list,
   oneOf,
   optional,
+  quantities,
   stringMap,
   text,
   withDefault,
@@ -178,6 +181,16 @@ export const templateSpecFields = {
   priorityClassName: optional(
     text('The PriorityClass of the task: monitoring, production, batch, best-effort or a custom class.'),
   ),
+  runtimeClassName: optional(
+    text(
+      'The RuntimeClass that selects the container runtime, such as gVisor. Defaults to the class that the namespace requires, if any.',
+    ),
+  ),
+  overhead: optional(
+    quantities(
+      "The resources that the runtime needs in addition to the containers' requests. The API server copies them from the RuntimeClass into each task. Only the template of a job in a queue must repeat them.",
+    ),
+  ),
   preemptionPolicy: optional(
     oneOf(
       ['PreemptLowerPriority', 'Never'],
@@ -210,7 +223,7 @@ export const templateSpecFields = {
   schedulerName: withDefault(text('The name of the scheduler that schedules the task.'), defaultScheduler),
   hostNetwork: optional(
     choice(
-      "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking.",
+      "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking or the task runs under gVisor.",
     ),
   ),
   ...taskNameFields,
@@ -311,6 +324,7 @@ export function validateTemplateSpec(spec: TemplateSpec, path: string): Cause[] 
     ...validateTolerations(spec, path),
     ...validateNodeSelector(spec, path),
     ...validateDevices(spec, path),
+    ...validateOverhead(spec.overhead, `${path}.overhead`),
     ...bandwidthCauses(spec, path),
     ...validateAffinity(spec.affinity, `${path}.affinity`),
     ...validateSpread(spec.topologySpreadConstraints, `${path}.topologySpreadConstraints`),
@@ -367,7 +381,7 @@ function hostPortClashes(spec: TemplateSpec, path: string): Cause[] {
   );
 }
 
-function validateTolerations(spec: TemplateSpec, path: string): Cause[] {
+export function validateTolerations(spec: Pick<TemplateSpec, 'tolerations'>, path: string): Cause[] {
   return (spec.tolerations ?? []).flatMap((toleration, index): Cause[] => {
     const field = `${path}.tolerations[${index}]`;
     if (toleration.operator === 'Exists' && toleration.value)
@@ -379,14 +393,25 @@ function validateTolerations(spec: TemplateSpec, path: string): Cause[] {
 }
 
 /** Checks that a request for more than one GPU is for whole GPUs. */
-function validateDevices(spec: TemplateSpec, path: string): Cause[] {
-  const milli = taskRequests(spec)[gpuMilli] ?? 0;
+function validateDevices({ containers, initContainers = [] }: TemplateSpec, path: string): Cause[] {
+  const milli = taskRequests({ containers, initContainers })[gpuMilli] ?? 0;
   if (milli <= wholeDevice || milli % wholeDevice === 0) return [];
   const message = `the containers request ${milli} ${gpuMilli} in total; a request above ${wholeDevice} must be a multiple of ${wholeDevice} (whole GPUs)`;
   return [{ field: `${path}.containers`, message }];
 }
 
-function validateNodeSelector(spec: TemplateSpec, path: string): Cause[] {
+export function validateOverhead(overhead: TemplateSpec['overhead'], path: string): Cause[] {
+  return Object.entries(overhead ?? {}).flatMap(([name, amount]): Cause[] => {
+    const field = `${path}[${name}]`;
+    if (!overheadResources.includes(name)) return [unsupported(field, name, overheadResources)];
+    const isValid = isQuantity(String(amount)) && !String(amount).startsWith('-');
+    return isValid ? [] : [{ field, message: `${JSON.stringify(amount)} must be a quantity of 0 or more` }];
+  });
+}
+
+const overheadResources = ['cpu', 'memory', 'ephemeral-storage'];
+
+export function validateNodeSelector(spec: Pick<TemplateSpec, 'nodeSelector'>, path: string): Cause[] {
   return Object.entries(spec.nodeSelector ?? {}).flatMap(([key, value]): Cause[] => {
     const problem = qualifiedNameError(key) ?? labelValueError(value);
     return problem ? [{ field: `${path}.nodeSelector[${key}]`, message: problem }] : [];

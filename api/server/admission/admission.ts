@@ -49,6 +49,7 @@ import { admitPriority } from './priority-use.ts';
 import { admitQueueDeletion, admitQueueParent } from './queue-parent.ts';
 import { admitQueue } from './queue-use.ts';
 import { warnOfResourceNames } from './resource-names.ts';
+import { admitRuntimeClass } from './runtime-class.ts';
 import { admitSecretUse } from './secret-use.ts';
 import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
@@ -102,6 +103,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (!old && served.kind.plural === names.Pod.plural && served.kind.group === names.Pod.group)
     admitPod(call, object);
   if (!old && id === kindId(names.Task)) admitTask(call, object);
+  admitRuntimeClass(call, object, old);
   if (path.subresource !== 'status' && id === kindId(names.Task))
     admitStoredImages(call.backend.cache, object, old);
   if (id === kindId(names.CertificateSigningRequest)) {

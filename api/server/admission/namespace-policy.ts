@@ -22,6 +22,7 @@ import {
 export const securityPrefix = 'pod-security.kubernetes.io';
 const hostNetworkLabel = 'gantry.dev/host-network';
 const imagelessLabel = 'gantry.dev/imageless-tasks';
+export const runtimeClassLabel = 'gantry.dev/runtime-class';
 
 export type Mode = 'enforce' | 'warn' | 'audit';
 export type Labels = Readonly<Record<string, string>>;
@@ -44,7 +45,13 @@ const labelValues = new Map<string, readonly string[]>([
  * The namespace labels that restrict what users may do in the namespace. Changing these labels requires
  * cluster-wide permission. A RoleBinding in the namespace is not enough.
  */
-const protectedLabels = [levelLabel('enforce'), hostNetworkLabel, imagelessLabel, queueLabel];
+const protectedLabels = [
+  levelLabel('enforce'),
+  hostNetworkLabel,
+  imagelessLabel,
+  runtimeClassLabel,
+  queueLabel,
+];
 
 export interface Rule {
   /** The rule's name as it appears in messages to users, such as `security level baseline`. */
@@ -99,7 +106,27 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
         'Give every container an image, or ask an administrator to remove that label from the namespace',
       violations: ({ spec, path }) => imagelessViolations(spec, path),
     });
+  const requiredClass = labels[runtimeClassLabel];
+  if (isEnforced && requiredClass !== undefined) rules.push(runtimeClassRule(requiredClass));
   return rules;
+}
+
+/** A spec without a class complies, because runtime-class.ts gives the required class to each new task. */
+function runtimeClassRule(required: string): Rule {
+  return {
+    name: `label ${runtimeClassLabel}=${required}`,
+    advice: 'New tasks that name no RuntimeClass get the required one',
+    violations: ({ spec, path }) =>
+      (spec.runtimeClassName || required) === required
+        ? []
+        : [
+            {
+              field: `${path}.runtimeClassName`,
+              message: `must be ${required}`,
+              reason: 'FieldValueForbidden',
+            },
+          ],
+  };
 }
 
 /**

@@ -93,7 +93,9 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   //
   // This applies only to tasks that are already stored. A task that is being created gets `hostNetwork:
   // false` by default if its namespace forbids the host network.
-  return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
+  // Likewise, a stored task no longer gets the RuntimeClass that its namespace requires.
+  const runtimeClassName = spec.runtimeClassName || '<none>';
+  return [{ spec: { ...rest, runtimeClassName, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 
 /**

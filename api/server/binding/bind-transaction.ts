@@ -10,6 +10,7 @@
 
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
+import { runtimeHandlersOf } from '../../kinds/nodes/runtime-handlers.ts';
 import { mayBorrow, schedulableCapacity } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { inlineVolumeTypesOf, missingVolumeType } from '../../kinds/storage/volume-access.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -335,15 +336,19 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
     volumeDirectory,
     volumeTypes,
     volumeLimits,
+    runtimeHandlers: runtimeHandlersOf(status),
     labels,
     sharesPorts,
   };
 }
 
-export function unsupportedVolumeReason(
+export function missingSupportReason(
   { spec }: Task,
-  node: Pick<NodeSpace, 'volumeTypes'>,
+  node: Pick<NodeSpace, 'volumeTypes' | 'runtimeHandlers'>,
 ): string | undefined {
+  const { runtimeHandler } = spec;
+  if (runtimeHandler !== undefined && !node.runtimeHandlers?.includes(runtimeHandler))
+    return `the node does not have the runtime handler ${runtimeHandler}`;
   const type = missingVolumeType(inlineVolumeTypesOf(spec), node);
   return type && `the node does not support ${type} volumes`;
 }
@@ -406,7 +411,7 @@ function fitOf(
 ): Fit | string {
   const placed = withAllocatedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
   if (!placed) return 'all host ports that can be assigned automatically are in use';
-  const unsupported = unsupportedVolumeReason(task, space);
+  const unsupported = missingSupportReason(task, space);
   if (unsupported !== undefined) return unsupported;
   const claimed = claims.resolveClaims(placed, node, space);
   if (typeof claimed === 'string') return claimed;

@@ -18,7 +18,7 @@ import { conflict } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
 import type { Placement } from '../writes/allocated-writes.ts';
 import { diskResource, sumOf, taskAllocation, whyNotFitting } from '../writes/allocation.ts';
-import { nodeSupplyOf, unsupportedVolumeReason } from './bind-transaction.ts';
+import { missingSupportReason, nodeSupplyOf } from './bind-transaction.ts';
 
 /**
  * Prepares the creation of a task that already has `spec.nodeName` set. Sets the task's Scheduled condition,
@@ -54,7 +54,7 @@ export function placementOf(
       const used = sumOf(allocation);
       const why = Object.hasOwn(allocation.tasks, key)
         ? 'the node still has resources allocated to an earlier task with the same name'
-        : (unsupportedVolumeReason(task, host.fact(nodeSupplyOf)) ??
+        : (missingSupportReason(task, host.fact(nodeSupplyOf)) ??
           whyNotFitting({ allocation, used, ...host.fact(nodeSupplyOf) }, held));
       if (why !== undefined) throw conflict(names.Task, name, `it does not fit on node ${node}: ${why}`);
       return { ...allocation, tasks: { ...allocation.tasks, [key]: held } };

@@ -189,6 +189,7 @@ export interface NodeSpace {
   labels?: Record<string, string> | undefined;
   volumeTypes?: readonly string[] | undefined;
   volumeLimits?: readonly { type: string; count: number }[] | undefined;
+  runtimeHandlers?: readonly string[];
   /**
    * True if the node runs tasks as plain processes, without containers. Such a node shares its host ports
    * with any other nodes on the same machine, so automatically assigned ports should differ between those

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
+import { tryCommand } from '../../command.ts';
 import type { Runc } from './runc.ts';
 
 export interface ExecParams {
@@ -21,6 +22,8 @@ export interface ExecCommandLine {
   args: string[];
   /** The file that receives the command's PID once it is running. */
   pidFile: string;
+  /** Kills the command. Set if the PID belongs to a sandbox, and means nothing on the node. */
+  kill?: (pid: number) => Promise<unknown>;
   /**
    * The path of an error log. If the command cannot be run, the reason is written to this file as JSON lines.
    */
@@ -61,7 +64,12 @@ export type PrepareExec = (cid: string, order: ExecParams) => Promise<ExecComman
  */
 export function runcExec(
   bundles: string,
-  { name, root, enter = [] }: Pick<Runc, 'name' | 'root'> & { enter?: readonly string[] },
+  {
+    name,
+    root,
+    enter = [],
+    isGvisor = false,
+  }: Pick<Runc, 'name' | 'root'> & { enter?: readonly string[]; isGvisor?: boolean },
 ): PrepareExec {
   return async (cid, { args, terminal, directory }) => {
     const own = await processOf(join(bundles, cid, 'config.json'));
@@ -78,17 +86,20 @@ export function runcExec(
       });
     };
     const global = ['--root', root, '--log', errorFile, '--log-format', 'json'];
-    const exec = ['exec', '--process', processFile, '--pid-file', pidFile];
+    const exec = ['exec', '--process', processFile, isGvisor ? '--internal-pid-file' : '--pid-file', pidFile];
     const [command = name, ...words] = [
       ...enter,
+      // runsc passes its own terminal to the command, whereas runc creates a second one that echoes.
+      ...(terminal && isGvisor ? ['sh', '-c', 'stty echo; exec "$@"', 'sh'] : []),
       name,
       ...global,
       ...exec,
-      ...(terminal ? ['--tty'] : []),
+      ...(terminal && !isGvisor ? ['--tty'] : []),
       cid,
     ];
-    const line = { command, args: words, pidFile, errorFile };
-    if (terminal) return onTerminal(line, { file: join(directory, 'tty'), prepare });
+    const kill = (pid: number) => tryCommand(name, ['--root', root, 'kill', `--pid=${pid}`, cid, 'KILL']);
+    const line = { command, args: words, pidFile, errorFile, ...(isGvisor ? { kill } : {}) };
+    if (terminal) return { ...line, ...onTerminal(line, { file: join(directory, 'tty'), prepare }) };
     prepare();
     return line;
   };

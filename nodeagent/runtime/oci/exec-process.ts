@@ -1,7 +1,8 @@
 /**
  * An exec command in a container, run as a child process of the agent.
  *
- * Invariant: after `kill` resolves, none of the command's processes remain. After `exited` resolves, none of
+ * Invariant: after `kill` resolves, none of the command's processes remain, except for its children under
+ * gVisor. After `exited` resolves, none of
  * its temporary files remain.
  */
 // This module uses child_process instead of the execa library. The command's output is read only later, and
@@ -116,7 +117,7 @@ export class ExecProcess implements Command {
     for (let waitedMs = 0; !this.#over; waitedMs += pollMs) {
       const pid = Number(await readFile(this.#line.pidFile, 'utf8').catch(() => 0));
       if (waitedMs >= (pid > 0 ? endTimeoutMs : startTimeoutMs)) this.#child.kill('SIGKILL');
-      if (pid > 0) await killSession(identify(pid));
+      if (pid > 0) await (this.#line.kill?.(pid) ?? killSession(identify(pid)));
       // Close the output streams so that the process cannot block on output that is no longer read.
       this.stdout.destroy();
       this.stderr.destroy();
@@ -209,7 +210,7 @@ function endOf(child: Child): Promise<number | null | Error> {
  * Returns the last message of a runc JSON log, whose lines look like `{"level":"error","msg":"exec failed:
  * …"}`.
  */
-function lastMessage(log: string): string {
+export function lastMessage(log: string): string {
   const line = log.trim().split('\n').at(-1) ?? '';
   try {
     return (JSON.parse(line) as { msg: string }).msg;

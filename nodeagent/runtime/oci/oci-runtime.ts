@@ -6,15 +6,25 @@
  *   <run>/c/<cid>/     the container's PID and start time, and whether it was OOM-killed
  *   <run>/exits/<cid>  the container's exit code
  *   <run>/runc/        runc's own state for all containers
+ *   <run>/handlers/    the same for the runtimes that RuntimeClasses select
  *
  * Invariant: the bundle is created first and deleted last, so a listing of containers never misses one.
  */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, constants, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { access, open, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { type BoundedOutcome, boundedCommand } from '../../bounded-command.ts';
@@ -31,6 +41,7 @@ import {
   type ContainerState,
   maxOutputBytes,
   type Runtime,
+  type RuntimeHandler,
   type Signal,
 } from '../runtime.ts';
 import { attachBy } from './attach-command.ts';
@@ -44,9 +55,10 @@ import { ExecProcess } from './exec-process.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
-import { ProcessHolders } from './process-holders.ts';
+import { needsHolder, ProcessHolders } from './process-holders.ts';
 import { prepareContainerFiles, type RootfsOptions } from './root-filesystem.ts';
 import { Runc } from './runc.ts';
+import { killMonitor, monitorCommand, runscConfig, startThroughMonitor } from './runsc.ts';
 import { chosenSeccomp } from './seccomp-choice.ts';
 
 export interface OciRuntimeOptions {
@@ -100,7 +112,9 @@ export class OciRuntime implements Runtime {
   async create(spec: ContainerSpec): Promise<ContainerStartFailure | undefined> {
     const places = this.#createDirectories(spec);
     const { bundle } = places;
-    const holder = spec.sharedProcesses && (await this.#holders.ensure(spec));
+    if (spec.handler) this.#saveHandler(spec.cid, spec.handler);
+    const runc = this.#runtimeFor(spec.handler);
+    const holder = needsHolder(spec) && (await this.#holders.ensure(spec));
     if (holder && !('pid' in holder)) return holder;
     const { root } = spec;
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
@@ -110,17 +124,20 @@ export class OciRuntime implements Runtime {
     const seccomp = await chosenSeccomp(spec.security ?? defaultSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;
     const devices = await deviceParts(spec.deviceEdits ?? []);
-    const processes = holder ? { processesOf: holder.pid } : {};
-    const needsIdMappings = await this.#runc.wantsJoinedIds();
+    const processes = holder && !runc.isGvisor ? { processesOf: holder.pid } : {};
+    const needsIdMappings = !runc.isGvisor && (await runc.wantsJoinedIds());
     const surroundings = { ...files, host, devices, seccomp, needsIdMappings };
-    const config = JSON.stringify(configJson({ ...spec, ...processes, mounts }, surroundings));
+    const common = configJson({ ...spec, ...processes, mounts }, surroundings);
+    const sandbox = this.#sandboxOf(spec.cid);
+    const config = JSON.stringify(runc.isGvisor ? runscConfig(common, spec, sandbox) : common);
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });
     const refusal = await createUnderConmon({
       conmon: this.#options.conmon,
-      runc: await this.#runc.path(),
-      runcFlags: this.#runc.flags,
+      ...(sandbox
+        ? monitorCommand(runc, spec.cid, this.#runDirectory(spec.cid))
+        : { runc: await runc.path(), runcFlags: runc.flags }),
       cid: spec.cid,
       bundle,
       logPath: spec.logPath,
@@ -132,6 +149,29 @@ export class OciRuntime implements Runtime {
     });
     if (!refusal && spec.userRange) await chownStdioPipes(this.#createdPid(spec.cid), spec);
     return refusal;
+  }
+
+  /** Records a container's runtime, so that a later agent can manage the container whatever its flags are. */
+  #saveHandler(cid: string, handler: RuntimeHandler): void {
+    const file = this.#handlerFile(cid);
+    writeFileSync(`${file}.part`, JSON.stringify(handler));
+    renameSync(`${file}.part`, file);
+  }
+
+  #runtimeOf(cid: string): Runc {
+    const file = this.#handlerFile(cid);
+    return this.#runtimeFor(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined);
+  }
+
+  #runtimeFor(handler: RuntimeHandler | undefined): Runc {
+    if (!handler) return this.#runc;
+    const { name, path } = handler;
+    return new Runc(path, join(this.#options.runDirectory, 'handlers', name), name);
+  }
+
+  /** Returns the ID of the holder in whose gVisor sandbox the container runs, if any. */
+  #sandboxOf(cid: string): string | undefined {
+    return this.#runtimeOf(cid).isGvisor ? this.#holders.of(cid) : undefined;
   }
 
   /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
@@ -164,50 +204,91 @@ export class OciRuntime implements Runtime {
   async start(cid: string): Promise<{ pid: number } | ContainerStartFailure> {
     const pid = this.#createdPid(cid);
     const identity = identify(pid);
-    const hasStarted = isRunning(identity) && (await readExecFifo(this.#runc.root, cid));
-    if (!hasStarted) {
-      const { exitCode, stderr } = await this.#runc.call(['start', cid]);
-      if (exitCode !== 0) return { reason: 'ContainerCannotRun', message: stderr.trim() };
-    }
+    const sandbox = this.#sandboxOf(cid);
+    const failure = await (sandbox
+      ? startThroughMonitor(this.#runDirectory(cid))
+      : this.#startProcess(cid, identity));
+    if (failure) return failure;
     writeFileSync(this.#identityFile(cid), JSON.stringify(identity));
-    return { pid };
+    // The agent reads the task's network counters through this process.
+    return { pid: (sandbox && this.#identity(sandbox)?.pid) || pid };
+  }
+
+  async #startProcess(cid: string, identity: ProcessId): Promise<ContainerStartFailure | undefined> {
+    const runc = this.#runtimeOf(cid);
+    if (runc === this.#runc && isRunning(identity) && (await readExecFifo(runc.root, cid))) return undefined;
+    const { exitCode, stderr } = await runc.call(['start', cid]);
+    return exitCode === 0 ? undefined : { reason: 'ContainerCannotRun', message: stderr.trim() };
   }
 
   async signal(cid: string, signal: Signal): Promise<void> {
     // Ignore the result: `runc kill` fails only if the container has already exited.
-    await this.#runc.call(['kill', cid, signal]);
+    await this.#runtimeOf(cid).call(['kill', cid, signal]);
   }
 
   async update(cid: string, limits: ContainerLimits): Promise<string | undefined> {
+    // Only the task's cgroup limits a sandbox.
+    if (this.#sandboxOf(cid)) return undefined;
     const options = { input: JSON.stringify(linuxResources(limits, await this.#hostFacts())) };
-    const { exitCode, stderr } = await this.#runc.call(['update', '--resources', '-', cid], options);
+    const { exitCode, stderr } = await this.#runtimeOf(cid).call(
+      ['update', '--resources', '-', cid],
+      options,
+    );
     return exitCode === 0 ? undefined : stderr.trim();
   }
 
   async run(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
+    const runc = this.#runtimeOf(cid);
+    if (runc.isGvisor) return this.#runInSandbox(cid, command, signal);
     const pidFile = join(this.#runDirectory(cid), `run-${randomUUID()}.pid`);
-    const args = [...this.#runc.flags, 'exec', '--pid-file', pidFile, cid, ...command];
+    const args = [...runc.flags, 'exec', '--pid-file', pidFile, cid, ...command];
     try {
-      return await boundedCommand(this.#runc.name, args, {
+      return await boundedCommand(runc.name, args, {
         signal,
         maxBytes: maxOutputBytes,
         env: toolEnvironment,
         // runc cannot forward SIGKILL to the command that it runs inside the container. Kill that command
         // directly, by its own PID.
-        kill: (pid) => killInside(cid, { pidFile, runc: identify(pid) }),
+        kill: (pid) => killInside({ pidFile, runc: identify(pid) }, (inner) => killInCgroup(cid, inner)),
       });
     } finally {
       await rm(pidFile, { force: true });
     }
   }
 
+  /** Uses the command line of `exec`, because runsc runs a command as root unless it gets a process file. */
+  async #runInSandbox(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
+    const directory = join(this.#runDirectory(cid), `run-${randomUUID()}`);
+    try {
+      mkdirSync(directory, { mode: 0o700 });
+      const prepare = runcExec(dirname(this.#bundle(cid)), this.#runtimeOf(cid));
+      const line = await prepare(cid, { args: [...command], terminal: false, directory });
+      return await boundedCommand(line.command, line.args, {
+        signal,
+        maxBytes: maxOutputBytes,
+        env: toolEnvironment,
+        kill: (pid) => killInside({ pidFile: line.pidFile, runc: identify(pid) }, line.kill!),
+      });
+    } catch (error) {
+      return { exitCode: undefined, output: messageOf(error) };
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+
   async delete(cid: string): Promise<void> {
     this.#wakeConmon(cid);
     const holder = this.#holders.of(cid);
-    const { exitCode, stderr } = await this.#runc.call(['delete', '--force', cid]);
+    const { exitCode, stderr } = await this.#runtimeOf(cid).call(['delete', '--force', cid]);
     const identity = exitCode === 0 ? undefined : this.#identity(cid);
-    // Keep the files of a container that is still running, or the agent would lose track of it.
-    if (identity && isRunning(identity)) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
+    const sandbox = this.#sandboxOf(cid);
+    if (identity && isRunning(identity)) {
+      // Keep the files of a container that is still running, or the agent would lose track of it.
+      if (!sandbox) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
+      // The sandbox does not respond, so the container can end only together with it.
+      await this.#holders.kill(sandbox);
+    }
+    if (sandbox) killMonitor(this.#runDirectory(cid));
     await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
     await removeTaskDirectory(this.#runDirectory(cid));
     await this.#exits.remove(cid);
@@ -258,7 +339,7 @@ export class OciRuntime implements Runtime {
     // exec commands.
     this.#execsReady ??= rm(directory, { recursive: true, force: true });
     await this.#execsReady;
-    const prepare = runcExec(join(rootDirectory, 'c'), this.#runc);
+    const prepare = runcExec(join(rootDirectory, 'c'), this.#runtimeOf(cid));
     return ExecProcess.start(cid, request, { prepare, directory, clock: systemClock });
   }
 
@@ -300,13 +381,13 @@ export class OciRuntime implements Runtime {
    * yet, or if the process has exited.
    */
   async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
-    const { exitCode, stdout } = await this.#runc.call(['state', cid]);
+    const { exitCode, stdout } = await this.#runtimeOf(cid).call(['state', cid]);
     if (exitCode !== 0) return { status: 'absent' };
     const { status, pid } = JSON.parse(stdout) as { status: string; pid: number };
     if (status === 'created') return { status };
     if (status === 'stopped')
       return isWatched ? { status: 'running', pid: this.#createdPid(cid) } : { status: 'absent' };
-    writeFileSync(this.#identityFile(cid), JSON.stringify(identify(pid)));
+    writeFileSync(this.#identityFile(cid), JSON.stringify(identify(this.#createdPid(cid))));
     return { status: 'running', pid };
   }
 
@@ -325,7 +406,7 @@ export class OciRuntime implements Runtime {
    */
   async #wasOomKilled(cid: string, exitCode: number): Promise<boolean> {
     if (exitCode !== 137) return false;
-    return access(join(this.#runDirectory(cid), 'persist', 'oom')).then(
+    return access(join(this.#runDirectory(this.#sandboxOf(cid) ?? cid), 'persist', 'oom')).then(
       () => true,
       () => false,
     );
@@ -343,6 +424,10 @@ export class OciRuntime implements Runtime {
     return join(this.#options.runDirectory, 'c', cid);
   }
 
+  #handlerFile(cid: string): string {
+    return join(this.#runDirectory(cid), 'handler.json');
+  }
+
   #identityFile(cid: string): string {
     return join(this.#runDirectory(cid), 'process.json');
   }
@@ -350,20 +435,24 @@ export class OciRuntime implements Runtime {
 
 /**
  * Kills an exec command inside a container. First waits for runc to write the command's PID file, because
- * killing runc before that would leave the command running. The process is killed only if it is in the
- * container's cgroup, in case the PID was reused.
+ * killing runc before that would leave the command running.
  */
 async function killInside(
-  cid: string,
   { pidFile, runc }: { pidFile: string; runc: ProcessId },
+  kill: (pid: number) => Promise<unknown>,
 ): Promise<void> {
   for (let waitedMs = 0; waitedMs < startTimeoutMs && isRunning(runc); waitedMs += pollMs) {
     const pid = Number(await readFile(pidFile, 'utf8').catch(() => 0));
     if (pid > 0) {
-      const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-      if (groups.includes(`/${cid}`)) signalProcess(pid, 'KILL');
+      await kill(pid);
       return;
     }
     await sleep(systemClock, pollMs);
   }
+}
+
+/** Kills a process only if it is in the container's cgroup, in case the PID was reused. */
+async function killInCgroup(cid: string, pid: number): Promise<void> {
+  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
+  if (groups.includes(`/${cid}`)) signalProcess(pid, 'KILL');
 }

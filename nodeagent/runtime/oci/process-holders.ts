@@ -1,7 +1,7 @@
 /**
  * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container.
  * The holder owns the task's PID namespace, so that the other containers can exit independently. It also
- * reaps orphaned processes.
+ * reaps orphaned processes. Under gVisor every task has a holder, which owns the sandbox.
  *
  * Each container that shares the namespace stores the holder's ID in the file `<bundle>/holder`.
  *
@@ -11,10 +11,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { isGvisor, usesNetstack } from '../../../api/kinds/tasks/gvisor.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
+import { restoreAddresses } from '../../network/task-networks.ts';
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerSpec, ContainerStartFailure, Runtime } from '../runtime.ts';
-import { pauseCommand } from '../shared-processes.ts';
+import { holderId, pauseCommand } from '../shared-processes.ts';
 import { makeSkeleton } from './root-filesystem.ts';
 
 export interface ProcessHoldersOptions {
@@ -22,8 +24,11 @@ export interface ProcessHoldersOptions {
   rootDirectory: string;
 }
 
-const suffix = '-holder';
 const nobody = 65_534;
+
+export function needsHolder({ cid, cgroupPath, sharedProcesses, handler }: ContainerSpec): boolean {
+  return sharedProcesses !== undefined || (isGvisor(handler?.name) && cid !== holderId(basename(cgroupPath)));
+}
 
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
@@ -42,13 +47,15 @@ export class ProcessHolders {
    * container, the holder owns the task's shared PID namespace.
    */
   ensure(spec: ContainerSpec): Promise<{ pid: number } | ContainerStartFailure> {
-    const cid = `${basename(spec.cgroupPath)}${suffix}`.toLowerCase();
+    const cid = holderId(basename(spec.cgroupPath));
     return this.#lock.run(async () => {
       writeFileSync(this.#mark(spec.cid), cid);
       const { runtime } = this.#options;
       const state = await runtime.state(cid);
       if (state.status === 'running') return state;
       await runtime.delete(cid);
+      if (usesNetstack(spec.handler?.name) && spec.networkNamespace)
+        await restoreAddresses(spec.networkNamespace);
       return (await runtime.create(this.#specOf(cid, spec))) ?? runtime.start(cid);
     });
   }
@@ -73,6 +80,11 @@ export class ProcessHolders {
     });
   }
 
+  /** Deletes a holder although containers use it, which kills them. */
+  kill(holder: string): Promise<void> {
+    return this.#lock.run(() => this.#options.runtime.delete(holder));
+  }
+
   /**
    * Hides pause containers from the list of containers that the runtime reports. The agent deletes every
    * listed container that is not part of a task's state, and pause containers never are.
@@ -94,7 +106,10 @@ export class ProcessHolders {
    * capabilities. It runs in the task's user namespace, so that the task's containers are allowed to join the
    * PID namespace.
    */
-  #specOf(cid: string, { cgroupPath, networkNamespace, sharedProcesses }: ContainerSpec): ContainerSpec {
+  #specOf(
+    cid: string,
+    { cgroupPath, networkNamespace, sharedProcesses, handler, limits }: ContainerSpec,
+  ): ContainerSpec {
     const rootfs = join(this.#options.rootDirectory, 'holder');
     if (!existsSync(rootfs)) makeSkeleton(rootfs);
     const { userRange } = sharedProcesses ?? {};
@@ -111,7 +126,8 @@ export class ProcessHolders {
       readOnlyRoot: true,
       mounts: [{ source: '/usr', destination: '/usr', readOnly: true }],
       security: containerSecurity({}, { securityContext: { capabilities: { drop: ['ALL'] } } }),
-      limits: { cpuShares: 2, pids: 16, oomScoreAdj: -998 },
+      limits: isGvisor(handler?.name) ? limits : { cpuShares: 2, pids: 16, oomScoreAdj: -998 },
+      ...(handler ? { handler } : {}),
       ...(userRange ? { userRange } : {}),
       ...(networkNamespace ? { networkNamespace } : {}),
     };

@@ -1,10 +1,12 @@
 /**
- * Locates and invokes the host's runc binary, and detects its version.
+ * Locates and invokes the host's runc binary, or another OCI runtime with the same commands, and
+ * detects its version.
  *
  * Invariant: runc's own log messages never appear in the output of a container or an exec command.
  */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isGvisor, usesNetstack } from '../../../api/kinds/tasks/gvisor.ts';
 import { type CommandOptions, type CommandOutcome, runCommand, tryCommand } from '../../command.ts';
 
 /**
@@ -17,10 +19,14 @@ export class Runc {
   readonly name: string;
   /** runc's state directory (`--root`). */
   readonly root: string;
+  readonly isGvisor: boolean;
+  readonly #networkFlags: string[];
   #path: Promise<string> | undefined;
   #version: Promise<string> | undefined;
 
-  constructor(name: string, root: string) {
+  constructor(name: string, root: string, handler?: string) {
+    this.isGvisor = isGvisor(handler);
+    this.#networkFlags = this.isGvisor && !usesNetstack(handler) ? ['--network=host'] : [];
     this.name = name;
     this.root = root;
   }
@@ -30,7 +36,7 @@ export class Runc {
    * without the timestamps and warnings that vary between versions.
    */
   get flags(): string[] {
-    return [`--root=${this.root}`, '--log=/dev/null'];
+    return [`--root=${this.root}`, '--log=/dev/null', ...this.#networkFlags];
   }
 
   call(args: readonly string[], options?: CommandOptions): Promise<CommandOutcome> {
@@ -65,7 +71,8 @@ export class Runc {
   }
 }
 
-async function findTool(name: string): Promise<string> {
+/** Returns the absolute path of a program, or its name if it is not installed. */
+export async function findTool(name: string): Promise<string> {
   if (name.startsWith('/')) return name;
   for (const directory of ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin']) {
     const path = join(directory, name);

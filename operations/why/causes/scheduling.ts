@@ -35,6 +35,15 @@ export function examineUnscheduled(task: Task, graph: ObjectGraph): Finding {
 function adviceFor(task: Task, filters: readonly string[], graph: ObjectGraph): Partial<Cause> {
   const { nodeSelector = {} } = task.spec;
   if (filters.includes('NodePorts')) return hostPortAdvice(task, graph);
+  if (filters.includes('NodeRuntime'))
+    return {
+      message: `its RuntimeClass ${task.spec.runtimeClassName} needs ${task.spec.runtimeHandler}; install that runtime on a node with the oci driver, and restart the node's agent; if it is installed, the agent's log says why it is not available`,
+      inspect: {
+        description: 'List the runtime handlers of the nodes',
+        command:
+          "gantry get nodes -o 'custom-columns=NAME:.metadata.name,HANDLERS:.status.runtimeHandlers[*].name'",
+      },
+    };
   if (filters.join() === 'NodeAffinity' && Object.keys(nodeSelector).length > 0)
     return {
       message: `its nodeSelector is ${labelsText(nodeSelector)}`,

@@ -5,6 +5,7 @@
 
 import type { Node, Taint } from '../../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { runtimeHandlersOf } from '../../../api/kinds/nodes/runtime-handlers.ts';
 import { schedulableCapacity } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
@@ -32,6 +33,7 @@ export interface NodeFacts {
   /** The node's `status.volumeTypes`. */
   volumeTypes?: readonly string[];
   volumeLimits?: Node['status']['volumeLimits'];
+  runtimeHandlers?: readonly string[];
   /**
    * The time at which the node joined the cluster, in milliseconds since the epoch. Set only for nodes in a
    * node pool. Unlike other nodes, the autoscaler may remove these when they are idle.
@@ -60,6 +62,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     provisionsVolumes: status.volumeDirectory !== undefined,
     ...(status.volumeTypes ? { volumeTypes: status.volumeTypes } : {}),
     ...(status.volumeLimits ? { volumeLimits: status.volumeLimits } : {}),
+    ...(status.runtimeHandlers ? { runtimeHandlers: runtimeHandlersOf(status) } : {}),
     ...(Number.isNaN(joinedMs) ? {} : { joinedMs }),
   };
 }
@@ -75,6 +78,7 @@ export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet
   if (!before.provisionsVolumes && after.provisionsVolumes) changes.add('allocatable');
   if (differ(before.volumeTypes, after.volumeTypes)) changes.add('allocatable');
   if (differ(before.volumeLimits, after.volumeLimits)) changes.add('allocatable');
+  if (differ(before.runtimeHandlers, after.runtimeHandlers)) changes.add('allocatable');
   if (differ(before.labels, after.labels)) changes.add('labels');
   if (differ(before.taints, after.taints)) changes.add('taints');
   if (before.unschedulable && !after.unschedulable) changes.add('uncordoned');

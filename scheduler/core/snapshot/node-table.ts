@@ -57,6 +57,7 @@ export class NodeTable implements Snapshot {
   readonly names: string[] = [];
   readonly labels: Labels[] = [];
   readonly volumeTypes: (readonly string[] | undefined)[] = [];
+  readonly runtimeHandlers: (readonly string[] | undefined)[] = [];
   readonly volumeLimits: NodeFacts['volumeLimits'][] = [];
   readonly imageBytes: ReadonlyMap<string, number>[] = [];
   readonly crashes = new CrashRecord();
@@ -227,6 +228,7 @@ export class NodeTable implements Snapshot {
     this.unschedulable[slot] = Number(facts.unschedulable);
     this.provisionsVolumes[slot] = Number(facts.provisionsVolumes);
     this.volumeTypes[slot] = facts.volumeTypes;
+    this.runtimeHandlers[slot] = facts.runtimeHandlers;
     this.volumeLimits[slot] = facts.volumeLimits;
     this.claims.noteVolumeTypes(facts.volumeTypes);
     this.machines.set(slot, facts.joinedMs);

@@ -99,6 +99,8 @@ export interface SchedulingTask extends Footprint {
   images: readonly string[];
   /** The types of the task's own volumes that its node must support. */
   volumeTypes?: readonly string[];
+  /** The runtime handler that the task's node must have. */
+  runtimeHandler?: string;
   /** The names of the claims that the task may use only if it owns them. */
   ephemeralClaims?: readonly string[];
   /** The `namespace/name` of the reservation whose capacity the task may use. */
@@ -176,6 +178,7 @@ function commonPartOf(task: Task): CommonPart {
     ...footprint,
     ...(volumeTypes.length > 0 ? { volumeTypes } : {}),
     ...(ephemeralClaims.length > 0 ? { ephemeralClaims } : {}),
+    ...(spec.runtimeHandler === undefined ? {} : { runtimeHandler: spec.runtimeHandler }),
     relations,
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),

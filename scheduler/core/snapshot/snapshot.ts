@@ -52,6 +52,7 @@ export interface Snapshot {
   readonly provisionsVolumes: Uint8Array;
   /** For each node, the volume types that it can mount besides the basic ones. */
   readonly volumeTypes: readonly (readonly string[] | undefined)[];
+  readonly runtimeHandlers: readonly (readonly string[] | undefined)[];
   /** For each node, how many volumes of a type it can use at once. */
   readonly volumeLimits: readonly (readonly { type: string; count: number }[] | undefined)[];
   /**

@@ -24,7 +24,9 @@ const events: Readonly<Record<string, (cell: CoreCluster, node: TestNodeOptions)
   'a node goes': ({ state }) => state.removeNode('n2'),
   'n1 grows': ({ state }, node) => {
     const allocatable = { ...(node.allocatable ?? small), cpu: '64', 'gantry.dev/moon': '1' };
-    state.setNode(nodeOf('n1', { ...node, allocatable, devices: ['gpu0', 'gpu1'] }));
+    state.setNode(
+      nodeOf('n1', { ...node, allocatable, devices: ['gpu0', 'gpu1'], runtimeHandlers: ['runsc'] }),
+    );
   },
   'n1 gets labels': ({ state }, node) =>
     state.setNode(nodeOf('n1', { ...node, labels: { zone: 'z', disk: 'ssd' } })),
@@ -50,6 +52,7 @@ const refusedBy: Readonly<Record<string, Case>> = {
     wakes: ['n1 loses its taint', 'a node comes', 'a node comes, neither ready nor open'],
   },
   NodeAffinity: { task: { nodeSelector: { disk: 'ssd' } }, wakes: ['n1 gets labels'] },
+  NodeRuntime: { task: { runtimeHandler: 'runsc' }, wakes: ['n1 grows'] },
   NodePorts: {
     task: { ports: [{ containerPort: 80 }] },
     there: { ports: [{ containerPort: 80 }] },

@@ -67,7 +67,6 @@ const examples: Record<string, [value: unknown, outcome: Outcome][]> = {
   hostPID: [[true, 'refused']],
   hostIPC: [[true, 'refused']],
   restartPolicy: [['Never', 'refused']],
-  runtimeClassName: [['gvisor', 'gated']],
   resourceClaims: [[[{ name: 'gpu', resourceClaimName: 'gpu' }], 'gated']],
   os: [
     [{ name: 'windows' }, 'gated'],
@@ -86,7 +85,6 @@ const examples: Record<string, [value: unknown, outcome: Outcome][]> = {
   seLinuxChangePolicy: [['Recursive', 'warned']],
   sysctls: [[[{ name: 'kernel.shm_rmid_forced', value: '1' }], 'warned']],
   mountPropagation: [['HostToContainer', 'warned']],
-  overhead: [[{ cpu: '1' }, 'warned']],
   resources: [[{ limits: { cpu: '1' } }, 'warned']],
   claims: [[[{ name: 'gpu' }], 'warned']],
   restartPolicyRules: [[[{ action: 'Restart' }], 'warned']],
@@ -132,7 +130,9 @@ test('a field reaches the task if and only if the Task schema has it', () => {
       !fields.some((other) => other.path.replace(/(\[0\])?\.\w+$/, '') === path && other.path !== path),
   );
   const wrong = leaves.filter(
-    ({ path, inTasks }) => (valueAt(asTaskSpec(specWith(path, 'value')), path) === 'value') !== inTasks,
+    ({ path, inTasks }) =>
+      (valueAt(asTaskSpec({ runtimeClassName: 'gvisor', ...specWith(path, 'value') }), path) === 'value') !==
+      inTasks,
   );
   expect(wrong).toEqual([]);
 });

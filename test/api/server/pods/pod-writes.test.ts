@@ -101,7 +101,6 @@ describe('a pod that is created', () => {
   });
 
   test.each<[object, string]>([
-    [{ runtimeClassName: 'gvisor' }, 'runtimeClassName'],
     [{ os: { name: 'windows' } }, 'os'],
     [{ resourceClaims: [{ name: 'gpu', resourceClaimName: 'gpu' }] }, 'resourceClaims'],
     [

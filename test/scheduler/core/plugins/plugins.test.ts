@@ -23,6 +23,7 @@ const plugins = [...new Map(entries.map(({ plugin }) => [plugin.name, plugin])).
 const withoutRelax = new Map([
   ['NodeReady', 'of the node'],
   ['NodeUnschedulable', 'of the node'],
+  ['NodeRuntime', 'of the node'],
   ['NodeResourcesFit', 'requests'],
   ['NodeDevices', 'requests'],
   ['ReservedRoom', 'requests'],

@@ -1,0 +1,82 @@
+/**
+ * RuntimeClass (node.k8s.io/v1) selects the container runtime of a task. Admission copies its settings into each
+ * new task (api/server/admission/runtime-class.ts), so no other component reads it.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Cause } from '../../meta/api-error.ts';
+import { dnsLabelError } from '../../meta/names.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import type { ResourceList } from '../../meta/quantity.ts';
+import { unsupported } from '../causes.ts';
+import { names } from '../names.ts';
+import { messageKind } from '../stored-only/message-kind.ts';
+import {
+  type Toleration,
+  validateNodeSelector,
+  validateOverhead,
+  validateTolerations,
+} from '../tasks/task-spec.ts';
+
+export interface RuntimeClass extends KubeObject {
+  handler: string;
+  overhead?: { podFixed?: ResourceList };
+  scheduling?: { nodeSelector?: Record<string, string>; tolerations?: Partial<Toleration>[] };
+}
+
+export const runtimeClassKind = messageKind<RuntimeClass>(names.RuntimeClass, {
+  description: 'A RuntimeClass names a container runtime that pods can request.',
+  columns: [
+    [
+      'Handler',
+      'The runtime handler, such as runsc, that this RuntimeClass selects.',
+      ({ handler }) => handler,
+    ],
+  ],
+  validate: (runtimeClass, old) => {
+    if (old && old.handler !== runtimeClass.handler)
+      return [{ field: 'handler', message: 'field is immutable' }];
+    // A stored class may be invalid, which must not block other changes to it.
+    const known = old ? runtimeClassCauses(old) : [];
+    return runtimeClassCauses(runtimeClass).filter(
+      (cause) => !known.some((one) => isDeepStrictEqual(one, cause)),
+    );
+  },
+});
+
+/** Returns the tolerations of a class in the form that tasks have. */
+export function tolerationsOf({ scheduling }: RuntimeClass): Toleration[] {
+  return (scheduling?.tolerations ?? []).map((toleration) => ({
+    operator: 'Equal',
+    ...Object.fromEntries(Object.entries(toleration).filter(([, value]) => value !== '')),
+  }));
+}
+
+export function runtimeClassCauses(runtimeClass: RuntimeClass): Cause[] {
+  const { handler, overhead, scheduling = {} } = runtimeClass;
+  const problem = dnsLabelError(handler ?? '');
+  const tolerations = tolerationsOf(runtimeClass);
+  return [
+    ...(problem ? [{ field: 'handler', message: problem }] : []),
+    ...validateOverhead(overhead?.podFixed, 'overhead.podFixed'),
+    ...validateNodeSelector(scheduling, 'scheduling'),
+    ...validateTolerations({ tolerations }, 'scheduling'),
+    ...tolerations.flatMap((one, index) => tolerationValueCauses(one, `scheduling.tolerations[${index}]`)),
+  ];
+}
+
+const operators = ['Equal', 'Exists'];
+const effects = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
+
+/** Checks what the schema checks in a task's own tolerations. */
+function tolerationValueCauses(
+  { operator, effect, tolerationSeconds = 0 }: Toleration,
+  path: string,
+): Cause[] {
+  return [
+    ...(operators.includes(operator) ? [] : [unsupported(`${path}.operator`, operator, operators)]),
+    ...(!effect || effects.includes(effect) ? [] : [unsupported(`${path}.effect`, effect, effects)]),
+    ...(tolerationSeconds < 0
+      ? [{ field: `${path}.tolerationSeconds`, message: 'must not be negative' }]
+      : []),
+  ];
+}

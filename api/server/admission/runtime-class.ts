@@ -1,0 +1,153 @@
+/**
+ * Applies a RuntimeClass to a new task: its handler, overhead, node selector and tolerations. A task that names no
+ * class gets the one that its namespace requires; namespace-policy.ts rejects any other.
+ *
+ * Invariant: a task has `spec.runtimeHandler` exactly if it has a class, and neither changes afterwards.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { forbidden } from '../../kinds/causes.ts';
+import { names } from '../../kinds/names.ts';
+import { gvisorCauses, gvisorWarnings, isGvisor } from '../../kinds/tasks/gvisor.ts';
+import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
+import type { TaskSpec } from '../../kinds/tasks/task.ts';
+import { validateOverhead } from '../../kinds/tasks/task-spec.ts';
+import { type RuntimeClass, runtimeClassCauses, tolerationsOf } from '../../kinds/workloads/runtime-class.ts';
+import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
+import { resourceAmounts } from '../../meta/quantity.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { invalidError } from '../schema/field-errors.ts';
+import { componentNames } from '../user.ts';
+import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import { policyLabelsOf, runtimeClassLabel } from './namespace-policy.ts';
+
+/** Throws ApiError Forbidden or Invalid for a task. A template gets warnings, because its class may follow. */
+export function admitRuntimeClass(call: Call, object: AnyObject, old?: AnyObject): void {
+  const { served, path, user } = call;
+  if (kindId(served.kind) === kindId(names.Task)) {
+    if (!old) admitNewTask(call, object);
+    else if (path.subresource === 'ephemeralcontainers') admitDebugContainers(call, object);
+  } else if (path.subresource === undefined && user.name !== componentNames.controllers)
+    warnOfTemplates(call, object);
+}
+
+function admitNewTask(call: Call, task: AnyObject): void {
+  const spec = task.spec as TaskSpec;
+  const { runtimeClass, causes } = resolveClass(call, task, { spec, path: 'spec' });
+  if (runtimeClass) causes.push(...queueCauses(call, task, runtimeClass));
+  if (causes.length > 0) throw forbiddenError(call, task, causes);
+  if (!runtimeClass) return;
+  applyClass(spec, runtimeClass);
+  if (isGvisor(runtimeClass.handler)) call.warnings.push(...gvisorWarnings(spec, 'spec'));
+}
+
+function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
+  // A Pod does not show its handler.
+  const stored = backend.cache.kind(names.Task).get(keyOf(task))?.parse().spec as TaskSpec | undefined;
+  const causes = isGvisor(stored?.runtimeHandler) ? gvisorCauses(task.spec as TaskSpec, 'spec') : [];
+  if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);
+}
+
+function warnOfTemplates(call: Call, object: AnyObject): void {
+  const kind = kindId(call.served.kind);
+  const workloads = workloadSpecsOf(kind, object);
+  const outcome = `no ${workloads.length > 0 ? 'pods' : 'tasks'} will be created`;
+  for (const place of [...taskSpecsOf(kind, object), ...workloads]) {
+    const { runtimeClass, causes } = resolveClass(call, object, place);
+    call.warnings.push(...causes.map((cause) => `${outcome}: ${causeText(cause)}`));
+    if (isGvisor(runtimeClass?.handler)) call.warnings.push(...gvisorWarnings(place.spec, place.path));
+  }
+}
+
+/** Finds the class of a spec, and the reasons why a task with that spec cannot be created. */
+function resolveClass(
+  { backend: { cache }, served }: Call,
+  { metadata: { namespace = '' } }: AnyObject,
+  { spec, path }: TaskSpecLocation,
+): { runtimeClass?: RuntimeClass; causes: Cause[] } {
+  const required = cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf)[runtimeClassLabel];
+  // The placeholder task of a Reservation never runs.
+  const name = spec.runtimeClassName || (spec.reservation === undefined ? required : undefined);
+  if (name === undefined) {
+    // In Kubernetes' kinds, an overhead without a class gets a warning and does not reach the task.
+    const field = spec.runtimeHandler !== undefined ? 'runtimeHandler' : spec.overhead && 'overhead';
+    const isRefused = field && served.kind.group === names.Task.group;
+    return { causes: isRefused ? [forbidden(`${path}.${field}`, 'requires runtimeClassName')] : [] };
+  }
+  const classes = cache.kind(names.RuntimeClass);
+  const runtimeClass = classes.get(name)?.parse<RuntimeClass>();
+  const [invalid] = runtimeClass ? runtimeClassCauses(runtimeClass) : [];
+  if (runtimeClass && !invalid) return { runtimeClass, causes: conflicts({ spec, path }, runtimeClass) };
+  const problem = invalid
+    ? `is invalid: ${causeText(invalid)}`
+    : `not found; available classes: ${classes.keys.join(', ') || 'none'}`;
+  const origin = name === required ? `; the namespace's label ${runtimeClassLabel} requires it` : '';
+  const message = `RuntimeClass ${JSON.stringify(name)} ${problem}${origin}`;
+  return { causes: [{ field: `${path}.runtimeClassName`, message }] };
+}
+
+function conflicts({ spec, path }: TaskSpecLocation, runtimeClass: RuntimeClass): Cause[] {
+  const { metadata, handler, overhead: { podFixed = {} } = {}, scheduling } = runtimeClass;
+  const causes = isGvisor(handler) ? gvisorCauses(spec, path) : [];
+  const differs = (field: string, value: unknown): void => {
+    const message = `must be unset or ${JSON.stringify(value)}, as in RuntimeClass "${metadata.name}"`;
+    causes.push({ field: `${path}.${field}`, message });
+  };
+  if ((spec.runtimeHandler ?? handler) !== handler) differs('runtimeHandler', handler);
+  if (hasOverhead(spec) && !isOverheadOf(runtimeClass, spec)) differs('overhead', podFixed);
+  for (const [key, value] of Object.entries(scheduling?.nodeSelector ?? {}))
+    if ((spec.nodeSelector?.[key] ?? value) !== value) differs(`nodeSelector[${key}]`, value);
+  if (spec.executor)
+    causes.push(
+      forbidden(`${path}.executor`, 'a task that a Mesos executor runs cannot have a RuntimeClass'),
+    );
+  return causes;
+}
+
+const hasOverhead = ({ overhead = {} }: TaskSpec): boolean => Object.keys(overhead).length > 0;
+
+function isOverheadOf({ overhead }: RuntimeClass, spec: TaskSpec): boolean {
+  if (validateOverhead(spec.overhead, '').length > 0) return false;
+  return isDeepStrictEqual(resourceAmounts(spec.overhead), resourceAmounts(overhead?.podFixed));
+}
+
+/** A queue admits a job by its template, so an overhead that only the tasks have would exceed the queue's limit. */
+function queueCauses({ backend }: Call, task: AnyObject, runtimeClass: RuntimeClass): Cause[] {
+  const spec = task.spec as TaskSpec;
+  if (spec.job === undefined || isOverheadOf(runtimeClass, spec)) return [];
+  const queue = backend.cache.kind(names.Job).get(`${task.metadata.namespace}/${spec.job}`)?.fact(queueOfJob);
+  if (queue === undefined) return [];
+  const { metadata, overhead: { podFixed = {} } = {} } = runtimeClass;
+  const message = `queue ${queue} must count the overhead; set runtimeClassName: ${metadata.name} and overhead: ${JSON.stringify(podFixed)} in the template`;
+  return [{ field: 'spec.overhead', message }];
+}
+
+const queueOfJob = ({ spec }: AnyObject): unknown => spec?.['queue'];
+
+function applyClass(spec: TaskSpec, runtimeClass: RuntimeClass): void {
+  const { metadata, handler, overhead, scheduling } = runtimeClass;
+  spec.runtimeClassName = metadata.name;
+  spec.runtimeHandler = handler;
+  if (overhead?.podFixed) spec.overhead = overhead.podFixed;
+  if (scheduling?.nodeSelector) spec.nodeSelector = { ...spec.nodeSelector, ...scheduling.nodeSelector };
+  const { tolerations = [] } = spec;
+  const added = tolerationsOf(runtimeClass).filter(
+    (one) => !tolerations.some((own) => isDeepStrictEqual(own, one)),
+  );
+  if (added.length > 0) spec.tolerations = [...tolerations, ...added];
+  if (!isGvisor(handler)) return;
+  spec.hostNetwork = false;
+  if (spec.distributed) unpublishLeaderPort(spec);
+}
+
+function forbiddenError(
+  { served: { kind } }: Call,
+  { metadata: { name } }: AnyObject,
+  causes: Cause[],
+): ApiError {
+  const message = `${kind.plural} ${JSON.stringify(name)} is forbidden: ${causes.map(causeText).join('; ')}`;
+  return new ApiError('Forbidden', message, { group: kind.group, kind: kind.plural, name, causes });
+}
+
+const causeText = ({ field, message }: Cause): string => `${field}: ${message}`;
