@@ -1,10 +1,13 @@
-/** `gantry apply --wait`: follows the applied jobs until they have rolled out, finished or failed. */
+/** `gantry apply --wait`: follows the applied jobs and FleetDeployments until they roll out, finish or fail. */
+import { isKind } from '../../api/kinds/health/related.ts';
+import { FleetDeployment } from '../../api/kinds/resources.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { awaitedNames, isGantryJob } from '../../operations/apply/job-order.ts';
+import { workloadProgress } from '../../operations/watch/workload-progress.ts';
 import type { CommandContext } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
-import { followJob } from './follow-job.ts';
+import { follow, followJob } from './follow-job.ts';
 
 /**
  * Returns the exit code. Jobs that `spec.after` connects are followed concurrently, so that each shows what it
@@ -21,17 +24,28 @@ export async function followApplied(
       awaitedNames(job).flatMap((name) => [key, `${job.metadata.namespace}/${name}`]),
     ),
   );
+  const remainingMs = (): number => Math.max(0, deadlineMs - context.clock.monotonicMs());
   const followed = new Map<string, Promise<number>>();
   const followEach = (some: readonly AnyObject[]): Promise<number> =>
     eachReported(context, some, ({ metadata }) =>
       followJob(context, client, {
         key: metadata,
         generation: metadata.generation,
-        timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
+        timeoutMs: remainingMs(),
         followed,
       }),
     );
   for (const [key, job] of jobs) if (connected.has(key)) followed.set(key, followEach([job]));
   const others = followEach([...jobs.values()].filter((job) => !connected.has(keyOf(job))));
-  return Math.max(...(await Promise.all([others, ...followed.values()])));
+  const fleets = eachReported(
+    context,
+    objects.filter((object) => isKind(object, FleetDeployment)),
+    ({ metadata }) =>
+      follow(context, client, {
+        name: `fleetdeployment/${metadata.name}`,
+        progress: async () => workloadProgress(await client.get(FleetDeployment, metadata)),
+        timeoutMs: remainingMs(),
+      }),
+  );
+  return Math.max(...(await Promise.all([others, fleets, ...followed.values()])));
 }

@@ -53,8 +53,8 @@ export interface Rollout {
   progress(): Promise<Progress>;
   /** Emits when the rollout appears to be done, so that `progress` is called at once. */
   completions?: Observable<unknown>;
-  /** Selects the tasks that can block the rollout. */
-  tasks: { namespace: string | undefined; labelSelector: string };
+  /** Selects the tasks that can block the rollout. Unset if they run in other clusters. */
+  tasks?: { namespace: string | undefined; labelSelector: string };
   timeoutMs: number;
 }
 
@@ -200,6 +200,7 @@ async function blockingReasons(
   { client, clock }: WatchContext,
   selection: Rollout['tasks'],
 ): Promise<string[]> {
+  if (!selection) return [];
   const listed = client.list(Task, selection).then(({ items }) => items);
   return notRunningReasons(await orIfUnreachable(listed, []), clock.now()).slice(0, maximumReasons);
 }

@@ -67,7 +67,8 @@ function deploymentState(outcome: Outcome): State {
     return { state: 'Updating', message: 'applying the latest change' };
   if (isComplete(deployment, deployment.status)) return { state: 'Ready' };
   const { updatedReplicas = 0, availableReplicas = 0, conditions } = deployment.status;
-  const counts = `${updatedReplicas} of ${replicas} pods up to date, ${availableReplicas} available`;
+  const old = (deployment.status.replicas ?? 0) - updatedReplicas;
+  const counts = `${updatedReplicas} of ${replicas} pods up to date, ${availableReplicas} available${old > 0 ? `, ${old} old` : ''}`;
   const message = deployment.spec.paused ? 'the Deployment is paused there' : (problemOf(outcome) ?? counts);
   return conditionOf(conditions, 'Progressing')?.status === 'False'
     ? { state: 'Failed', message: `no progress within spec.progressDeadlineSeconds: ${message}` }
