@@ -34,6 +34,7 @@ const templateKinds = new Set(
     names.WorkflowTemplate,
     names.CronWorkflow,
     names.Deployment,
+    names.FleetDeployment,
     names.ReplicaSet,
     names.ReplicationController,
     names.StatefulSet,
