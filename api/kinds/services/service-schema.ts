@@ -25,7 +25,7 @@ const servicePortShape = closedObject(
       text('The name of the port. Must be a DNS label. Required if the Service has more than one port.'),
     ),
     protocol: protocolField,
-    appProtocol: optional(Type.String()),
+    appProtocol: optional(text('The application protocol of the port, such as http.')),
     port: count('The port that the Service exposes.', { minimum: 1, maximum: 65535 }),
     targetPort: optional(
       Type.Unsafe<number | string>({

@@ -57,29 +57,35 @@ export interface Deployment extends KubeObject {
 
 const description = 'A Deployment keeps a number of pods running and rolls out changes to their template.';
 
-const strategyShape = closedObject({
-  type: withDefault(
-    oneOf(
-      ['RollingUpdate', 'Recreate'],
-      'RollingUpdate replaces pods gradually. Recreate terminates all old pods before starting new ones.',
+const strategyShape = closedObject(
+  {
+    type: withDefault(
+      oneOf(
+        ['RollingUpdate', 'Recreate'],
+        'RollingUpdate replaces pods gradually. Recreate terminates all old pods before starting new ones.',
+      ),
+      'RollingUpdate',
     ),
-    'RollingUpdate',
-  ),
-  rollingUpdate: optional(
-    closedObject({
-      maxUnavailable: optional(
-        intOrPercent(
-          'The number or percentage of pods that may be unavailable during an update. Defaults to 25%.',
-        ),
+    rollingUpdate: optional(
+      closedObject(
+        {
+          maxUnavailable: optional(
+            intOrPercent(
+              'The number or percentage of pods that may be unavailable during an update. Defaults to 25%.',
+            ),
+          ),
+          maxSurge: optional(
+            intOrPercent(
+              'The number or percentage of additional pods that may run during an update. Defaults to 25%.',
+            ),
+          ),
+        },
+        { description: 'The limits of a rolling update.' },
       ),
-      maxSurge: optional(
-        intOrPercent(
-          'The number or percentage of additional pods that may run during an update. Defaults to 25%.',
-        ),
-      ),
-    }),
-  ),
-});
+    ),
+  },
+  { description: 'How old pods are replaced with new ones.' },
+);
 
 export const deploymentKind = defineKind<Deployment>({
   ...names.Deployment,
