@@ -1,8 +1,11 @@
 /** Tests `gantry usage --terminations` with the real workload controllers. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Job, Node, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, Reservation, Task } from '../../api/kinds/resources.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
+import { ignoringChanges } from '../../controllers/ignoring-changes.ts';
+import { unitDraft } from '../../controllers/reservation/units.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -27,22 +30,38 @@ async function actAsAgent(): Promise<void> {
   for (let round = 0; round < 6; round++) {
     await line.cluster.clock.advance(1000);
     for (const { metadata, spec } of await plane.tasks())
-      if (metadata.deletionTimestamp) await remove(metadata);
+      if (metadata.deletionTimestamp) await stopCleanly(metadata);
       else if (!spec.nodeName) await start(metadata.name);
   }
 }
 
 async function start(name: string): Promise<void> {
   await plane.client.commit({ mode: 'Incremental', binds: [{ namespace, name, node: 'n1' }] });
-  await plane.report([name], 'Running');
+  const lastTransitionTime = timestamp(line.cluster.clock.now());
+  const conditions = [{ type: 'Ready', status: 'True', lastTransitionTime }];
+  await report({ phase: 'Running', conditions })({ metadata: { namespace, name } });
+}
+
+/** A program that handles SIGTERM usually exits with 0, which the agent reports as a success. */
+async function stopCleanly(metadata: Task['metadata']): Promise<void> {
+  await report({ phase: 'Succeeded' })({ metadata });
+  await ignoringChanges(() => remove(metadata));
 }
 
 const remove = (key: Task['metadata']) =>
   line.cluster.clientAs(controllers).delete(Task, key, { gracePeriodSeconds: 0 });
 const report =
   (status: object) =>
-  ({ metadata }: Task) =>
+  ({ metadata }: Pick<Task, 'metadata'>) =>
     plane.client.patch(Task, metadata, { type: 'merge', body: { status } }, { subresource: 'status' });
+const disrupt = (reason: string) =>
+  report({
+    phase: 'Failed',
+    reason,
+    conditions: [{ type: 'DisruptionTarget', status: 'True', reason: 'TerminationByAgent' }],
+  });
+const setCordon = (unschedulable: boolean) =>
+  plane.client.patch(Node, { name: 'n1' }, { type: 'merge', body: { spec: { unschedulable } } });
 const counts = async (): Promise<string> => (await line.gantry('usage --terminations -o csv')).out;
 
 it('tells a scale-down from an update', async () => {
@@ -63,14 +82,9 @@ it.each<[string, (task: Task) => Promise<unknown>]>([
   ['Completed', report({ phase: 'Succeeded' })],
   ['Failed', report({ phase: 'Failed', reason: 'Error' })],
   ['OutOfMemory', report({ phase: 'Failed', reason: 'OOMKilled' })],
-  [
-    'NodePressure',
-    report({
-      phase: 'Failed',
-      reason: 'Evicted',
-      conditions: [{ type: 'DisruptionTarget', status: 'True' }],
-    }),
-  ],
+  ['DeadlineExceeded', report({ phase: 'Failed', reason: 'DeadlineExceeded' })],
+  ['NodePressure', disrupt('Evicted')],
+  ['NodeShutdown', disrupt('NodeShutdown')],
   ['NodeLost', ({ metadata }) => remove(metadata)],
   ['Deleted', ({ metadata }) => plane.client.delete(Task, metadata)],
   [
@@ -86,12 +100,9 @@ it.each<[string, (task: Task) => Promise<unknown>]>([
   [
     'Drained',
     async (task) => {
-      await plane.client.patch(
-        Node,
-        { name: 'n1' },
-        { type: 'merge', body: { spec: { unschedulable: true } } },
-      );
+      await setCordon(true);
       await evictTask(plane.client, task, { reason: 'test' });
+      await setCordon(false);
     },
   ],
 ])('counts a task once as %s', async (cause, terminate) => {
@@ -103,6 +114,45 @@ it.each<[string, (task: Task) => Promise<unknown>]>([
   await terminate(task);
   await actAsAgent();
   expect(await counts()).toContain(`<none>,${cause},1\n`);
+});
+
+const fail = report({ phase: 'Failed', reason: 'Error' });
+const suspend = ({ spec }: Task) =>
+  plane.client.patch(
+    Job,
+    { namespace, name: spec.job! },
+    { type: 'merge', body: { spec: { suspend: true } } },
+  );
+
+it.each([
+  ['Suspended', 2, { parallelism: 2 }, suspend],
+  ['JobFinished', 1, { parallelism: 2, backoffLimit: 0 }, fail],
+  ['GroupRestarted', 1, { distributed: {} }, fail],
+])('counts the tasks that stop with their job as %s', async (cause, count, spec, interrupt) => {
+  const name = cause.toLowerCase();
+  await plane.client.create(Job, {
+    metadata: { namespace, name },
+    spec: { type: 'Batch', completions: 2, template: { spec: specOf('work') }, ...spec },
+  });
+  await actAsAgent();
+  await interrupt((await plane.tasks()).find((task) => task.spec.job === name)!);
+  await actAsAgent();
+  expect(await counts()).toContain(`${name},${cause},${count}\n`);
+});
+
+it('does not blame the node when a reservation releases its capacity', async () => {
+  const namespace = 'kube-system';
+  const reservation = await plane.client.create(Reservation, {
+    metadata: { namespace, name: 'spare' },
+    spec: { resources: { cpu: '100m' } },
+  });
+  const { metadata } = await line.cluster
+    .clientAs(controllers)
+    .create(Task, unitDraft(reservation, 0, false));
+  await plane.client.commit({ mode: 'Incremental', binds: [{ namespace, name: metadata.name, node: 'n1' }] });
+  await remove(metadata);
+  await actAsAgent();
+  expect((await line.gantry(`usage --terminations -n ${namespace}`)).out).toMatch(/<none> +Deleted +1/);
 });
 
 it('reports only on the namespace, and only to its users', async () => {

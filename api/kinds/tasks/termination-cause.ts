@@ -43,17 +43,19 @@ const causesByReason = new Map<string | undefined, TerminationCause>([
 /** Takes a bound task that has reached a terminal phase, or its last state before it was removed. */
 export function terminationCauseOf({
   metadata,
+  spec,
   status,
-}: Pick<Task, 'metadata' | 'status'>): TerminationCause {
-  if (status.phase === 'Succeeded') return 'Completed';
+}: Pick<Task, 'metadata' | 'spec' | 'status'>): TerminationCause {
   const disruption = conditionOf(status.conditions, disruptionCondition);
   const known = causesByReason.get(disruption?.reason) ?? causesByReason.get(status.reason);
+  // The phase says nothing about a deleted task, because a program that handles SIGTERM may exit with 0.
   if (metadata.deletionTimestamp !== undefined) {
     const given = asTerminationCause(metadata.annotations?.[terminationCauseAnnotation]);
     return given ?? known ?? (disruption ? 'Evicted' : 'Deleted');
   }
-  // A task is removed without a grace period when its node is gone.
-  if (status.phase !== 'Failed') return 'NodeLost';
+  if (status.phase === 'Succeeded') return 'Completed';
+  // A task is removed without a grace period if its node is gone, or if it only held a Reservation's capacity.
+  if (status.phase !== 'Failed') return spec.reservation === undefined ? 'NodeLost' : 'Deleted';
   // An eviction for exceeding the task's own limits is no disruption.
   if (known || !disruption) return known ?? 'Failed';
   return status.reason === 'Evicted' ? 'NodePressure' : 'NodeLost';

@@ -113,7 +113,7 @@ function ofTask(
     namespace,
     name,
     what: 'Ended',
-    cause: terminationCauseOf({ metadata: task.metadata, status }),
+    cause: terminationCauseOf({ ...task, status }),
     node: nodeName,
     message: [phase ?? 'deleted', ...(how === undefined ? removalReason(task) : [how])].join(': '),
     ...(uid === undefined ? {} : { uid }),
