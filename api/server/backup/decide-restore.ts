@@ -50,6 +50,7 @@ const nodes = kindId(names.Node);
 const namespaces = kindId(names.Namespace);
 const claims = kindId(names.PersistentVolumeClaim);
 const backups = kindId(names.VolumeBackup);
+const maintenances = kindId(names.NodeMaintenance);
 const volumeRestores = kindId(names.VolumeRestore);
 /**
  * Kinds that describe existing infrastructure or data rather than desired state. When a backup is restored to
@@ -63,6 +64,8 @@ const infrastructureKinds = new Set([
   kindId(names.VolumeSnapshotContent),
   backups,
   kindId(names.ServiceCIDR),
+  // An earlier spec.round would start a round, and so update and reboot all nodes.
+  maintenances,
 ]);
 
 export function decideRestore(saved: RegistryState, now: RegistryState, end: MarkForDeletion): Step[] {
@@ -191,6 +194,8 @@ class SameClusterRestore {
     if (item.object.metadata.deletionTimestamp !== undefined || item.kindId === nodes) return false;
     // An unfinished VolumeRestore would run again, and overwrite the present data of its claim.
     if (item.kindId === volumeRestores) return false;
+    // A NodeMaintenance would repeat the updates that it made after the backup.
+    if (item.kindId === maintenances) return false;
     if (maker === undefined) return true;
     if (item.kindId === tasks && !isFinished(item)) return false;
     const owner = this.#now.withUid(maker) ? undefined : this.#saved.withUid(maker);

@@ -125,6 +125,19 @@ it('a restore keeps newer claims, because they hold data', async () => {
   expect((await server.get('/api/v1/namespaces/shop/configmaps/late')).status).toBe(404);
 });
 
+it('a restore does not make a maintenance update nodes again', async () => {
+  const server = await start();
+  const path = '/apis/gantry.dev/v1/nodemaintenances';
+  for (const name of ['kept', 'deleted'])
+    await server.post(path, { metadata: { name }, spec: { update: { command: ['true'] } } });
+  const backup = await backupOf(server);
+  await server.mergePatch(`${path}/kept`, { spec: { round: 2 } });
+  await server.delete(`${path}/deleted`);
+  await server.mergePatch(`${path}/deleted`, { metadata: { finalizers: null } });
+  expect((await server.post('/restore', backup)).body.changes).toEqual([]);
+  expect((await server.get(path)).body.items).toMatchObject([{ spec: { round: 2 } }]);
+});
+
 const claimSpec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
 
 it('a restore detaches a claim from a job that it deletes, so that the garbage collector keeps the claim', async () => {
