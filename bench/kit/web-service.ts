@@ -10,14 +10,14 @@ export const gatewayAddress = '198.51.100.200';
 const serve = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string ok\\n' > /tmp/cfg
 exec haproxy -db -f /tmp/cfg`;
 const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1 };
-const template = {
+const template = (taskSpec: object) => ({
   metadata: { labels: { app: 'web' } },
   spec: {
     hostNetwork: false,
-    terminationGracePeriodSeconds: 10,
     containers: [{ name: 'main', command: ['sh', '-c', serve], readinessProbe }],
+    ...taskSpec,
   },
-};
+});
 const object = (apiVersion: string, kind: string, spec: object) => ({
   apiVersion,
   kind,
@@ -25,8 +25,15 @@ const object = (apiVersion: string, kind: string, spec: object) => ({
   spec,
 });
 const gatewayApi = 'gateway.networking.k8s.io/v1';
-export const webObjects = [
-  object('gantry.dev/v1', 'Job', { type: 'Service', replicas: 4, update: { maxSurge: 1 }, template }),
+
+/** `taskSpec` adds fields to the spec of the backend's tasks. */
+export const webObjects = (taskSpec: object = {}): { kind: string }[] => [
+  object('gantry.dev/v1', 'Job', {
+    type: 'Service',
+    replicas: 4,
+    update: { maxSurge: 1 },
+    template: template(taskSpec),
+  }),
   object('v1', 'Service', { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] }),
   object('networking.k8s.io/v1', 'Ingress', {
     defaultBackend: { service: { name: 'web', port: { number: 80 } } },

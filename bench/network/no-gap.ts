@@ -77,7 +77,7 @@ async function startCluster({ n1, n2, n3 }: Machines): Promise<void> {
   for (const machine of [n2, n3])
     await machine.run('join', n1.address, '--token', token, '--node-name', machine.name);
   await n1.gantry('cordon', 'n1');
-  await n1.apply({ apiVersion: 'v1', kind: 'List', items: webObjects });
+  await n1.apply({ apiVersion: 'v1', kind: 'List', items: webObjects() });
 }
 
 async function list<T>({ n1 }: Machines, ...words: string[]): Promise<T[]> {

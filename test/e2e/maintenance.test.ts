@@ -123,7 +123,7 @@ describe('four machines', { timeout: slowMs, ...needs(onRequest('GANTRY_MAINTENA
     await machines.fleet1.apply({
       apiVersion: 'v1',
       kind: 'List',
-      items: webObjects.filter(({ kind }) => kind !== 'Ingress'),
+      items: webObjects({ terminationGracePeriodSeconds: 10 }).filter(({ kind }) => kind !== 'Ingress'),
     });
     await eventually('the Gateway responds', async () => (await machines.outsider.ask(url)) === 'ok');
     const endLoad = await startLoad(machines.outsider, url);
