@@ -11,13 +11,22 @@ export function isCordonedBy({ metadata, spec }: Node, owner: KubeObject): boole
   return spec.unschedulable === true && metadata.annotations?.[cordonedByAnnotation] === nameOf(owner);
 }
 
-export const cordon = (node: Node, owner: KubeObject): Write => cordonWrite(node, nameOf(owner));
-export const uncordon = (node: Node): Write => cordonWrite(node, null);
+export const cordon = (node: Node, owner: KubeObject): Write => cordonWrite(node, nameOf(owner), true);
+export const uncordon = (node: Node): Write => cordonWrite(node, null, false);
 
-function cordonWrite({ metadata: { name, resourceVersion } }: Node, owner: string | null): Write {
+/** Turns the owner's cordon into an operator's, so that `gantry why` says how to lift it. */
+export function disownCordon(node: Node, owner: KubeObject): Write[] {
+  return isCordonedBy(node, owner) ? [cordonWrite(node, null, true)] : [];
+}
+
+function cordonWrite(
+  { metadata: { name, resourceVersion } }: Node,
+  owner: string | null,
+  isCordoned: boolean,
+): Write {
   const body = {
     metadata: { resourceVersion, annotations: { [cordonedByAnnotation]: owner } },
-    spec: { unschedulable: owner === null ? null : true },
+    spec: { unschedulable: isCordoned || null },
   };
   return { verb: 'patch', resource: Node, key: { name }, patch: { type: 'merge', body } };
 }

@@ -15,7 +15,7 @@ import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { deletionOf } from '../writes.ts';
-import { cordon, isCordonedBy, uncordon } from './cordons.ts';
+import { cordon, disownCordon, isCordonedBy, uncordon } from './cordons.ts';
 import { type CommandStep, rebootNotRequired, stepLabel, stepTask } from './host-tasks.ts';
 
 export interface NodeState {
@@ -67,7 +67,7 @@ export function advanceNode(entry: ActiveNode, input: StepInput): StepResult {
 export function retryNode(entry: ActiveNode, input: StepInput): StepResult {
   // The scheduler evaluates a drain anew, because the node's tasks or spec.drain may have changed.
   if (!hasStartedUpdate(entry)) return { next: 'released', writes: uncordonWrites(entry, input) };
-  if (!isSelected(input)) return { next: 'released' };
+  if (!isSelected(input)) return { next: 'released', writes: disownCordon(input.node, input.maintenance) };
   const phase = taskOf(entry, input)?.status.phase ?? 'Failed';
   const repeats =
     entry.step === 'Rebooting' ? isTerminal(phase) && !hasRebooted(entry, input) : phase === 'Failed';

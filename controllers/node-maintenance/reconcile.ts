@@ -22,7 +22,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { found } from '../found.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
 import { statusWrite } from '../writes.ts';
-import { withoutCordonFinalizer } from './cordons.ts';
+import { disownCordon, withoutCordonFinalizer } from './cordons.ts';
 import { decideRound, type RoundDecision } from './decide.ts';
 import { evictNextBand } from './evictions.ts';
 import type { NodeState } from './node-steps.ts';
@@ -51,8 +51,7 @@ async function reconcileMaintenance(
   const { client, clock } = context;
   const { metadata, spec, status } = maintenance;
   const isIdle = (status.active ?? []).every(({ failure }) => failure);
-  if (metadata.deletionTimestamp && isIdle)
-    return ignoringChanges(() => client.update(NodeMaintenance, withoutCordonFinalizer(maintenance)));
+  if (metadata.deletionTimestamp && isIdle) return finalize(maintenance, context);
   if (status.phase === 'Complete' && status.round === spec.round) {
     // A complete round ignores nodes that join later.
     const observed = withSummary(maintenance, new Set(), clock.now());
@@ -63,6 +62,16 @@ async function reconcileMaintenance(
   if (!isIdle || decision.status.phase === 'Running') return { requeueAfterMs: recheckMs };
   const nowMs = clock.now();
   return { requeueAfterMs: Math.min(nextOpenMs(spec, nowMs) - nowMs || idleRecheckMs, idleRecheckMs) };
+}
+
+/** Lets the deletion finish. The failed nodes stay cordoned. */
+async function finalize(maintenance: NodeMaintenance, { client }: ReconcileContext): Promise<undefined> {
+  for (const { name } of maintenance.status.active ?? []) {
+    const node = await found(() => client.get(Node, { name }));
+    const writes = node ? disownCordon(node, maintenance) : [];
+    if (writes.length > 0) await client.transact(writes);
+  }
+  return ignoringChanges(() => client.update(NodeMaintenance, withoutCordonFinalizer(maintenance)));
 }
 
 /** The caches show which nodes change. Those changes are then decided again on current data. */

@@ -2,6 +2,8 @@
  * Executes the steps decided for a node pool's machines. Every step is idempotent and can safely be
  * interrupted.
  */
+
+import { leavingAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node, type NodePool, PersistentVolume, Task, VolumeMove } from '../../api/kinds/resources.ts';
 import { scaleDownMoveName } from '../../api/kinds/storage/move-rules.ts';
@@ -11,7 +13,7 @@ import type { ReconcileContext } from '../../client/controller.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { ProviderCalls } from './provider/calls.ts';
-import { joinedAsAnnotation, leavingAnnotation, type Step } from './steps.ts';
+import { joinedAsAnnotation, type Step } from './steps.ts';
 
 export interface PoolActContext {
   context: Pick<ReconcileContext, 'client'>;

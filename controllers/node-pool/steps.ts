@@ -1,6 +1,7 @@
 /**
  * Derives the steps to execute for a pool's machines from their phases in the pool's status. Pure functions.
  */
+import { leavingAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
 import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { usersOf } from '../../api/kinds/storage/move-rules.ts';
 import { isReadyNode } from './machine-step.ts';
@@ -24,11 +25,6 @@ export type Step =
  * that it applies them only once. The value is the ID of the Node's machine in the pool's `status.machines`.
  */
 export const joinedAsAnnotation = 'gantry.dev/joined-as';
-/**
- * The node pool controller sets this annotation when it cordons a node in order to remove it. The annotation
- * distinguishes such a node from one that a user cordoned.
- */
-export const leavingAnnotation = 'gantry.dev/leaves-pool';
 
 export function decideSteps(matches: readonly Match[], view: PoolView): Step[] {
   return matches.flatMap((match) => stepsFor(match, view));

@@ -61,6 +61,7 @@ export async function planMaintenance(
   const isComplete = isCurrent && status.phase === 'Complete';
   if (isComplete)
     onWarning(`round ${spec.round} is complete; this plan applies once you increase spec.round`);
+  if (spec.suspend) onWarning('spec.suspend is true; this plan applies once you set it to false');
   if (status.phase === 'Failed')
     onWarning('a node has failed; this plan applies once you increase spec.retry');
   if (status.active?.length)

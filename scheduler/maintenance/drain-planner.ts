@@ -8,6 +8,8 @@ import { needsForce } from '../../api/kinds/disruptions/drain-rules.ts';
 import { withNodeExclusion } from '../../api/kinds/disruptions/node-exclusion.ts';
 import { whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { WaitingNode } from '../../api/kinds/maintenance/node-maintenance.ts';
+import { defaultScheduler } from '../../api/kinds/names.ts';
+import { leavingAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
 import type { Job, Node, NodeMaintenance, Task } from '../../api/kinds/resources.ts';
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
@@ -74,6 +76,7 @@ export class DrainPlanner {
     this.#moves = groupBy(moves, ({ task }) => task.spec.nodeName);
     this.#unscheduled = tasks
       .filter(({ spec, status }) => !spec.nodeName && status.phase === 'Pending' && !status.pending)
+      .filter(({ spec }) => spec.schedulerName === defaultScheduler && !spec.schedulingGates?.length)
       .map((task) => ({ task, surges: false, budgets: [] }));
   }
 
@@ -128,7 +131,10 @@ export class DrainPlanner {
   /** Returns an obstacle that shows without a simulation. */
   #obstacle(name: string, { drain, inProgress }: DrainRequest): string | undefined {
     if (inProgress.has(name)) return `nodemaintenance/${inProgress.get(name)} has not finished with it`;
-    if (!isConditionTrue(this.#nodes.get(name)?.status.conditions, 'Ready'))
+    const node = this.#nodes.get(name);
+    // A maintenance would cancel the removal, and the pool would then uncordon the node during its update.
+    if (node?.metadata.annotations?.[leavingAnnotation] !== undefined) return 'its node pool is removing it';
+    if (!isConditionTrue(node?.status.conditions, 'Ready'))
       return 'it is not ready; repair it, or exclude it with spec.nodeSelector';
     const moves = this.#movesFrom(name);
     const bare = !drain.force && moves.find(({ task }) => needsForce(task));

@@ -194,6 +194,11 @@ export const nodeMaintenanceKind = defineKind<NodeMaintenance>({
   strategy: {
     nameError: (name) => dnsLabelError(name),
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, cordonFinalizer),
+    beginDeletion: ({ metadata }) => {
+      // A foreground deletion would kill the running commands. The cordon finalizer waits for them instead.
+      if (metadata.finalizers?.includes(cordonFinalizer))
+        metadata.finalizers = metadata.finalizers.filter((name) => name !== 'foregroundDeletion');
+    },
     validate: (object, old) => [...specCauses(object), ...windowCauses(object), ...roundCauses(object, old)],
     warnings: ({ spec: { reboot } }) =>
       reboot.command && reboot.policy === 'Never'

@@ -4,6 +4,12 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 /** An annotation on a Node, such as `nodemaintenance/patch`. `gantry cordon` and `gantry uncordon` remove it. */
 export const cordonedByAnnotation = 'gantry.dev/cordoned-by';
 
+/**
+ * The node pool controller sets this annotation when it cordons a node in order to remove it. The annotation
+ * distinguishes such a node from one that a user cordoned.
+ */
+export const leavingAnnotation = 'gantry.dev/leaves-pool';
+
 /** Delays the deletion of an object until it has released the nodes that it cordoned. */
 export const cordonFinalizer = 'gantry.dev/cordons';
 

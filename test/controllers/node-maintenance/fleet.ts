@@ -69,7 +69,7 @@ export class Fleet {
     );
   }
 
-  async restartControllers(wrap = (client: Client): Client => client): Promise<void> {
+  async restartControllers(wrap = (client: Client): Client => client, others: string[] = []): Promise<void> {
     await this.#stopControllers();
     const { clock, random, clientAs } = this.#cluster;
     const abort = new AbortController();
@@ -80,7 +80,7 @@ export class Fleet {
       signal: abort.signal,
       clock,
       random,
-      isChosen: (name) => controllers.includes(name),
+      isChosen: (name) => [...controllers, ...others].includes(name),
     });
     this.#stopControllers = () => {
       abort.abort();

@@ -1,6 +1,8 @@
 /** Tests node maintenance and health checks against the real API server and scheduler, on a virtual clock. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { controlPlanePath, serverPath, storeRecord } from '../../../api/kinds/control-plane/control-plane.ts';
+import { leavingAnnotation } from '../../../api/kinds/nodes/cordon-owner.ts';
+import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import {
   ClusterRole,
   ClusterRoleBinding,
@@ -8,6 +10,7 @@ import {
   Node,
   NodeHealthCheck,
   NodeMaintenance,
+  NodePool,
   RoleBinding,
   Task,
 } from '../../../api/kinds/resources.ts';
@@ -166,12 +169,65 @@ describe('a maintenance', () => {
     expect([fleet.commands, await fleet.cordoned()]).toEqual([updates, ['n1', 'n2']]);
   });
 
-  test('finishes the node in progress before it is deleted', async () => {
-    await fleet.maintain({ reboot });
-    await fleet.until(() => fleet.commands.length > 0);
-    await fleet.client.delete(NodeMaintenance, key);
-    await fleet.until(async () => (await fleet.client.list(NodeMaintenance)).items.length === 0);
-    expect([fleet.commands, await fleet.cordoned()]).toEqual([['update n1', 'reboot n1'], []]);
+  test.each(['Background', 'Foreground'] as const)(
+    'finishes its node before a %s deletion',
+    async (propagationPolicy) => {
+      await fleet.restartControllers(undefined, ['garbage-collector']);
+      await fleet.maintain({ reboot });
+      await fleet.until(() => fleet.commands.length > 0);
+      await fleet.client.delete(NodeMaintenance, key, { propagationPolicy });
+      await fleet.until(async () => (await fleet.client.list(NodeMaintenance)).items.length === 0);
+      expect([fleet.commands, await fleet.cordoned()]).toEqual([['update n1', 'reboot n1'], []]);
+    },
+  );
+
+  test.each([
+    ['is deleted', () => fleet.client.delete(NodeMaintenance, key)],
+    ['skips it', () => change({ nodeSelector: { matchLabels: on('n2') }, retry: 1 })],
+  ])("leaves a failed node's cordon to the operator if it %s", async (_, abandon) => {
+    fleet.outcomes.set('update n1', { exitCode: 3, message: 'disk full' });
+    await fleet.maintain();
+    await reach('UpdateFailed');
+    await abandon();
+    await pass(2000);
+    expect((await line.gantry('why node/n1')).out).toContain('gantry uncordon n1');
+  });
+
+  test('keeps its node from being removed by a node pool, and skips a node that is being removed', async () => {
+    for (const name of ['p1', 'p2']) await fleet.addNode(name, { [poolLabel]: 'spare' });
+    const body = {
+      metadata: { annotations: { [leavingAnnotation]: 'spare' } },
+      spec: { unschedulable: true },
+    };
+    await fleet.client.patch(Node, { name: 'p2' }, { type: 'merge', body });
+    fleet.commandMs = () => 60_000;
+    await fleet.maintain({ concurrency: 2, nodeSelector: { matchLabels: { [poolLabel]: 'spare' } } });
+    const template = { cpu: '4', memory: '8Gi' };
+    const { metadata } = await fleet.client.create(NodePool, {
+      metadata: { name: 'spare' },
+      spec: { max: 2, idleAfter: '20s', template, provision: { command }, release: { command } },
+    });
+    const leaving = async () => (await fleet.client.get(NodePool, metadata)).status.leaving;
+    await pass(55_000);
+    expect([fleet.commands, await leaving()]).toEqual([['update p1'], ['p2']]);
+    expect((await reach('Blocked')).message).toContain('node p2 cannot start: its node pool is removing it');
+    await fleet.until(async () => (await leaving())?.includes('p1'));
+  });
+
+  test('does not wait for tasks that the scheduler will not place', async () => {
+    const base = { nodeSelector: on('n1'), containers: [{ name: 'main', image: 'app' }] };
+    const specs = {
+      foreign: { schedulerName: 'other' },
+      gated: { schedulingGates: [{ name: 'example.com/hold' }] },
+    };
+    for (const [name, spec] of Object.entries(specs))
+      await fleet.client.create(Task, {
+        metadata: { namespace: 'default', name },
+        spec: { ...base, ...spec },
+      });
+    await fleet.maintain();
+    await reach('Complete');
+    expect(fleet.commands).toEqual(updates);
   });
 
   test('shares spare capacity and nodes with another maintenance', async () => {
@@ -254,14 +310,20 @@ describe('a maintenance', () => {
   });
 
   test('is planned across windows without being created', async () => {
-    const spec = { update: { command }, concurrency: 2, window: { schedule: '0 2 * * *', duration: '1h' } };
+    const spec = {
+      suspend: true,
+      update: { command },
+      concurrency: 2,
+      window: { schedule: '0 2 * * *', duration: '1h' },
+    };
     const stdin = JSON.stringify({
       apiVersion: 'gantry.dev/v1',
       kind: 'NodeMaintenance',
       metadata: key,
       spec,
     });
-    const { out } = await line.gantry('plan maintenance -f - --node-time 1h', { stdin });
+    const { out, err } = await line.gantry('plan maintenance -f - --node-time 1h', { stdin });
+    expect(err).toContain('spec.suspend is true');
     expect(out).toMatch(/1 +2030-01-01T02:00:00Z +n1,n2\n2 +2030-01-02T02:00:00Z +n3\n.*take 25h/);
     expect((await fleet.client.list(NodeMaintenance)).items).toEqual([]);
   });

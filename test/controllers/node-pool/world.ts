@@ -2,11 +2,13 @@
  * Simulates a node pool, its provider and its nodes in memory, to test the controller's pure decision logic.
  * The controller can crash after the status write or after any step.
  */
+
+import { leavingAnnotation } from '../../../api/kinds/nodes/cordon-owner.ts';
 import type { Machine, Node, NodePool, PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { decidePool } from '../../../controllers/node-pool/decide.ts';
 import type { ProviderResult } from '../../../controllers/node-pool/machine-step.ts';
-import { leavingAnnotation, type Step } from '../../../controllers/node-pool/steps.ts';
+import type { Step } from '../../../controllers/node-pool/steps.ts';
 
 export const call = { command: ['machines'], timeout: '2m' };
 
