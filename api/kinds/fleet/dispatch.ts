@@ -3,7 +3,7 @@ import { isJsonObject, type JsonObject, sameJson } from '../../../lib/json.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
-import { closedObject, count, list, oneOf, optional, text, time } from '../shapes.ts';
+import { closedObject, count, flag, list, oneOf, optional, text, time } from '../shapes.ts';
 import { annotatedPlacement, forwardedFields, placementAnnotation } from './dispatch-names.ts';
 import { type Placement, placementCauses } from './placement.ts';
 
@@ -18,6 +18,11 @@ export const dispatchShape = closedObject(
     ),
     uid: optional(
       text('The UID of the only copy that may start. Once it is set, the job never moves to another member.'),
+    ),
+    restored: optional(
+      flag(
+        'True after a restore from a backup, until the hub has checked whether a member already started the job.',
+      ),
     ),
     refusals: optional(
       list(

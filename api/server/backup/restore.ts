@@ -31,6 +31,7 @@ import { decideRestore, type MarkForDeletion, type Step } from './decide-restore
 import { keepRevocations } from './keep-revocations.ts';
 import { clusterKey, isTransient, RegistryState } from './registry-state.ts';
 import { isVersion, putVersions } from './restore-versions.ts';
+import { markIfUndispatched } from './undispatched-jobs.ts';
 
 /** The limits of one restore transaction. By default, etcd allows 128 operations and 1.5 MiB. */
 const stepsAtOnce = 100;
@@ -75,7 +76,9 @@ export async function planRestore(parts: RestoreBackend, { entries }: Backup): P
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
   const now = new RegistryState(current);
-  const saved = entries.filter((entry) => !isVersion(entry)).map((entry) => ({ ...entry, modRevision: 0 }));
+  const saved = entries
+    .filter((entry) => !isVersion(entry))
+    .map((entry) => markIfUndispatched({ ...entry, modRevision: 0 }));
   return decideRestore(new RegistryState(keepRevocations(saved, now)), now, deletionMarker(parts));
 }
 

@@ -2,7 +2,7 @@
  * Deletes the suspended copies that an interrupted dispatch left in a member cluster. It never deletes a copy that
  * was started, so members keep their work even if the hub loses its data.
  */
-import { BatchJob, Job, type Resource } from '../../../api/kinds/resources.ts';
+import { Job } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -15,11 +15,10 @@ import { found } from '../../found.ts';
 import { deleteJob } from '../../job/act.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
-import { type Copy, isAbandoned, preparedFor } from './copy.ts';
+import { type Copy, copyResources, isAbandoned, preparedFor } from './copy.ts';
 
 /** Most copies have started after this long, and then cost no request. */
 const checkAfterMs = 5_000;
-const copyResources: readonly Resource<Copy>[] = [Job, BatchJob];
 
 export function abandonedCopyController(pool: MemberPool): ControllerDefinition {
   const keysOf = (copy: Copy, _caches: Caches, { name }: Member): string[] =>

@@ -6,9 +6,11 @@ import type { Draft, Patch } from '../../../client/client.ts';
 import { type JsonObject, omitFields } from '../../../lib/json.ts';
 
 export type Copy = Job | BatchJob;
+export const copyResources: readonly Resource<Copy>[] = [Job, BatchJob];
 
 /** The annotation on a copy that has never been started. It holds `attemptId`, and is emptied at the start. */
 const preparedAnnotation = 'gantry.dev/prepared-for';
+const hubJobAnnotation = 'gantry.dev/hub-job-uid';
 
 /** A member must not delete a finished copy before the hub has read the result, so the TTL stays at the hub too. */
 const hubFields = ['placement', 'ttlSecondsAfterFinished', 'notify'];
@@ -37,6 +39,10 @@ export function attemptId({ metadata, status }: Job): string {
 
 export function preparedFor({ metadata }: Copy): string | undefined {
   return metadata.annotations?.[preparedAnnotation] || undefined;
+}
+
+export function isStartedCopyOf(copy: Copy, { metadata: { uid } }: Job): boolean {
+  return copy.metadata.annotations?.[hubJobAnnotation] === uid && !preparedFor(copy) && !controllerOf(copy);
 }
 
 /** Returns whether the hub can never start this copy. Once true for the current job, it stays true. */
@@ -89,7 +95,11 @@ export function draftCopy(
       namespace: job.metadata.namespace,
       name: job.metadata.name,
       labels: { ...ofUser(omitFields(labels, generatedLabels)), ...hubLabels },
-      annotations: { ...ofUser(annotations), [preparedAnnotation]: attemptId(job) },
+      annotations: {
+        ...ofUser(annotations),
+        [hubJobAnnotation]: job.metadata.uid,
+        [preparedAnnotation]: attemptId(job),
+      },
     },
     spec: { ...omitFields(spec, new Set(hubFields)), ...forwardedValues(job), suspend: true },
   } as Draft<Copy>;

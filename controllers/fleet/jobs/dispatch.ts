@@ -30,6 +30,7 @@ import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Copy, copyPatch, copyResource } from './copy.ts';
 import { laneWorkers, MemberLanes } from './lanes.ts';
 import { prepareCopy } from './prepare.ts';
+import { restoredStatus } from './restored.ts';
 import {
   committedStatus,
   type Explanation,
@@ -41,6 +42,8 @@ import {
 } from './status.ts';
 
 const clusterIndex = 'dispatch-cluster';
+/** The index key of restored jobs, which may be in any member. */
+const anyCluster = '*';
 
 type Context = ReconcileContext & { pool: MemberPool; lanes: MemberLanes };
 
@@ -67,11 +70,12 @@ export function jobDispatchController(pool: MemberPool): ControllerDefinition {
 }
 
 function clusterOf({ status: { dispatch } }: Job): string[] {
+  if (dispatch?.restored) return [anyCluster];
   return dispatch?.cluster === undefined ? [] : [dispatch.cluster];
 }
 
 function jobsIn(cluster: string, { cache }: Caches): string[] {
-  return cache(Job).by(clusterIndex, cluster).map(keyOf);
+  return [cluster, anyCluster].flatMap((key) => cache(Job).by(clusterIndex, key).map(keyOf));
 }
 
 function affectsJobs(change: Change<MemberCluster>): boolean {
@@ -82,7 +86,9 @@ function affectsJobs(change: Change<MemberCluster>): boolean {
 
 async function syncJob(job: Job, context: Context): Promise<void> {
   const { cache, clock, key, lanes, pool } = context;
-  const { cluster: name, clusterId, uid } = job.status.dispatch ?? {};
+  const { cluster: name, clusterId, uid, restored } = job.status.dispatch ?? {};
+  if (restored)
+    return writeStatus(job, restoredStatus(job, cache(MemberCluster).list(), pool, clock.now()), context);
   const isDeleted = job.metadata.deletionTimestamp !== undefined;
   if (isDeleted && !uid) return setFinalizer(job, false, context);
   if (!isDeleted && !job.metadata.finalizers?.includes(dispatchFinalizer))

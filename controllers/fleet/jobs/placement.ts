@@ -33,6 +33,7 @@ const reservationMs = 30_000;
 function stageOf(job: Job): string[] {
   const { metadata, spec, status } = job;
   if (!spec.placement || spec.suspend || metadata.deletionTimestamp || isFinished(job)) return [];
+  if (status.dispatch?.restored) return [];
   return status.dispatch?.cluster === undefined
     ? ['waiting']
     : status.phase === 'Running'

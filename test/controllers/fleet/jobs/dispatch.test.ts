@@ -155,6 +155,27 @@ test('a job that is deleted in its member fails, and does not run again', async 
   expect(fleet.runsOf('a')).toEqual(['cheap']);
 });
 
+test('a restored hub adopts the jobs that started after the backup, and dispatches only the others', async () => {
+  fleet.killHub();
+  await fleet.submit('started', { ...wholeNode(100), runPolicy: 'AtMostOnce' });
+  await fleet.submit('waiting', { ...wholeNode(1), placement: { clusters: ['cheap'] } });
+  const backup = await fleet.backUpHub();
+  fleet.restartHub();
+  await fleet.reaches('started', 'Running');
+  fleet.partitioned.add('cheap');
+  await fleet.restoreHub(backup);
+  await fleet.hub.clock.advance(20_000);
+  expect(fleet.runsOf('started')).toEqual(['cheap']);
+  expect((await fleet.job('started'))?.status.problem?.message).toContain(
+    'may already run in member cluster cheap',
+  );
+  fleet.partitioned.clear();
+  for (const name of ['started', 'waiting']) {
+    await fleet.reaches(name, 'Complete');
+    expect(fleet.runsOf(name)).toEqual(['cheap']);
+  }
+});
+
 test('a member that hangs does not delay the jobs of another', async () => {
   let hanging = 0;
   fleet.intercept = (target) => (target === 'cheap' ? () => new Promise(() => hanging++) : undefined);

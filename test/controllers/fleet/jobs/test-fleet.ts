@@ -6,12 +6,18 @@ import 'yaml';
 import { notReadyReason } from '../../../../api/kinds/fleet/member-state.ts';
 import { BatchJob, Job, MemberCluster, ServiceAccount, Task } from '../../../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
+import { KeyRing } from '../../../../api/server/encryption/key-ring.ts';
 import { serviceAccountUser } from '../../../../api/server/user.ts';
 import type { Client, Draft } from '../../../../client/client.ts';
 import { type Interception, interceptClient } from '../../../../client/client-interceptor.ts';
 import { type ControllerDefinition, controller } from '../../../../client/controller.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
-import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
+import {
+  adminUser,
+  onClock,
+  type TestCluster,
+  testCluster,
+} from '../../../../cluster/testing/test-cluster.ts';
 import { batchJobController } from '../../../../controllers/batch-job/reconcile.ts';
 import { abandonedCopyController } from '../../../../controllers/fleet/jobs/abandoned-copies.ts';
 import { jobDispatchController } from '../../../../controllers/fleet/jobs/dispatch.ts';
@@ -21,7 +27,9 @@ import { memberClusterController } from '../../../../controllers/fleet/members/r
 import { CollectedKinds } from '../../../../controllers/garbage-collector/collected-kinds.ts';
 import { garbageCollectors } from '../../../../controllers/garbage-collector/garbage-collector.ts';
 import { jobController } from '../../../../controllers/job/reconcile.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
+import { readAll } from '../../../../lib/read-all.ts';
 import { createSimulatedNodes, simulatedTasks } from '../../../../nodeagent/simulated/simulated-nodes.ts';
 import { type AddMemberRequest, addMember } from '../../../../operations/fleet/membership.ts';
 
@@ -38,7 +46,7 @@ export function template({ cpu = '1', seconds = 1, ...more }: Record<string, unk
 }
 
 export class TestFleet {
-  readonly hub: TestCluster;
+  hub: TestCluster;
   readonly members = new Map<string, TestCluster>();
   /** The members that the hub cannot reach. */
   readonly partitioned = new Set<string>();
@@ -47,14 +55,18 @@ export class TestFleet {
   readonly #runs = new Map<string, { job: string | undefined; cluster: string }>();
   readonly #hubClients = new Map<string, Client>();
   readonly #stops: (() => Promise<unknown>)[] = [];
+  readonly #secretKeys: KeyRing;
   #stopHub = async (): Promise<void> => {};
 
-  private constructor(hub: TestCluster) {
+  private constructor(hub: TestCluster, secretKeys: KeyRing) {
+    this.#secretKeys = secretKeys;
     this.hub = hub;
   }
 
   static async start(members: Record<string, AddMemberRequest['settings']>): Promise<TestFleet> {
-    const fleet = new TestFleet(await testCluster());
+    const clock = new VirtualClock();
+    const secretKeys = new KeyRing({ clock });
+    const fleet = new TestFleet(await testCluster({ clock, secretKeys }), secretKeys);
     for (const [name, settings] of Object.entries(members)) await fleet.#addMember(name, settings);
     fleet.restartHub();
     await fleet.until(async () => !(await fleet.hub.client.list(MemberCluster)).items.some(notReadyReason));
@@ -76,6 +88,21 @@ export class TestFleet {
       ofFleet.map((create) => create(pool)),
     );
     this.#stopHub = () => runtime.stop({ graceMs: 0 }).then(() => pool.stop());
+  }
+
+  backUpHub(): Promise<Buffer> {
+    return readAll(this.hub.client.stream('/backup'));
+  }
+
+  /** Replaces the hub with a new cluster that is restored from a backup. */
+  async restoreHub(body: Buffer): Promise<void> {
+    this.killHub();
+    const lost = this.hub;
+    this.#stops.push(() => lost.stop());
+    this.hub = await testCluster({ clock: lost.clock, seed: 100, secretKeys: this.#secretKeys });
+    const request = { method: 'POST', url: '/restore', headers: {}, body, user: adminUser };
+    await onClock(lost.clock, this.hub.server.handle({ ...request, signal: new AbortController().signal }));
+    this.restartHub();
   }
 
   killHub(): void {
