@@ -16,6 +16,8 @@ export type Choice =
   | { cluster: string; clusterId: string | undefined; apiVersion: 'gantry.dev/v1' | 'batch/v1' }
   | Explanation;
 
+/** How long after its creation smaller jobs may overtake a job. */
+const starvationMs = 10 * 60_000;
 const maxExplainedMembers = 12;
 const knownClasses = new WeakMap<Job, string>();
 
@@ -27,11 +29,44 @@ export function* decidePlacements(
 ): Generator<[Job, Choice]> {
   // Capacity only shrinks during a pass, so a job waits if an equivalent one does.
   const waits = new Map<string, Explanation>();
+  const starvingClasses = new Set<string>();
   for (const job of jobs) {
     const choice = waits.get(classOf(job)) ?? choose(job, candidates, nowMs);
     if ('reason' in choice) waits.set(classOf(job), choice);
+    if ('reason' in choice && !starvingClasses.has(classOf(job)) && isStarving(job, nowMs)) {
+      starvingClasses.add(classOf(job));
+      holdCapacity(job, candidates, nowMs);
+    }
     yield [job, choice];
   }
+}
+
+function isStarving({ metadata }: Job, nowMs: number): boolean {
+  return nowMs - Date.parse(metadata.creationTimestamp ?? '') >= starvationMs;
+}
+
+/** Keeps later jobs off the nodes that are closest to fitting the job. These only get emptier, so no state is needed. */
+function holdCapacity(job: Job, candidates: readonly Candidate[], nowMs: number): void {
+  const needs = needsOf(job.spec.template.spec);
+  const [best] = eligible(job, candidates, nowMs)
+    .flatMap(({ free }) => {
+      const hold = free.planHold(needs, minTasks(job));
+      return hold ? [{ free, hold }] : [];
+    })
+    .sort((left, right) => right.hold.progress - left.hold.progress);
+  best?.free.hold(needs, best.hold);
+}
+
+function eligible(
+  job: Job,
+  candidates: readonly Candidate[],
+  nowMs: number,
+): (Candidate & { free: FreeCapacity })[] {
+  return candidates.flatMap(({ cluster, free }) =>
+    free && servesNamespace(cluster, job.metadata.namespace) && !obstacle(job, cluster, nowMs)
+      ? [{ cluster, free }]
+      : [],
+  );
 }
 
 function classOf(job: Job): string {
@@ -69,18 +104,15 @@ function minTasks({ spec }: Job): number {
 function choose(job: Job, candidates: readonly Candidate[], nowMs: number): Choice {
   const needs = needsOf(job.spec.template.spec);
   const wanted = Math.max(minTasks(job), concurrencyIgnoringQueue(job));
-  const allowed = candidates.filter(({ cluster }) => servesNamespace(cluster, job.metadata.namespace));
-  const [best] = allowed
-    .flatMap(({ cluster, free }) =>
-      free && !obstacle(job, cluster, nowMs) ? [{ cluster, free, tasks: free.count(needs, wanted) }] : [],
-    )
+  const [best] = eligible(job, candidates, nowMs)
+    .map(({ cluster, free }) => ({ cluster, free, tasks: free.count(needs, wanted) }))
     .sort(
       (left, right) =>
         right.tasks - left.tasks ||
         left.cluster.spec.cost - right.cluster.spec.cost ||
         right.free.milliCpu - left.free.milliCpu,
     );
-  if (!best || best.tasks < minTasks(job)) return explain(job, allowed, nowMs);
+  if (!best || best.tasks < minTasks(job)) return explain(job, candidates, nowMs);
   best.free.reserve(needs, best.tasks);
   const { metadata, status } = best.cluster;
   const apiVersion = status.type === 'Gantry' && !isOfBatchJob(job) ? 'gantry.dev/v1' : 'batch/v1';
@@ -100,7 +132,8 @@ function obstacle(job: Job, cluster: MemberCluster, nowMs: number): string | und
   )?.message;
 }
 
-function explain(job: Job, allowed: readonly Candidate[], nowMs: number): Explanation {
+function explain(job: Job, candidates: readonly Candidate[], nowMs: number): Explanation {
+  const allowed = candidates.filter(({ cluster }) => servesNamespace(cluster, job.metadata.namespace));
   if (allowed.length === 0)
     return {
       reason: 'NoEligibleCluster',
@@ -116,7 +149,10 @@ function explain(job: Job, allowed: readonly Candidate[], nowMs: number): Explan
         : undefined),
   );
   const lines = allowed
-    .map(({ cluster }, index) => `${cluster.metadata.name}: ${obstacles[index] ?? 'no free capacity'}`)
+    .map(
+      ({ cluster }, index) =>
+        `${cluster.metadata.name}: ${obstacles[index] ?? 'capacity is in use or reserved'}`,
+    )
     .sort();
   const more = lines.length > maxExplainedMembers ? `; and ${lines.length - maxExplainedMembers} more` : '';
   return {

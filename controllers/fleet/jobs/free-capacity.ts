@@ -13,6 +13,13 @@ export interface TaskNeeds {
   allows(node: Node): boolean;
 }
 
+/** The nodes on which a starving job collects capacity. */
+interface Hold {
+  tasksByNode: Map<NodeCapacity, number>;
+  /** The number of tasks for which these nodes already have room, including fractions. */
+  progress: number;
+}
+
 const knownNeeds = new WeakMap<TaskSpec, TaskNeeds>();
 
 export function needsOf(spec: TaskSpec): TaskNeeds {
@@ -31,6 +38,7 @@ export function needsOf(spec: TaskSpec): TaskNeeds {
 export class FreeCapacity {
   milliCpu = 0;
   readonly #nodes: NodeCapacity[];
+  #hasHold = false;
 
   /** Takes ownership of the entries of `nodes`. */
   constructor(nodes: NodeCapacity[]) {
@@ -55,26 +63,53 @@ export class FreeCapacity {
       if (left <= 0) return;
       const placed = Math.min(left, tasksThatFit(needs, node));
       if (placed === 0) continue;
-      node.requested = { ...node.requested };
-      addAmounts(node.requested, needs.requests, placed);
-      this.milliCpu -= (needs.requests['cpu'] ?? 0) * placed;
+      this.#take(node, needs, placed);
       left -= placed;
     }
   }
+
+  /**
+   * Chooses the nodes that are closest to having room for the tasks. Returns undefined if the tasks would not fit
+   * even after all batch pods have finished. Held capacity is idle, so a member has at most one hold.
+   */
+  planHold(needs: TaskNeeds, tasks: number): Hold | undefined {
+    if (this.#hasHold) return undefined;
+    const hold: Hold = { tasksByNode: new Map(), progress: 0 };
+    const rooms = this.#nodes.map((node) => ({ node, room: roomFor(needs, node) }));
+    let left = tasks;
+    for (const { node, room } of rooms.sort((one, other) => other.room - one.room)) {
+      const held = Math.min(left, tasksThatFit(needs, { ...node, requested: node.ofServices }));
+      if (held === 0) continue;
+      hold.tasksByNode.set(node, held);
+      hold.progress += Math.min(held, room);
+      left -= held;
+      if (left === 0) return hold;
+    }
+    return undefined;
+  }
+
+  hold(needs: TaskNeeds, { tasksByNode }: Hold): void {
+    this.#hasHold = true;
+    for (const [node, tasks] of tasksByNode) this.#take(node, needs, tasks);
+  }
+
+  #take(node: NodeCapacity, { requests }: TaskNeeds, tasks: number): void {
+    node.requested = { ...node.requested };
+    addAmounts(node.requested, requests, tasks);
+    this.milliCpu -= (requests['cpu'] ?? 0) * tasks;
+  }
 }
 
-function tasksThatFit(
-  { requests, allows }: TaskNeeds,
-  { node, allocatable, requested }: NodeCapacity,
-): number {
-  let tasks = Number.POSITIVE_INFINITY;
-  for (const name in requests) {
+function tasksThatFit(needs: TaskNeeds, capacity: NodeCapacity): number {
+  const tasks = Math.floor(roomFor(needs, capacity));
+  return tasks > 0 && needs.allows(capacity.node) ? tasks : 0;
+}
+
+/** Returns a node's scarcest free resource, as a multiple of one task's request. */
+function roomFor({ requests }: TaskNeeds, { allocatable, requested }: NodeCapacity): number {
+  let room = Number.POSITIVE_INFINITY;
+  for (const name in requests)
     if (requests[name])
-      tasks = Math.min(
-        tasks,
-        Math.floor(((allocatable[name] ?? 0) - (requested[name] ?? 0)) / requests[name]),
-      );
-    if (tasks <= 0) return 0;
-  }
-  return allows(node) ? tasks : 0;
+      room = Math.min(room, ((allocatable[name] ?? 0) - (requested[name] ?? 0)) / requests[name]);
+  return room;
 }

@@ -16,11 +16,13 @@ export interface NodeCapacity {
   node: Node;
   allocatable: ResourceAmounts;
   requested: ResourceAmounts;
+  /** The part of `requested` that belongs to pods that never finish. */
+  ofServices: ResourceAmounts;
 }
 
 export class Capacity {
-  readonly #nodes = new Map<string, Omit<NodeCapacity, 'requested'>>();
-  readonly #requestedByNode = new Map<string, ResourceAmounts>();
+  readonly #nodes = new Map<string, Pick<NodeCapacity, 'node' | 'allocatable'>>();
+  readonly #requestedByNode = new Map<string, Pick<NodeCapacity, 'requested' | 'ofServices'>>();
   readonly #unbound = new Map<string, Task>();
   readonly #podsByJob = new Map<string, number>();
 
@@ -42,9 +44,11 @@ export class Capacity {
     this.#podsByJob.set(job, this.podsOf(job) + sign);
     if (this.podsOf(job) === 0) this.#podsByJob.delete(job);
     if (spec.nodeName) {
-      const requested = this.#requestedByNode.get(spec.nodeName) ?? {};
-      addAmounts(requested, taskRequests(spec), sign);
-      if (requested['pods']) this.#requestedByNode.set(spec.nodeName, requested);
+      const sums = this.#requestedByNode.get(spec.nodeName) ?? { requested: {}, ofServices: {} };
+      const requests = taskRequests(spec);
+      addAmounts(sums.requested, requests, sign);
+      if (spec.restartPolicy === 'Always') addAmounts(sums.ofServices, requests, sign);
+      if (sums.requested['pods']) this.#requestedByNode.set(spec.nodeName, sums);
       else this.#requestedByNode.delete(spec.nodeName);
     } else if (sign < 0) this.#unbound.delete(keyOf(pod));
     else if (!spec.schedulingGates?.length) this.#unbound.set(keyOf(pod), pod);
@@ -52,11 +56,10 @@ export class Capacity {
 
   /** Returns the ready, schedulable nodes. The amounts are shared and read-only. */
   nodes(): NodeCapacity[] {
-    return Array.from(this.#nodes, ([name, { node, allocatable }]) => ({
-      node,
-      allocatable,
-      requested: this.#requestedByNode.get(name) ?? {},
-    }));
+    return Array.from(this.#nodes, ([name, { node, allocatable }]) => {
+      const { requested = {}, ofServices = {} } = this.#requestedByNode.get(name) ?? {};
+      return { node, allocatable, requested, ofServices };
+    });
   }
 
   /** Returns the pods that wait for the member's scheduler. */

@@ -39,7 +39,7 @@ test('jobs fill the cheapest member first, then wait at the hub by priority for 
   await fleet.submit('c', wholeNode(5));
   const { status } = await fleet.reaches('c', 'Queued');
   expect(conditionOf(status.conditions, 'Dispatched')?.message).toContain(
-    'cheap: no free capacity; dear: no free capacity',
+    'cheap: capacity is in use or reserved; dear: capacity is in use or reserved',
   );
   await fleet.submit('urgent', { ...wholeNode(5), priorityClassName: 'production' });
   await fleet.reaches('urgent', 'Running');
@@ -50,6 +50,29 @@ test('jobs fill the cheapest member first, then wait at the hub by priority for 
   });
   expect(['a', 'b', 'c'].map((name) => fleet.runsOf(name))).toEqual([['cheap'], ['dear'], ['dear']]);
   expect((await fleet.hub.client.list(Task)).items).toEqual([]);
+});
+
+test('after ten minutes, a large job reserves a node that batch jobs will leave', async () => {
+  const service = {
+    spec: { containers: [{ name: 'main', command: ['serve'], resources: { requests: { cpu: '1' } } }] },
+  };
+  await fleet
+    .client('dear')
+    .create(Job, { metadata: { name: 'web' }, spec: { type: 'Service', template: service } });
+  await fleet.submit('long', { template: template({ cpu: '16', seconds: 630 }) });
+  await fleet.reaches('long', 'Running');
+  await fleet.reaches('web', 'Running', 'dear');
+  await fleet.submit('large', wholeNode(1));
+  await fleet.submit('overtakes');
+  await fleet.hub.clock.advance(600_000);
+  await fleet.submit('late', { template: template({ seconds: 10_000 }) });
+  await fleet.submit('urgent', { priorityClassName: 'production' });
+  await fleet.reaches('large', 'Complete');
+  expect(['overtakes', 'late', 'urgent'].map((name) => fleet.runsOf(name))).toEqual([
+    ['cheap'],
+    ['dear'],
+    ['cheap'],
+  ]);
 });
 
 test('a job says which constraint excludes each member, and runs once one matches', async () => {
