@@ -109,6 +109,10 @@ function stuck(job: Job, tasks: readonly Task[], next: NextDeadline): ActiveAler
   const dependency = dependencyProblem(job);
   if (dependency && hasLasted(dependency.lastTransitionTime, next))
     return [alertOf('Stuck', fromCondition('Degraded', dependency), next.nowMs)];
+  // The tasks of such a job are in a member cluster, so only its status shows what blocks it.
+  const problem = job.spec.placement && job.status.problem;
+  if (problem && next.hasPassed(Date.parse(problem.since ?? '') + progressSeconds(job) * 1000))
+    return [alertOf('Stuck', problem, next.nowMs)];
   const progress = conditionOf(job.status.conditions, 'Progressing');
   if (progress?.status === 'False') {
     const { reason = 'ProgressDeadlineExceeded', message = '', lastTransitionTime = '' } = progress;

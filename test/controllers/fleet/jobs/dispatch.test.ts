@@ -12,6 +12,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
+import { evaluateJobAlerts } from '../../../../controllers/alerts/job-alerts.ts';
 import { removeMember } from '../../../../operations/fleet/membership.ts';
 import { TestFleet, template } from './test-fleet.ts';
 
@@ -91,6 +92,15 @@ test('a job says which constraint excludes each member, and runs once one matche
   );
   expect((await fleet.reaches('data', 'Complete')).status.problem).toBeUndefined();
   expect(fleet.runsOf('data')).toEqual(['dear']);
+});
+
+test('a job that no member can run raises the Stuck alert', async () => {
+  await fleet.submit('a', { placement: { regions: ['asia'] } });
+  const job = await fleet.reaches('a', 'NoEligibleCluster');
+  const alertsAfter = (ms: number) =>
+    evaluateJobAlerts(job, { tasks: [], nowMs: fleet.hub.clock.now() + ms }).activeAlerts;
+  expect(alertsAfter(0)).toEqual([]);
+  expect(alertsAfter(600_000)).toMatchObject([{ on: 'Stuck', reason: 'NoEligibleCluster' }]);
 });
 
 test('a namespace that no member lists cannot use one', async () => {
