@@ -30,7 +30,10 @@ export function abandonedCopyController(pool: MemberPool): ControllerDefinition 
   return withSources(definition, ...copyResources.map((resource) => pool.watches(resource, keysOf)));
 }
 
-async function collect(pool: MemberPool, { key, client }: ReconcileContext): Promise<Result | undefined> {
+async function collect(
+  pool: MemberPool,
+  { key, cache, client }: ReconcileContext,
+): Promise<Result | undefined> {
   const [cluster = '', namespace, name = ''] = key.split('/');
   const member = pool.ready(cluster);
   // A member that reconnects reports all its copies again.
@@ -39,7 +42,11 @@ async function collect(pool: MemberPool, { key, client }: ReconcileContext): Pro
   for (const resource of copyResources) {
     const copy = member.cached(resource, { namespace, name });
     if (!copy || !preparedFor(copy)) continue;
-    if (isAbandoned(copy, await found(() => client.get(Job, { namespace, name }))))
+    // The cache can be stale, so the API server must confirm before the copy is deleted.
+    if (
+      isAbandoned(copy, cache(Job).get({ namespace, name })) &&
+      isAbandoned(copy, await found(() => client.get(Job, { namespace, name })))
+    )
       await deleteJob(copy, member.client, resource);
     else result = { requeueAfterMs: checkAfterMs };
   }

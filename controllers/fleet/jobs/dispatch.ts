@@ -9,8 +9,8 @@
 import { dispatchFinalizer } from '../../../api/kinds/fleet/dispatch-names.ts';
 import { notReadyReason, servesNamespace } from '../../../api/kinds/fleet/member-state.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
-import { BatchJob, Job, MemberCluster } from '../../../api/kinds/resources.ts';
-import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
+import { Job, MemberCluster } from '../../../api/kinds/resources.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
   type ControllerDefinition,
@@ -24,10 +24,11 @@ import { sameJson } from '../../../lib/json.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../ignoring-changes.ts';
 import { deleteJob } from '../../job/act.ts';
+import { ProgressLimiter, sooner } from '../../workloads/progress-limiter.ts';
 import { statusBody } from '../../writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
-import { type Copy, copyPatch, copyResource } from './copy.ts';
+import { type Copy, copyPatch, copyResource, copyResources, preparedFor } from './copy.ts';
 import { laneWorkers, MemberLanes } from './lanes.ts';
 import { prepareCopy } from './prepare.ts';
 import { restoredStatus } from './restored.ts';
@@ -45,28 +46,40 @@ const clusterIndex = 'dispatch-cluster';
 /** The index key of restored jobs, which may be in any member. */
 const anyCluster = '*';
 
-type Context = ReconcileContext & { pool: MemberPool; lanes: MemberLanes };
+type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'key'> & {
+  pool: MemberPool;
+  lanes: MemberLanes;
+  limiter: ProgressLimiter;
+  /** The cached jobs that this controller has overwritten. The watch event of each write is still to come. */
+  outdated: WeakSet<Job>;
+};
 
 export function jobDispatchController(pool: MemberPool): ControllerDefinition {
   const lanes = new MemberLanes();
-  const ownKey = (copy: KubeObject): string[] => [keyOf(copy)];
+  const limiter = new ProgressLimiter();
+  const outdated = new WeakSet<Job>();
   const definition = controller(Job)
     .when(({ object }) => object.spec.placement !== undefined)
     .index(Job, clusterIndex, clusterOf)
     .watches(MemberCluster, ({ metadata }, caches) => jobsIn(metadata.name, caches), affectsJobs)
     .options({ name: 'job-dispatch', concurrency: laneWorkers, backoff: { baseMs: 50, maxMs: 30_000 } })
     .reconcile(async (job, context) => {
-      if (!job.spec.placement) return undefined;
-      await syncJob(job, { ...context, pool, lanes });
-      return deleteIfExpired(job, context);
+      if (!job.spec.placement || outdated.has(job)) return undefined;
+      const { cache, client, clock, key } = context;
+      const postponed = await syncJob(job, { cache, client, clock, key, pool, lanes, limiter, outdated });
+      return sooner(postponed, await deleteIfExpired(job, context));
     });
   return withSources(
     definition,
     lanes.source,
-    pool.watches(Job, ownKey),
-    pool.watches(BatchJob, ownKey),
+    ...copyResources.map((resource) => pool.watches(resource, jobOfCopy)),
     pool.watchesReadiness(jobsIn),
   );
+}
+
+/** A copy that has not started has no status to return, and the hub's own writes drive its next step. */
+function jobOfCopy(copy: Copy): string[] {
+  return preparedFor(copy) && !copy.metadata.deletionTimestamp ? [] : [keyOf(copy)];
 }
 
 function clusterOf({ status: { dispatch } }: Job): string[] {
@@ -84,7 +97,7 @@ function affectsJobs(change: Change<MemberCluster>): boolean {
   return change.type !== 'updated' || stateOf(change.old) !== stateOf(change.object);
 }
 
-async function syncJob(job: Job, context: Context): Promise<void> {
+async function syncJob(job: Job, context: Context): Promise<Result | undefined> {
   const { cache, clock, key, lanes, pool } = context;
   const { cluster: name, clusterId, uid, restored } = job.status.dispatch ?? {};
   if (restored)
@@ -100,7 +113,7 @@ async function syncJob(job: Job, context: Context): Promise<void> {
   const member = pool.ready(name);
   if (!member || member.clusterId !== clusterId) return;
   const step = isDeleted ? deleteCopy : uid ? followCopy : commitCopy;
-  await lanes.run(name, key, () => step(job, member, context));
+  return lanes.run(name, key, () => step(job, member, context));
 }
 
 function outageOf(
@@ -121,7 +134,7 @@ function outageOf(
   };
 }
 
-async function handleOutage(job: Job, outage: Explanation, context: Context): Promise<void> {
+async function handleOutage(job: Job, outage: Explanation, context: Context): Promise<undefined> {
   const nowMs = context.clock.now();
   const isDeleted = job.metadata.deletionTimestamp !== undefined;
   if (!job.status.dispatch?.uid) return writeStatus(job, unassignedStatus(job, nowMs), context);
@@ -130,7 +143,7 @@ async function handleOutage(job: Job, outage: Explanation, context: Context): Pr
     await writeStatus(job, { ...job.status, problem: problemOf(job, outage, nowMs) }, context);
 }
 
-async function commitCopy(job: Job, member: Member, context: Context): Promise<void> {
+async function commitCopy(job: Job, member: Member, context: Context): Promise<undefined> {
   const copy = await prepareCopy(job, member, context.client);
   const nowMs = context.clock.now();
   await writeStatus(
@@ -140,7 +153,7 @@ async function commitCopy(job: Job, member: Member, context: Context): Promise<v
   );
 }
 
-async function followCopy(job: Job, member: Member, context: Context): Promise<void> {
+async function followCopy(job: Job, member: Member, context: Context): Promise<Result | undefined> {
   if (isFinished(job) && !job.status.replicas && !job.status.terminating) return;
   const copy = await recordedCopy(job, member);
   const nowMs = context.clock.now();
@@ -163,11 +176,14 @@ async function followCopy(job: Job, member: Member, context: Context): Promise<v
       await writeStatus(job, { ...status, problem: problemOf(job, refusal, nowMs) }, context);
     throw error;
   }
-  await writeStatus(job, status, context);
+  if (sameJson(status, job.status)) return;
+  const isProgress =
+    status.phase === job.status.phase && status.problem?.reason === job.status.problem?.reason;
+  return context.limiter.postpone(context, isProgress) ?? writeStatus(job, status, context);
 }
 
 /** The job remains until the copy's tasks are gone, so that a new job of the same name cannot overlap with them. */
-async function deleteCopy(job: Job, member: Member, context: Context): Promise<void> {
+async function deleteCopy(job: Job, member: Member, context: Context): Promise<undefined> {
   const { metadata } = (await recordedCopy(job, member)) ?? {};
   if (!metadata) return setFinalizer(job, false, context);
   if (metadata.deletionTimestamp !== undefined) return;
@@ -197,7 +213,7 @@ async function deleteIfExpired(job: Job, { client, clock }: ReconcileContext): P
   return leftMs > 0 ? { requeueAfterMs: leftMs } : void (await deleteJob(job, client, Job));
 }
 
-async function setFinalizer({ metadata }: Job, isWanted: boolean, { client }: Context): Promise<void> {
+async function setFinalizer({ metadata }: Job, isWanted: boolean, { client }: Context): Promise<undefined> {
   const others = (metadata.finalizers ?? []).filter((name) => name !== dispatchFinalizer);
   const body = {
     metadata: {
@@ -208,7 +224,14 @@ async function setFinalizer({ metadata }: Job, isWanted: boolean, { client }: Co
   await ignoringChanges(() => client.patch(Job, metadata, { type: 'merge', body }));
 }
 
-async function writeStatus(job: Job, status: Job['status'], { client }: Context): Promise<void> {
-  if (!sameJson(status, job.status))
-    await ignoringChanges(() => client.updateStatus(Job, statusBody(job, status)));
+async function writeStatus(
+  job: Job,
+  status: Job['status'],
+  { client, outdated }: Context,
+): Promise<undefined> {
+  if (sameJson(status, job.status)) return;
+  await ignoringChanges(async () => {
+    const { metadata } = await client.updateStatus(Job, statusBody(job, status));
+    if (metadata.resourceVersion !== job.metadata.resourceVersion) outdated.add(job);
+  });
 }

@@ -14,13 +14,13 @@ export class MemberLanes {
   };
 
   /** Runs `work` if the member has a free worker. Otherwise, `key` is enqueued again later. */
-  async run(member: string, key: string, work: () => Promise<void>): Promise<void> {
+  async run<T>(member: string, key: string, work: () => Promise<T>): Promise<T | undefined> {
     const lane = this.#lanes.get(member) ?? { active: 0, deferred: new Set<string>() };
     this.#lanes.set(member, lane);
     if (lane.active >= workersPerMember) return void lane.deferred.add(key);
     lane.active++;
     try {
-      await work();
+      return await work();
     } finally {
       lane.active--;
       // A deferred key may no longer need this member, so the last worker enqueues all that remain.

@@ -12,10 +12,11 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../../client/controller.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { byAge } from '../../by-age.ts';
-import { isWritten } from '../../ignoring-changes.ts';
+import { ignoringChanges } from '../../ignoring-changes.ts';
 import { applicantOf, prioritiesOf } from '../../queue/applicants.ts';
-import { statusBody } from '../../writes.ts';
+import { statusBody, statusWrite } from '../../writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Choice, decidePlacements } from './decide.ts';
@@ -27,8 +28,11 @@ const stageIndex = 'dispatch-stage';
 const maxWritesPerPass = 64;
 /** Refusals and reservations expire without an event. */
 const retryMs = 5_000;
+const retryWriteMs = 3 * retryMs;
 /** A job whose pods do not appear, for example because of a quota, must not keep other jobs from the member. */
 const reservationMs = 30_000;
+
+type StatusChange = [Job, Job['status']];
 
 function stageOf(job: Job): string[] {
   const { metadata, spec, status } = job;
@@ -66,6 +70,8 @@ class JobPlacer {
   readonly #pool: MemberPool;
   /** Maps a job to the version that this controller wrote, which the cache may not have yet. */
   readonly #written = new WeakMap<Job, Job>();
+  /** When to retry a job whose write failed. Until then, it takes neither capacity nor writes from other jobs. */
+  readonly #retryTimesMs = new WeakMap<Job, number>();
   readonly #priorities = new WeakMap<Job, number>();
 
   constructor(pool: MemberPool) {
@@ -73,7 +79,7 @@ class JobPlacer {
   }
 
   async place(context: ReconcileContext): Promise<Result | undefined> {
-    const { cache, client, clock } = context;
+    const { cache, clock } = context;
     const unplaced = cache(Job)
       .by(stageIndex, 'waiting')
       .map((job) => this.#latest(job));
@@ -89,23 +95,43 @@ class JobPlacer {
         return { cluster, free: member && freeCapacityOf(member, starting) };
       });
     const waiting = this.#inOrder(
-      unplaced.filter(({ status }) => status.dispatch?.cluster === undefined),
+      unplaced.filter(
+        (job) => job.status.dispatch?.cluster === undefined && nowMs >= (this.#retryTimesMs.get(job) ?? 0),
+      ),
       context,
     );
-    const writes: Promise<unknown>[] = [];
+    const writes: StatusChange[] = [];
     for (const [job, choice] of decidePlacements(waiting, candidates, nowMs)) {
       const status = changedStatus(job, choice, nowMs);
-      if (status)
-        writes.push(
-          isWritten(async () =>
-            this.#written.set(job, await client.updateStatus(Job, statusBody(job, status))),
-          ),
-        );
+      if (status) writes.push([job, status]);
       // The watch events of these writes trigger the next pass.
       if (writes.length === maxWritesPerPass) break;
     }
-    await Promise.all(writes);
+    if (writes.length > 0) await this.#write(writes, context);
     return { requeueAfterMs: retryMs };
+  }
+
+  /** One transaction is cheaper than separate requests, but a single job can make it fail. */
+  async #write(changes: readonly StatusChange[], context: ReconcileContext): Promise<void> {
+    try {
+      const written = await context.client.transact(
+        changes.map(([job, status]) => statusWrite(Job, job, status)),
+      );
+      for (const [index, [job]] of changes.entries()) this.#written.set(job, written[index] as Job);
+    } catch {
+      await Promise.all(changes.map((change) => this.#writeOne(change, context)));
+    }
+  }
+
+  async #writeOne([job, status]: StatusChange, { client, clock, events }: ReconcileContext): Promise<void> {
+    try {
+      await ignoringChanges(async () =>
+        this.#written.set(job, await client.updateStatus(Job, statusBody(job, status))),
+      );
+    } catch (error) {
+      this.#retryTimesMs.set(job, clock.now() + retryWriteMs);
+      events.record(job, { type: 'Warning', reason: 'FailedDispatch', message: messageOf(error) });
+    }
   }
 
   #latest(job: Job): Job {

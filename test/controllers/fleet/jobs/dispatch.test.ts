@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   BatchJob,
   ConfigMap,
@@ -207,6 +207,26 @@ test('a restored hub adopts the jobs that started after the backup, and dispatch
     await fleet.reaches(name, 'Complete');
     expect(fleet.runsOf(name)).toEqual(['cheap']);
   }
+});
+
+test('a job whose status cannot be written does not keep capacity from others', async () => {
+  fleet.killHub();
+  const { server } = fleet.hub;
+  const handle = server.handle.bind(server);
+  const refusing = vi
+    .spyOn(server, 'handle')
+    .mockImplementation((request) =>
+      String(request.body).includes('"blocked"') && String(request.body).includes('"dispatch"')
+        ? Promise.reject(new ApiError('Forbidden', 'denied by a webhook'))
+        : handle(request),
+    );
+  for (const name of ['blocked', 'other'])
+    await fleet.submit(name, { ...wholeNode(1), placement: { clusters: ['cheap'] } });
+  fleet.restartHub();
+  await fleet.reaches('other', 'Complete');
+  expect(fleet.runsOf('blocked')).toEqual([]);
+  refusing.mockRestore();
+  await fleet.reaches('blocked', 'Complete');
 });
 
 test('a member that hangs does not delay the jobs of another', async () => {
