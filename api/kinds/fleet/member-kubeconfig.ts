@@ -41,6 +41,15 @@ export async function memberCredentials({
 
 async function parse(text: string | undefined): Promise<JsonObject> {
   if (!text) throw invalid(`is missing; store it under the key "${kubeconfigKey}"`);
+  try {
+    // `gantry member add` writes JSON, so most hubs never load the YAML parser.
+    return { ...JSON.parse(text) };
+  } catch {
+    return parseYaml(text);
+  }
+}
+
+async function parseYaml(text: string): Promise<JsonObject> {
   const { default: yaml } = await import('yaml');
   try {
     return { ...yaml.parse(text, { logLevel: 'error' }) };

@@ -2,7 +2,6 @@
  * A hub and its members on one virtual clock. Each member has one simulated node with 32 CPUs, and grants the hub
  * only the permissions of `gantry member add`.
  */
-import 'yaml';
 import { notReadyReason } from '../../../../api/kinds/fleet/member-state.ts';
 import { BatchJob, Job, MemberCluster, ServiceAccount, Task } from '../../../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
