@@ -74,7 +74,8 @@ async function containerStreams(
 ): Promise<ContainerStreams> {
   const task = await client.get(Task, { namespace, name });
   const [source] = logSources(task, { all: false, ...(container === undefined ? {} : { container }) });
-  const all = [...task.spec.containers, ...(task.spec.initContainers ?? [])];
+  const { containers, initContainers = [], ephemeralContainers = [] } = task.spec;
+  const all = [...containers, ...initContainers, ...ephemeralContainers];
   const { stdin = false, tty = false } = all.find((each) => each.name === source?.container) ?? {};
   return { container: source?.container ?? '', stdin, tty };
 }

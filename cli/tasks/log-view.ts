@@ -75,7 +75,7 @@ export class LinePrinter {
   }
 
   print({ task, container }: LogSource, line: string): void {
-    const several = task.spec.containers.length > 1;
+    const several = task.spec.containers.length + (task.spec.ephemeralContainers?.length ?? 0) > 1;
     const name = several ? `${task.metadata.name}/${container}` : task.metadata.name;
     const prefix = this.#withPrefix ? `${this.#prefixOf(name)} ` : '';
     styled(this.#io).out(`${prefix}${printableLog(line, this.#io)}\n`);

@@ -73,16 +73,16 @@ export function logSources(
   task: Task,
   { container, all }: { container?: string; all: boolean },
 ): LogSource[] {
-  const { containers, initContainers = [] } = task.spec;
-  const mains = containers.map(({ name }) => name);
-  const names = [...initContainers.map(({ name }) => name), ...mains];
+  const { containers, initContainers = [], ephemeralContainers = [] } = task.spec;
+  const names = [...initContainers, ...containers, ...ephemeralContainers].map(({ name }) => name);
   if (container !== undefined && !names.includes(container)) {
     throw new ApiError(
       'NotFound',
       `task ${task.metadata.name} has no container "${container}"; it has ${names.join(', ')}`,
     );
   }
-  const wanted = container === undefined ? (all ? names : mains.slice(0, 1)) : [container];
+  const first = containers.slice(0, 1).map(({ name }) => name);
+  const wanted = container === undefined ? (all ? names : first) : [container];
   return wanted.map((name) => ({ task, container: name }));
 }
 
@@ -104,6 +104,8 @@ export function willNeverStart(source: LogSource): boolean {
 }
 
 function statusOf({ task, container }: LogSource) {
-  const { containerStatuses = [], initContainerStatuses = [] } = task.status;
-  return [...containerStatuses, ...initContainerStatuses].find(({ name }) => name === container);
+  const { containerStatuses = [], initContainerStatuses = [], ephemeralContainerStatuses = [] } = task.status;
+  return [...containerStatuses, ...initContainerStatuses, ...ephemeralContainerStatuses].find(
+    ({ name }) => name === container,
+  );
 }

@@ -83,6 +83,25 @@ describe('logs', () => {
     expect((await line.gantry('logs two-0-0 -c nope')).err).toContain('it has main, side');
   });
 
+  it('shows a debug container', async () => {
+    await makeTask('web-0-0', 'web');
+    const patch = (subresource: string, body: Record<string, unknown>) =>
+      line.cluster.client.patch(
+        Task,
+        { namespace, name: 'web-0-0' },
+        { type: 'merge', body },
+        { subresource },
+      );
+    await patch('ephemeralcontainers', {
+      spec: { ephemeralContainers: [{ name: 'debug', image: 'busybox' }] },
+    });
+    const running = { name: 'debug', ready: false, restartCount: 0, state: { running: {} } };
+    await patch('status', { status: { ephemeralContainerStatuses: [running] } });
+    line.logs.set('web-0-0/debug', 'found\n');
+    expect(await line.gantry('logs web-0-0 -c debug -f')).toMatchObject({ out: 'found\n', err: '' });
+    expect((await line.gantry('logs web-0-0 --all-containers')).out).toContain('[web-0-0/debug] found\n');
+  });
+
   it('-f waits for a task that has not started', async () => {
     await makeTask('slow-0-0', 'slow');
     const { code, out, err } = await line.gantry('logs slow-0-0 -f', { onErr: () => void start('slow-0-0') });
