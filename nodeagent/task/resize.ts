@@ -8,6 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
+import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
@@ -80,7 +81,7 @@ export class Resizer {
       if (isInPlace(this.#record, container)) return [];
       if (life.state !== 'running' || life.stop || !life.resources) return [];
       const spec = containerSpec(this.#record, container);
-      const decision = decideResize(life.resources, spec, this.#usedBytes(life.cid));
+      const decision = decideResize(life.resources, spec, this.#usedBytes(life.cid, spec));
       return [{ container, life, spec, decision }];
     });
     if (open.length === 0) return;
@@ -143,9 +144,15 @@ export class Resizer {
     await node.cgroups.limit(taskCgroup(node, this.#record), how === 'exact' ? exact : loose);
   }
 
-  #usedBytes(cid: string): number {
+  #usedBytes(cid: string, { resources }: Container): number {
     const { node } = this.#options;
-    return node.cgroups?.usage(containerCgroup(node, this.#record, cid)).workingSetBytes ?? 0;
+    const { spec } = this.#record.task;
+    const used = node.cgroups?.usage(containerCgroup(node, this.#record, cid)).workingSetBytes ?? 0;
+    if (!isGvisor(spec.runtimeHandler)) return used;
+    // Only the usage of the whole sandbox is known. Count what the overhead and the other limits do not cover.
+    const { memoryBytes: taskLimit = Infinity } = wholeTaskLimits(spec, node.memoryBytes);
+    const { memory: ownLimit = 0 } = resourceAmounts(resources.limits);
+    return Math.max(0, used - (taskLimit - ownLimit));
   }
 }
 

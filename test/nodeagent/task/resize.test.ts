@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { decideResize } from '../../../nodeagent/task/resize.ts';
-import { container } from '../../kit/nodeagent-objects.ts';
+import { decideResize, isInPlace, Resizer, type ResizerOptions } from '../../../nodeagent/task/resize.ts';
+import { container, record, task } from '../../kit/nodeagent-objects.ts';
 
 const mebibyte = 1024 ** 2;
 const has = { requests: { cpu: '100m', memory: '64Mi' }, limits: { cpu: '200m', memory: '128Mi' } };
@@ -31,6 +31,32 @@ describe('a resize', () => {
     ],
   ])('%s', (_what, spec, outcome) => {
     expect(decideResize(has, spec, 0)).toEqual({ do: outcome });
+  });
+
+  it.each([
+    [250, true],
+    [270, false],
+  ])('under gVisor compares a usage of %i MiB with the limit of the whole task', async (used, isApplied) => {
+    const containers = [
+      container({ resources: { ...has, limits: { ...has.limits, memory: '70Mi' } } }),
+      container({ name: 'other', resources: has }),
+    ];
+    const sandbox = record(
+      task({ spec: { containers, runtimeHandler: 'runsc', overhead: { memory: '64Mi' } } }),
+    );
+    const main = sandbox.containers[0]!;
+    Object.assign(main.life, { state: 'running', cid: 'main', resources: has });
+    const nothing = async () => undefined;
+    const cgroups = { usage: () => ({ workingSetBytes: used * mebibyte }), limit: nothing };
+    const node = { cgroups, memoryBytes: 1024 * mebibyte } as unknown as ResizerOptions['node'];
+    await new Resizer(sandbox, {
+      node,
+      runtime: { update: nothing },
+      save: nothing,
+      onEvent: nothing,
+      nowMs: () => 0,
+    }).sync();
+    expect(isInPlace(sandbox, main)).toBe(isApplied);
   });
 
   it('below the current memory usage waits and reports why', () => {
