@@ -13,6 +13,7 @@
  */
 
 import { Task } from '../api/kinds/resources.ts';
+import { isGvisor } from '../api/kinds/tasks/gvisor.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -66,6 +67,8 @@ export class NodeAgent {
   readonly bound = (): readonly Task[] => this.#tasks.cache.list();
   readonly #runners = new Map<string, TaskRunner>();
   readonly #startSlots = new InFlightLimit(parallelStarts);
+  /** A gVisor sandbox boots within its task's CPU limit, so it can hold a slot for many seconds. */
+  readonly #gvisorStartSlots = new InFlightLimit(parallelStarts);
   readonly #reports: TaskReports;
   readonly #deferred: Loop;
   readonly #orphanCleanup: Loop;
@@ -333,7 +336,7 @@ export class NodeAgent {
       tasks: () => this.records,
       logger,
       clock: this.#clock,
-      startSlots: this.#startSlots,
+      startSlots: isGvisor(record.task.spec.runtimeHandler) ? this.#gvisorStartSlots : this.#startSlots,
       onChange: ({ uid }) => {
         this.#reports.add(uid);
         executors?.wake();

@@ -8,11 +8,12 @@
  * Invariant: a holder exists as long as any container references it. It is deleted with the last such
  * container.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { isGvisor, usesNetstack } from '../../../api/kinds/tasks/gvisor.ts';
-import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
+import { KeyedQueue } from '../../../lib/keyed-queue.ts';
+import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { restoreAddresses } from '../../network/task-networks.ts';
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerSpec, ContainerStartFailure, Runtime } from '../runtime.ts';
@@ -33,10 +34,10 @@ export function needsHolder({ cid, cgroupPath, sharedProcesses, handler }: Conta
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
   /**
-   * Serializes the creation and deletion of holder containers. A holder is a pause container that owns the
-   * PID namespace shared by a task's containers.
+   * Serializes the creation and deletion of each holder. Different holders do not wait for each other, because
+   * a gVisor sandbox with a low CPU limit takes many seconds to start.
    */
-  readonly #lock = new InFlightLimit(1);
+  readonly #lock = new KeyedQueue();
 
   constructor(options: ProcessHoldersOptions) {
     this.#options = options;
@@ -48,7 +49,7 @@ export class ProcessHolders {
    */
   ensure(spec: ContainerSpec): Promise<{ pid: number } | ContainerStartFailure> {
     const cid = holderId(basename(spec.cgroupPath));
-    return this.#lock.run(async () => {
+    return this.#lock.run(cid, async () => {
       writeFileSync(this.#mark(spec.cid), cid);
       const { runtime } = this.#options;
       const state = await runtime.state(cid);
@@ -65,7 +66,8 @@ export class ProcessHolders {
    * called before this container's OCI bundle is deleted.
    */
   of(cid: string): string | undefined {
-    return existsSync(this.#mark(cid)) ? readFileSync(this.#mark(cid), 'utf8') : undefined;
+    // `release` also reads the files of containers that are being deleted.
+    return (existsSync(this.#mark(cid)) && readIfExists(this.#mark(cid))) || undefined;
   }
 
   /**
@@ -74,7 +76,7 @@ export class ProcessHolders {
    */
   async release(holder: string | undefined): Promise<void> {
     if (holder === undefined) return;
-    await this.#lock.run(async () => {
+    await this.#lock.run(holder, async () => {
       const cids = await readdir(join(this.#options.rootDirectory, 'c'));
       if (!cids.some((cid) => this.of(cid) === holder)) await this.#options.runtime.delete(holder);
     });
@@ -82,7 +84,7 @@ export class ProcessHolders {
 
   /** Deletes a holder although containers use it, which kills them. */
   kill(holder: string): Promise<void> {
-    return this.#lock.run(() => this.#options.runtime.delete(holder));
+    return this.#lock.run(holder, () => this.#options.runtime.delete(holder));
   }
 
   /**
@@ -108,7 +110,7 @@ export class ProcessHolders {
    */
   #specOf(
     cid: string,
-    { cgroupPath, networkNamespace, sharedProcesses, handler, limits }: ContainerSpec,
+    { cgroupPath, networkNamespace, sharedProcesses, handler, limits, hostname }: ContainerSpec,
   ): ContainerSpec {
     const rootfs = join(this.#options.rootDirectory, 'holder');
     if (!existsSync(rootfs)) makeSkeleton(rootfs);
@@ -117,7 +119,8 @@ export class ProcessHolders {
       cid,
       cgroupPath,
       logPath: '/dev/null',
-      hostname: 'holder',
+      // Under gVisor, all containers have the holder's host name.
+      hostname,
       args: pauseCommand('/usr/bin'),
       env: [],
       workingDir: '/',

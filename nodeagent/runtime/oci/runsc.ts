@@ -81,7 +81,12 @@ export function monitorCommand(
 export async function startThroughMonitor(directory: string): Promise<ContainerStartFailure | undefined> {
   const { stdout } = await tryCommand('cat', [join(directory, 'start')]);
   if (stdout.trim() === 'started') return undefined;
-  return { reason: 'ContainerCannotRun', message: lastMessage(readIfExists(join(directory, 'start.log'))) };
+  const message = lastMessage(readIfExists(join(directory, 'start.log')));
+  return {
+    reason: 'ContainerCannotRun',
+    message:
+      message || 'the gVisor sandbox did not respond; check that the CPU and memory limits leave room for it',
+  };
 }
 
 /** The monitor of a container that never started would otherwise wait forever. */
