@@ -15,6 +15,8 @@ mount -t tmpfs tmpfs /run
 mount -t devtmpfs dev /dev
 mkdir -p /dev/pts /dev/shm
 mount -t devpts devpts /dev/pts
+# gVisor hangs in user-mode Linux, so each agent would wait for its trial sandbox to time out.
+[ ! -e /usr/bin/runsc ] || mount --bind /dev/null /usr/bin/runsc
 for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done`;
 
 const niceness = -15;

@@ -1,17 +1,26 @@
 /** Runs tasks under the real gVisor, in a namespace that requires it. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
+import { sandboxProblem } from '../../nodeagent/runtime/oci/handlers.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
-import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { needs, onRequest, type Prerequisite, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('gvisor');
 /** Debian's runsc supports only this handler on every kernel. */
 const handlerFlag = process.env['GANTRY_GVISOR_HANDLER'] ?? 'runsc-hostinet=/usr/bin/runsc';
-const [handler] = handlerFlag.split('=');
+const [handler, runsc = ''] = handlerFlag.split('=');
 const extended = needs(onRequest('GANTRY_GVISOR'));
+
+const problem = await sandboxProblem(runsc);
+/** Some releases of runsc crash on CPUs with AMX. On any other CPU, a sandbox that does not run fails CI. */
+const workingSandbox: Prerequisite = {
+  isMet: problem === undefined,
+  reason: problem ?? '',
+  isOptional: readFileSync('/proc/cpuinfo', 'utf8').includes('amx_tile'),
+};
 
 async function apply(kind: string, name: string, fields: object, apiVersion = 'v1'): Promise<void> {
   const file = join(cluster.directory, 'manifest.json');
@@ -67,7 +76,7 @@ async function startWeb(): Promise<void> {
   await expectContainers('web', [{ ready: true }, { ready: true }]);
 }
 
-describe('gVisor', needs(program('runsc')), () => {
+describe('gVisor', needs(program('runsc'), workingSandbox), () => {
   beforeAll(async () => {
     await cluster.up('--nodes', '1', '--agent-flag', `runtime-handlers=${handlerFlag}`);
     const overhead = { podFixed: { memory: '64Mi' } };
@@ -82,9 +91,9 @@ describe('gVisor', needs(program('runsc')), () => {
 
   it('runs a web server with logs, exec, probes, a volume, DNS and a Service', async () => {
     await eventuallyPasses(async () => expect(await output('logs', 'web', '-c', 'server')).toBe('serving'));
-    const script = `dmesg | head -n 1; ${get('127.0.0.1 8080')}; ${get('site 80')}`;
+    const script = `dmesg | head -n 1; hostname; ${get('127.0.0.1 8080')}; ${get('site 80')}`;
     await eventuallyPasses(async () =>
-      expect(await inWeb(script)).toMatch(/Starting gVisor.*\nhello\nhello$/),
+      expect(await inWeb(script)).toMatch(/Starting gVisor.*\nweb\nhello\nhello$/),
     );
   });
 
@@ -131,9 +140,7 @@ describe('gVisor', needs(program('runsc')), () => {
       get('127.0.0.1 8080'),
     );
     expect(exitCode, stderr).toBe(0);
-    await eventuallyPasses(async () =>
-      expect((await cluster.kubectl('logs', 'web', '-c', 'debug')).stdout).toBe('hello'),
-    );
+    await eventuallyPasses(async () => expect(await output('logs', 'web', '-c', 'debug')).toBe('hello'));
   });
 
   it('keeps running while the agent restarts, and then restarts one container', extended, async () => {

@@ -8,6 +8,8 @@ import type { DriverName, RuntimeHandler } from '../runtime.ts';
 import { findTool } from './runc.ts';
 
 const wellKnown = ['runc', 'runsc', 'crun'];
+/** The agent does not renew its lease while it waits. */
+const trialTimeoutMs = 10_000;
 
 interface HandlerSearch {
   /** The handlers from `--runtime-handlers`. They replace installed programs of the same name. */
@@ -47,7 +49,22 @@ async function problemOf(handler: RuntimeHandler, search: HandlerSearch): Promis
     return isGvisor(name)
       ? `the name is reserved for gVisor, but ${path} is not runsc`
       : `${path} is gVisor, so the name must be runsc or gvisor, or start with runsc- or gvisor-`;
-  return usesNetstack(name) ? netstackProblem(version) : undefined;
+  if (!isGvisor(name)) return undefined;
+  return (usesNetstack(name) && (await netstackProblem(version))) || sandboxProblem(path);
+}
+
+/**
+ * Runs a shell in a sandbox without a network, and returns why that failed. The version of runsc does not tell whether
+ * it works with a node's CPU, kernel and ptrace policy (https://github.com/google/gvisor/issues/9750).
+ */
+export async function sandboxProblem(runsc: string): Promise<string | undefined> {
+  // A fork and a signal handler make gVisor save and restore the CPU's state, whose size depends on the model.
+  const script = 'trap "exit 0" USR1; /bin/true && kill -USR1 $$; exit 1';
+  const args = ['--network=none', '--ignore-cgroups', 'do', '/bin/sh', '-c', script];
+  const { exitCode, stderr } = await tryStartCommand(runsc, args, { cwd: '/', timeoutMs: trialTimeoutMs });
+  if (exitCode === 0) return undefined;
+  const [reason] = stderr.trim().split('\n');
+  return `${runsc} cannot run a sandbox on this machine (exit code ${exitCode ?? 'none'}): ${reason}; try a current release of gVisor`;
 }
 
 /**

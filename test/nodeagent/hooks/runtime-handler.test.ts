@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { rmSync, writeFileSync } from 'node:fs';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../../lib/logger.ts';
 import { runtimeHandlers } from '../../../nodeagent/flag-values.ts';
 import type { Start } from '../../../nodeagent/hooks/hook.ts';
@@ -6,6 +7,7 @@ import { runtimeHandlerHook } from '../../../nodeagent/hooks/runtime-handler.ts'
 import { findHandlers } from '../../../nodeagent/runtime/oci/handlers.ts';
 import { wholeTaskLimits } from '../../../nodeagent/task/limits.ts';
 import { record, task } from '../../kit/nodeagent-objects.ts';
+import { scratchPath } from '../../kit/scratch-path.ts';
 
 const parse = (flag: string) => runtimeHandlers(flag, 'runtime-handlers');
 
@@ -30,13 +32,31 @@ it.each(['youki', 'youki=bin/youki', '../x=/bin/x'])('--runtime-handlers refuses
 });
 
 it("a node offers no missing program, no other program under gVisor's name, and nothing without the oci driver", async () => {
-  const configured = parse(`other=${process.execPath},gone=/missing,gvisor=${process.execPath}`);
+  const configured = parse(`other=${process.execPath},runsc=/missing,gvisor=${process.execPath}`);
   const search = { configured, hasTaskNetworks: true, logger: silentLogger };
   const found = await findHandlers({ ...search, driver: 'oci' });
   expect(configured.filter((handler) => found.includes(handler))).toMatchObject([{ name: 'other' }]);
   for (const driver of ['cri', 'unconfined'] as const)
     expect(await findHandlers({ ...search, driver })).toEqual([]);
 });
+
+it.each(['runsc', 'runsc-hostinet'])(
+  'a node does not offer %s if its sandbox crashes, and logs why',
+  async (name) => {
+    const path = scratchPath('gantry-test-runsc-');
+    onTestFinished(() => rmSync(path));
+    const script = '[ "$1" = --version ] && exec echo runsc version 20250101; echo panic >&2; exit 137';
+    writeFileSync(path, `#!/bin/sh\n${script}`, { mode: 0o700 });
+    const logger = { ...silentLogger, warn: vi.fn() };
+    const configured = parse(`runsc=${path},runsc-hostinet=${path}`);
+    const found = await findHandlers({ configured, driver: 'oci', hasTaskNetworks: true, logger });
+    expect(found).not.toContainEqual({ name, path });
+    expect(logger.warn).toHaveBeenCalledWith(
+      { handler: name },
+      expect.stringContaining('(exit code 137): panic'),
+    );
+  },
+);
 
 it("the overhead raises the limits of the task's cgroup, and adds none", () => {
   const containers = [{ name: 'main', resources: { limits: { memory: '1000' } } }];
