@@ -90,7 +90,7 @@ describe('logs', () => {
         Task,
         { namespace, name: 'web-0-0' },
         { type: 'merge', body },
-        { subresource },
+        { subresource: subresource as 'status' },
       );
     await patch('ephemeralcontainers', {
       spec: { ephemeralContainers: [{ name: 'debug', image: 'busybox' }] },
