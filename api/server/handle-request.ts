@@ -262,8 +262,9 @@ function authorizeResource(
 ): void {
   const { group, resource, subresource, namespace, name } = path;
   const fieldSelector = query.get('fieldSelector') ?? undefined;
+  const dryRun = query.get('dryRun') === 'All';
   requireAuthorized(
-    { user, verb, group, resource, subresource, namespace, name, fieldSelector },
+    { user, verb, group, resource, subresource, namespace, name, fieldSelector, dryRun },
     backend.grants,
   );
 }

@@ -41,6 +41,7 @@ export interface ResourceAttributes {
   namespace?: string;
   name?: string;
   fieldSelector?: string;
+  dryRun?: boolean;
 }
 
 /** The attributes of a non-resource request, such as a health check, discovery or metrics. */
@@ -69,6 +70,8 @@ export interface Rule {
    * requests, because the name is not yet known when they are authorized.
    */
   name?: string;
+  /** If set, the rule applies only to dry runs. */
+  dryRun?: true;
 }
 
 const read = ['get', 'list', 'watch'];
@@ -127,9 +130,11 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'persistentvolumes', 'secrets', 'serviceaccounts'],
   },
-  // Each Gateway is exposed through a Service. The objects of a FleetDeployment pass admission as dry runs.
-  { verbs: ['create'], group: '', resources: ['pods', 'services'] },
-  { verbs: ['create'], group: 'apps', resources: ['deployments'] },
+  // Each Gateway is exposed through a Service in kube-system.
+  { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
+  // A hub submits the objects that it sends to member clusters to its own admission.
+  { verbs: ['create'], group: '', resources: ['pods', 'services'], dryRun: true },
+  { verbs: ['create'], group: 'apps', resources: ['deployments'], dryRun: true },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
   { verbs: ['create'], group: 'storage.k8s.io', resources: ['volumeattachments'] },
   eventRule,
@@ -367,13 +372,14 @@ function authorizeResource(attributes: ResourceAttributes): Decision {
 
 function ruleAllows(
   rule: Rule,
-  { verb, group, resource, subresource, namespace, name }: Omit<ResourceAttributes, 'user'>,
+  { verb, group, resource, subresource, namespace, name, dryRun = false }: Omit<ResourceAttributes, 'user'>,
 ): boolean {
   const full = subresource ? `${resource}/${subresource}` : resource;
   return (
     matches(rule.verbs, verb) &&
     matches([rule.group], group) &&
     matches(rule.resources, full) &&
+    (!rule.dryRun || dryRun) &&
     (rule.namespace === undefined || rule.namespace === namespace) &&
     (rule.name === undefined || name === undefined || rule.name === name)
   );

@@ -212,12 +212,14 @@ function rulesStatus({ namespace }: JsonObject, { user, grants }: ReviewContext)
   const granted = grants.of(user, typeof namespace === 'string' ? namespace : undefined);
   return {
     resourceRules: [
-      ...rulesFor(user).map(({ verbs, group, resources, name }) => ({
-        verbs,
-        apiGroups: [group],
-        resources,
-        ...(name === undefined ? {} : { resourceNames: [name] }),
-      })),
+      ...rulesFor(user)
+        .filter(({ dryRun }) => !dryRun)
+        .map(({ verbs, group, resources, name }) => ({
+          verbs,
+          apiGroups: [group],
+          resources,
+          ...(name === undefined ? {} : { resourceNames: [name] }),
+        })),
       ...granted.filter(({ resources }) => resources),
     ],
     nonResourceRules: [
