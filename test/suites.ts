@@ -63,6 +63,7 @@ const slow = [
   'test/controllers/endpoints/reconcile.test.ts',
   'test/controllers/fleet/jobs/dispatch.test.ts',
   'test/controllers/fleet/jobs/faults.test.ts',
+  'test/controllers/fleet/jobs/prepare.test.ts',
   'test/controllers/ingress/annotations/reports.test.ts',
   'test/controllers/job/after/sync-release.test.ts',
   'test/controllers/job/follow-settings.test.ts',

@@ -18,6 +18,8 @@ export const hubClusterRules: PolicyRule[] = [
   { verbs: ['get'], apiGroups: [''], resources: ['namespaces'], resourceNames: [systemNamespace] },
   { verbs: read, apiGroups: [''], resources: ['nodes', 'pods'] },
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks'] },
+  // The hub sends a job only to a member that has its RuntimeClass.
+  { verbs: ['get'], apiGroups: ['node.k8s.io'], resources: ['runtimeclasses'] },
 ];
 
 /** The rules for each namespace that may use the member. */

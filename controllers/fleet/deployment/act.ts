@@ -8,7 +8,7 @@ import { Deployment, type FleetDeployment, type Resource, Service } from '../../
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
 import type { Member } from '../members/member.ts';
-import { admittedTemplate } from './admission.ts';
+import { admitAtHub } from './admission.ts';
 import type { ClusterPlan } from './decide.ts';
 import { deploymentSpecOf, metadataOf, serviceSpecOf } from './member-objects.ts';
 import type { Context } from './observe.ts';
@@ -39,7 +39,7 @@ async function update(
   target: Target,
 ): Promise<void> {
   const { fleet, client } = target;
-  const template = await admittedTemplate(fleet, client);
+  const template = await admitAtHub(fleet, client);
   if (!fleet.spec.service) await remove(Service, service, target);
   else if (!hasService) await write(Service, { existing: service, spec: serviceSpecOf(fleet) }, target);
   if (!hasTemplate)

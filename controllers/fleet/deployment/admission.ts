@@ -5,31 +5,24 @@ import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isApiRejection } from '../../ignoring-changes.ts';
+import { admittedTemplate } from '../admitted-template.ts';
 import { deploymentSpecOf, serviceSpecOf } from './member-objects.ts';
 
-/** Returns the template with the image digests, resources and RuntimeClass that the hub gives its pods. */
-export async function admittedTemplate(fleet: FleetDeployment, client: Client): Promise<PodTemplate> {
-  const { template } = fleet.spec;
-  const { spec: admitted } = await dryRun(fleet, client).catch((error: unknown) => {
+/** Returns the template to send to the members. Throws if the hub refuses the Deployment, the Service or a Pod. */
+export async function admitAtHub(fleet: FleetDeployment, client: Client): Promise<PodTemplate> {
+  try {
+    await dryRunObjects(fleet, client);
+    return await admittedTemplate(client, Pod, fleet);
+  } catch (error) {
     throw isApiRejection(error)
       ? new ApiError('Forbidden', `the hub refuses the template: ${messageOf(error)}`)
       : error;
-  });
-  const spec = { ...template.spec, runtimeClassName: admitted['runtimeClassName'] };
-  for (const field of ['containers', 'initContainers'] as const)
-    spec[field] &&= spec[field].map((container) => {
-      const { image, resources } = admitted[field]?.find(({ name }) => name === container.name) ?? container;
-      return { ...container, image, resources };
-    });
-  spec.volumes &&= spec.volumes.map(
-    (volume) => (volume.image && admitted.volumes?.find(({ name }) => name === volume.name)) || volume,
-  );
-  return { ...template, spec };
+  }
 }
 
-async function dryRun(fleet: FleetDeployment, client: Client): Promise<Pod> {
+async function dryRunObjects(fleet: FleetDeployment, client: Client): Promise<void> {
   const { namespace, name, labels } = fleet.metadata;
-  const { template, service, replicas } = fleet.spec;
+  const { service, replicas } = fleet.spec;
   const [metadata, parameters] = [{ namespace, name, labels }, { dryRun: true }];
   await client
     .create(Deployment, { metadata, spec: { ...deploymentSpecOf(fleet), replicas } }, parameters)
@@ -40,15 +33,6 @@ async function dryRun(fleet: FleetDeployment, client: Client): Promise<Pod> {
     await client
       .create(Service, { metadata, spec: { ...serviceSpecOf(fleet), ports } }, parameters)
       .catch(ignoreExisting);
-  const { labels: podLabels, annotations } = template.metadata;
-  return client.create(
-    Pod,
-    {
-      metadata: { namespace, generateName: `${name}-`, labels: podLabels, annotations },
-      spec: template.spec,
-    },
-    parameters,
-  );
 }
 
 /** The API server checks that a name is free only after admission. */

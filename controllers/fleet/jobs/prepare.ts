@@ -5,19 +5,22 @@ import {
   ConfigMap,
   type Job,
   PersistentVolumeClaim,
+  Pod,
   type Resource,
+  RuntimeClass,
   Secret,
   ServiceAccount,
+  Task,
 } from '../../../api/kinds/resources.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
-import type { Client } from '../../../client/client.ts';
+import type { Client, Draft } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { found } from '../../found.ts';
 import { isApiRejection } from '../../ignoring-changes.ts';
+import { admittedTemplate } from '../admitted-template.ts';
 import type { Member } from '../members/member.ts';
-import { admittedTask, withAdmittedValues } from './admission.ts';
 import { attemptId, type Copy, copyResource, draftCopy, isOfBatchJob, preparedFor } from './copy.ts';
 
 /** Returns the copy, or the reason why the member cannot take the job. */
@@ -28,14 +31,10 @@ export async function prepareCopy(job: Job, member: Member, hub: Client): Promis
     : undefined;
   if (owner && owner.metadata.uid !== controllerOf(job)?.uid)
     throw new ApiError('Conflict', `the owner of job ${name} was deleted`);
-  const task = await admittedTask(job, hub).catch((error: unknown) => {
-    if (!isApiRejection(error)) throw error;
-    return `the hub refuses the job's tasks: ${messageOf(error)}`;
-  });
-  if (typeof task === 'string') return task;
-  const draft = withAdmittedValues(draftCopy(job, owner, member.labels), task);
+  const draft = await admittedCopy(draftCopy(job, owner, member.labels), owner ? Pod : Task, hub);
+  if (typeof draft === 'string') return draft;
   try {
-    for (const [resource, name] of requiredObjects(job))
+    for (const [resource, name] of requiredObjects(draft as Job))
       if (!(await found(() => member.client.get(resource, { namespace, name }))))
         return `${resource.kind} "${name}" not found`;
     return await member.client.create(copyResource(job), draft, { fieldValidation: 'Strict' });
@@ -47,12 +46,28 @@ export async function prepareCopy(job: Job, member: Member, hub: Client): Promis
   return preparedFor(existing) === attemptId(job) ? existing : `another job named "${name}" exists`;
 }
 
+/** Checks the copy rather than the job, because the template of a batch/v1 owner can differ from the job's. */
+async function admittedCopy(
+  copy: Draft<Copy>,
+  resource: Resource<Pod | Task>,
+  hub: Client,
+): Promise<Draft<Copy> | string> {
+  try {
+    const template = await admittedTemplate(hub, resource, copy as Job);
+    return { ...copy, spec: { ...copy.spec, template } } as Draft<Copy>;
+  } catch (error) {
+    // A webhook that is down causes an InternalError.
+    if (!isApiRejection(error) && !hasReason(error, 'InternalError')) throw error;
+    return `the hub refuses the job's tasks: ${messageOf(error)}`;
+  }
+}
+
 function requiredObjects({ spec: { template } }: Job): [Resource<KubeObject>, string][] {
   const spec: typeof template.spec = JSON.parse(JSON.stringify(template.spec), (_key, value) =>
     value?.optional === true ? undefined : value,
   );
   const { configMaps, secrets } = taskReferences(spec);
-  const { serviceAccountName = defaultAccount, volumes = [] } = spec;
+  const { serviceAccountName = defaultAccount, runtimeClassName, volumes = [] } = spec;
   const all = (resource: Resource<KubeObject>, names: Iterable<string>): [Resource<KubeObject>, string][] =>
     Array.from(names, (name) => [resource, name]);
   return [
@@ -63,5 +78,6 @@ function requiredObjects({ spec: { template } }: Job): [Resource<KubeObject>, st
       volumes.flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []),
     ),
     ...all(ServiceAccount, serviceAccountName === defaultAccount ? [] : [serviceAccountName]),
+    ...all(RuntimeClass, runtimeClassName ? [runtimeClassName] : []),
   ];
 }

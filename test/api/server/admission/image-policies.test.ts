@@ -17,6 +17,7 @@ import {
 import { sha256 } from '../../../../api/registry/digests.ts';
 import type { Client } from '../../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
+import { admittedTemplate } from '../../../../controllers/fleet/admitted-template.ts';
 import { type OutboundRequest, sendOutbound } from '../../../../lib/outbound/request.ts';
 import { readAll } from '../../../../lib/read-all.ts';
 import { createSigner, type Signer } from '../../../kit/cosign.ts';
@@ -235,6 +236,21 @@ describe('an image policy', needs(program('cosign'), program('docker-registry'))
     await createPod(pinned('bundle'));
     await cluster.clock.advance(600_000);
     await expect(createPod(pinned('bundle'))).rejects.toThrow('cannot reach the registry');
+  });
+
+  it.each([Pod, Task])('pins the $kind template that a hub sends to a member', async (resource) => {
+    const hub = cluster.clientAs({ name: 'system:gantry-controllers', groups: ['system:authenticated'] });
+    const templateOf = (reference: string) => ({
+      spec: {
+        ...specOf(reference),
+        initContainers: [{ name: 'init', image: reference }],
+        volumes: [{ name: 'data', image: { reference } }],
+      },
+    });
+    const admit = (tag: string) =>
+      admittedTemplate(hub, resource, { metadata: key, spec: { template: templateOf(image(tag)) } });
+    expect(await admit('bundle')).toMatchObject(templateOf(pinned('bundle')));
+    await expect(admit('unsigned')).rejects.toThrow('ImagePolicy "signed"');
   });
 
   it('waits only once for a registry that hangs', async ({ onTestFinished }) => {
