@@ -60,8 +60,8 @@ describe(
     const members: { client: HttpClient; proxy: FaultProxy }[] = [];
 
     const output = async (words: string) => (await hub.succeed(...words.split(' '))).stdout;
-    const apply = (input: string) =>
-      hub.gantry(['apply', '-f', '-', '--wait', '--timeout', '90s'], { input });
+    const apply = (input: string, ...flags: string[]) =>
+      hub.gantry(['apply', '-f', '-', '--wait', '--timeout', '90s', ...flags], { input });
     const nodePorts = () =>
       Promise.all(
         members.map(async ({ client }) => (await client.get(Service, key)).spec.ports?.[0]?.nodePort),
@@ -124,6 +124,17 @@ describe(
       expect(await nodePorts()).toEqual(ports);
     });
 
+    it('is rolled back by apply --atomic --wait', async () => {
+      const { exitCode, stdout, stderr } = await apply(
+        manifest('bad', { cpu: '999', deadline: 3 }),
+        '--atomic',
+      );
+      expect(exitCode).toBe(1);
+      expect(stdout + stderr).toMatch(/web rolled back/);
+      expect(await running()).toBe('2×v2 1×v2');
+      expect(await output('get fd')).toMatch(/web +3\/3 .* Available/);
+    });
+
     it('stops a failing rollout in the first region, and names the cause', async () => {
       expect(await apply(manifest('v3', { cpu: '999', deadline: 3 }))).toMatchObject({ exitCode: 1 });
       await eventuallyPasses(async () =>
@@ -155,6 +166,15 @@ describe(
       expect(await output('why')).toContain('fleetdeployment/web');
       await members[0]!.proxy.accept();
       await eventuallyPasses(async () => expect(await running()).toBe('2×v2 1×v2'));
+    });
+
+    it('changes the type of its Services, and restarts', async () => {
+      expect(await apply(manifest('v2').replace('NodePort', 'ClusterIP'), '--atomic')).toMatchObject({
+        exitCode: 0,
+      });
+      expect(await nodePorts()).toEqual([undefined, undefined]);
+      await output('rollout restart fd/web');
+      await output('rollout status fd/web');
     });
 
     it('scales, and deletes its pods in the members', async () => {

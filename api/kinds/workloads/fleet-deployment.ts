@@ -94,7 +94,9 @@ const clusterStatusShape = closedObject({
   replicas: count('The number of pods that the cluster should run.'),
   availableReplicas: count('The number of available pods. It is 0 while the cluster is unreachable.'),
   updatedReplicas: count('The number of pods that match the current template.'),
-  templateHash: optional(text("Identifies the template that the cluster's Deployment was last seen with.")),
+  templateHash: optional(
+    text("Identifies the template that the cluster's Deployment was last seen with, or is being updated to."),
+  ),
   addresses: optional(
     list(text('An IP address or host name.'), "The load balancer addresses of the cluster's Service."),
   ),

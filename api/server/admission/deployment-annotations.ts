@@ -24,7 +24,13 @@ const validators = Object.entries({
   [resizeAnnotation]: resizeCauses,
   [surplusAnnotation]: surplusCauses,
 });
-const otherWorkloads = [names.StatefulSet, names.DaemonSet, names.BatchJob, names.Job].map(kindId);
+const otherWorkloads = [
+  names.StatefulSet,
+  names.DaemonSet,
+  names.BatchJob,
+  names.Job,
+  names.FleetDeployment,
+].map(kindId);
 const releaseSchema = compileSchema(closedObject({ value: releaseShape }));
 const surplusSchema = compileSchema(closedObject({ value: surplusShape }));
 

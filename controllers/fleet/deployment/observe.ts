@@ -24,7 +24,7 @@ import { isOwned } from './member-objects.ts';
 export type Context = ReconcileContext & { pool: MemberPool };
 
 /** The reason why a ready member is down just after the hub's controllers have started. */
-export const connecting = 'Connecting';
+export const connecting = 'the hub is still connecting to it';
 
 export interface Observation {
   name: string;

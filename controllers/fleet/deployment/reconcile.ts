@@ -31,7 +31,14 @@ import { fleetStatus } from './status.ts';
 /** No watch reports a failing pod or the removal of an obstacle, so a service that is not ready is polled. */
 const pollMs = 5_000;
 
+/** How long the hub may take to connect to a ready member before that member counts as down. */
+const connectGraceMs = 10_000;
+
+/** Since when each FleetDeployment, by UID, has been waiting for a connection. */
+type Waits = Map<string | undefined, number>;
+
 export function fleetDeploymentController(pool: MemberPool): ControllerDefinition {
+  const waits: Waits = new Map();
   return withSources(
     controller(FleetDeployment)
       .watches(MemberCluster, ({ metadata }, caches) => fleetsIn(metadata.name, caches), generationChanged)
@@ -41,7 +48,7 @@ export function fleetDeploymentController(pool: MemberPool): ControllerDefinitio
         gatherMs: 100,
         backoff: { baseMs: 50, maxMs: pollMs },
       })
-      .reconcile((fleet, context) => reconcileFleet(fleet, { ...context, pool })),
+      .reconcile((fleet, context) => reconcileFleet(fleet, { ...context, pool }, waits)),
     pool.watches(Deployment, (deployment) => [keyOf(deployment)]),
     pool.watches(Service, (service) => [keyOf(service)]),
     pool.watchesReadiness(fleetsIn),
@@ -59,15 +66,23 @@ function fleetsIn(cluster: string, { cache }: Caches): string[] {
     .map(keyOf);
 }
 
-async function reconcileFleet(fleet: FleetDeployment, context: Context): Promise<Result | undefined> {
-  const { finalizers = [], deletionTimestamp } = fleet.metadata;
+async function reconcileFleet(
+  fleet: FleetDeployment,
+  context: Context,
+  waits: Waits,
+): Promise<Result | undefined> {
+  const { finalizers = [], deletionTimestamp, uid } = fleet.metadata;
   if (!finalizers.includes(memberObjectsFinalizer))
     return deletionTimestamp
       ? undefined
       : setFinalizers(fleet, [...finalizers, memberObjectsFinalizer], context);
   const observations = await Promise.all(clusterNamesOf(fleet).map((name) => observe(fleet, name, context)));
   // A restart of the hub is not an outage of the members, and must not reset a pause or a timer.
-  if (observations.some(({ down }) => down === connecting)) return { requeueAfterMs: 500 };
+  if (observations.some(({ down }) => down === connecting)) {
+    const nowMs = context.clock.monotonicMs();
+    if (!waits.has(uid)) waits.set(uid, nowMs);
+    if (nowMs - waits.get(uid)! < connectGraceMs) return { requeueAfterMs: 500 };
+  } else waits.delete(uid);
   const time = new NextDeadline(context.clock.now());
   const outcomes = await Promise.all(
     planClusters(fleet, observations, time).map((plan) => carryOut(fleet, plan, context)),

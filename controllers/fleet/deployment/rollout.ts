@@ -30,6 +30,14 @@ export function takesPart({ state, templateHash }: ClusterStatus, rollout: Rollo
   return state !== 'Blocked';
 }
 
+/** Records the template before it is sent, because the hub may never see the cluster again afterwards. */
+export function withIntendedTemplate(cluster: ClusterStatus, rollout: Rollout | undefined): ClusterStatus {
+  const isUpdating = cluster.state === 'Waiting' || cluster.state === 'Updating';
+  return rollout && isUpdating && hasReached(rollout, cluster)
+    ? { ...cluster, templateHash: rollout.templateHash }
+    : cluster;
+}
+
 interface Progress {
   /** The clusters of the spec, in order. */
   clusters: readonly ClusterStatus[];

@@ -6,7 +6,14 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
 import { clusterStatusOf, type Outcome, problemOf } from './cluster-status.ts';
 import { templateHashOf } from './member-objects.ts';
-import { advance, currentRollout, hasReached, type Rollout, takesPart } from './rollout.ts';
+import {
+  advance,
+  currentRollout,
+  hasReached,
+  type Rollout,
+  takesPart,
+  withIntendedTemplate,
+} from './rollout.ts';
 import { sum } from './shares.ts';
 
 type Finding = Omit<NewCondition, 'type'>;
@@ -43,7 +50,7 @@ export function fleetStatus(
     updatedReplicas: sum(clusters.map((each) => each.updatedReplicas)),
     stableTemplateHash: rollout ? status.stableTemplateHash : hash,
     rollout,
-    clusters,
+    clusters: clusters.map((cluster) => withIntendedTemplate(cluster, rollout)),
     conditions: conditions.reduce((known, next) => withCondition(known, next, time.nowMs), status.conditions),
   };
 }
@@ -76,7 +83,7 @@ function progress(
   const failed = reached.filter(({ state }) => state === 'Failed');
   if (failed.length > 0) return about(failed, 'False', 'RolloutFailed');
   const message =
-    'was lost after it received the new template; to continue without it, remove it from spec.clusters';
+    'was lost after the rollout reached it; to continue without it, remove it from spec.clusters';
   const lost = reached.filter(({ state }) => state === 'Lost').map(({ name }) => ({ name, message }));
   if (lost.length > 0) return about(lost, 'False', 'ClusterLost');
   const busy = reached.filter(({ state }) => state !== 'Ready' && state !== 'Waiting');

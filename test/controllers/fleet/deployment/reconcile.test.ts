@@ -7,9 +7,13 @@ import {
   MemberCluster,
   Namespace,
   Node,
+  Pod,
   PriorityClass,
+  RuntimeClass,
   Service,
 } from '../../../../api/kinds/resources.ts';
+import { resizeAnnotation } from '../../../../api/kinds/workloads/deployment-annotations.ts';
+import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import { workloadProgress } from '../../../../operations/watch/workload-progress.ts';
 import { clientWith, key, SpreadFleet, selector, templateOf, webDraft } from './spread-fleet.ts';
 
@@ -63,11 +67,31 @@ it('stops at a failed region, and scales the others with the old template', asyn
   expect(await progress()).toBe('stuck');
   fleet.down.set('eu', 'ServiceUnavailable');
   expect(await after(30)).toBe('8×broken 8×v1 8×v1');
-  expect(await health()).toMatch(/ClusterLost: cluster eu: was lost after it received the new template/);
+  expect(await health()).toMatch(/ClusterLost: cluster eu: was lost after the rollout reached it/);
   fleet.down.clear();
   await fleet.change({ template: templateOf('v1'), regionPauseSeconds: 3600 });
   expect(await after(30)).toBe('8×v1 4×v1 4×v1');
   expect(await progress()).toBe('done');
+});
+
+it('stops if a cluster is lost before the hub has seen the new template there', async () => {
+  await deploy({ service: undefined });
+  fleet.afterWrite = (cluster) => cluster === 'eu' && fleet.down.set('eu', 'ServiceUnavailable');
+  await fleet.change({ template: templateOf('v2') });
+  expect(await after(30)).toBe('6×v2 6×v1 6×v1');
+});
+
+it('waits only briefly for a member after a restart, then reports it and serves the others', async () => {
+  await deploy();
+  fleet.overloaded.add('eu');
+  await fleet.restartHub();
+  await fleet.pass(5);
+  expect(await health()).toMatch(/^Healthy/);
+  await fleet.change({ replicas: 16 });
+  expect(await after(10)).toBe('6×v1 4×v1 4×v1');
+  expect(await health()).toMatch(/^Degraded ClusterUnreachable: cluster eu: .*still connecting/);
+  fleet.overloaded.clear();
+  expect(await after(55)).toMatch(/^8×v1/);
 });
 
 it('fails over after the timeout, releases meanwhile, and fails back without losing capacity', async () => {
@@ -156,8 +180,16 @@ it('reaches the same results if it is killed after every write', async () => {
 it("applies the hub's admission to the pods, and keeps scaling while it refuses them", async () => {
   const limits = [{ type: 'Container' as const, max: { cpu: '1' } }];
   await fleet.hub.client.create(LimitRange, { metadata: key, spec: { limits } });
+  await fleet.hub.client.create(RuntimeClass, { metadata: { name: 'sandbox' }, handler: 'kata' });
+  const labels = { 'gantry.dev/runtime-class': 'sandbox', 'gantry.dev/host-network': 'forbid' };
+  await fleet.hub.client.patch(
+    Namespace,
+    { name: 'default' },
+    { type: 'merge', body: { metadata: { labels } } },
+  );
   await deploy();
   const { spec } = await fleet.member('eu').get(Deployment, key);
+  expect(spec.template.spec).toMatchObject({ runtimeClassName: 'sandbox', hostNetwork: false });
   expect(spec.template.spec.containers[0]?.resources.limits).toEqual({ cpu: '1' });
   const containers = [{ name: 'web', image: 'big', resources: { limits: { cpu: '2' } } }];
   await fleet.change({ template: { spec: { containers } }, replicas: 4 });
@@ -192,4 +224,21 @@ it('gives neither a user nor a namespace more than it has at the hub', async () 
     'not found for namespace "other"',
   );
   expect((await fleet.member('eu').list(Deployment)).items).toEqual([]);
+});
+
+it("lets the hub's controllers create the members' objects only as dry runs", async () => {
+  const client = fleet.hub.clientAs({ name: 'system:gantry-controllers', groups: ['system:authenticated'] });
+  for (const resource of [Pod, Service, Deployment])
+    await expect(client.create<KubeObject>(resource, { metadata: key })).rejects.toThrow(
+      'cannot create resource',
+    );
+});
+
+it('warns of annotations that only a Deployment honours', async () => {
+  const warnings: string[] = [];
+  const metadata = { ...key, annotations: { [resizeAnnotation]: 'InPlace' } };
+  await fleet.hub.client
+    .withWarningHandler((text) => warnings.push(text))
+    .create(FleetDeployment, { ...webDraft(), metadata });
+  expect(warnings.join()).toContain('applies only to Deployments');
 });

@@ -24,6 +24,7 @@ import { onClock, type TestCluster, testCluster } from '../../../../cluster/test
 import { fleetDeploymentController } from '../../../../controllers/fleet/deployment/reconcile.ts';
 import { MemberPool } from '../../../../controllers/fleet/members/pool.ts';
 import { memberClusterController } from '../../../../controllers/fleet/members/reconcile.ts';
+import { sleep } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { createSimulatedNodes } from '../../../../nodeagent/simulated/simulated-nodes.ts';
 
@@ -65,6 +66,10 @@ export class SpreadFleet {
   /** The error with which each member that is down answers the hub. */
   readonly down = new Map<string, 'ServiceUnavailable' | 'Unauthorized'>();
   readonly stalled = new Set<string>();
+  /** The members whose list requests take a minute. */
+  readonly overloaded = new Set<string>();
+  /** Runs after each write of the hub's controllers. */
+  afterWrite = (_cluster: string): unknown => undefined;
   /** If set, the hub's controllers are killed and restarted after each of their writes. */
   isCrashing = false;
   #hasCrashed = false;
@@ -78,7 +83,7 @@ export class SpreadFleet {
   static async start(): Promise<SpreadFleet> {
     const fleet = new SpreadFleet(await testCluster());
     for (const name of ['eu', 'us', 'asia']) await fleet.#addMember(name);
-    await fleet.#startHub();
+    await fleet.restartHub();
     await fleet.hub.until(
       async () => !(await fleet.hub.client.list(MemberCluster)).items.some(notReadyReason),
     );
@@ -108,7 +113,7 @@ export class SpreadFleet {
   async pass(seconds: number): Promise<void> {
     for (let step = 0; step < seconds * 10; step++) {
       await this.hub.clock.advance(100);
-      if (this.#hasCrashed) await this.#startHub();
+      if (this.#hasCrashed) await this.restartHub();
     }
   }
 
@@ -155,7 +160,7 @@ export class SpreadFleet {
     });
   }
 
-  async #startHub(): Promise<void> {
+  async restartHub(): Promise<void> {
     await this.#stopHub();
     this.#hasCrashed = false;
     const pool = new MemberPool(({ token = '' }) => this.#faulty(this.#members.get(token)!.ofHub, token));
@@ -180,10 +185,12 @@ export class SpreadFleet {
       call: async ({ verb, resource }, proceed) => {
         const reason = this.#hasCrashed ? 'ServiceUnavailable' : this.down.get(cluster);
         if (reason) throw new ApiError(reason, 'injected fault');
+        if (verb === 'list' && this.overloaded.has(cluster)) await sleep(this.hub.clock, 60_000);
         const result = await proceed();
         const isWrite =
           /create|update|delete/.test(verb) && (cluster !== 'hub' || resource?.kind === FleetDeployment.kind);
         this.#hasCrashed ||= this.isCrashing && isWrite;
+        if (isWrite) this.afterWrite(cluster);
         return result;
       },
     });
