@@ -10,7 +10,7 @@
  * BASE is the hash of the template without resources, and SECONDS the time at which the resize began.
  */
 import { isAutoSized } from '../../api/kinds/autoscaling/apply-recommendation.ts';
-import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { resizingPrefix, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import {
@@ -23,6 +23,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { sameJson } from '../../lib/json.ts';
 import { jobFor } from './canary.ts';
+import { needsRestart } from './needs-restart.ts';
 import { earlier, type Plan, type ResizeTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
@@ -30,6 +31,7 @@ import { templateHash } from './task-template.ts';
 type Containers = Pick<Task['spec'], 'containers' | 'initContainers'>;
 
 const timeoutMs = 60_000;
+const markPattern = new RegExp(`^${resizingPrefix}(\\w+)-(\\d+)$`);
 
 export interface ResizePlan extends Plan {
   /** The facts for the rolling update, in which the tasks that can be resized count as up to date. */
@@ -55,8 +57,11 @@ export function planResizes(
     alone.filter((fact) => !fact.updated && canResize(jobFor(job, fact.index), fact, nowMs)),
   );
   // A new size that breaks tasks must not reach all of them, so replacements and unavailable new tasks count too.
+  // An unscheduled task does not, because it may be waiting for the capacity that the resizes free.
   const isBusy = (fact: TaskFacts): boolean =>
-    resizable.has(fact) ? markOf(fact.task) !== undefined : !fact.updated || (fact.latest && !fact.available);
+    resizable.has(fact)
+      ? markOf(fact.task) !== undefined
+      : !fact.updated || (fact.latest && !fact.available && fact.task.spec.nodeName !== undefined);
   let free = atOnce - live.filter(isBusy).length;
   const actions: ResizeTask[] = [];
   let wakeAtMs: number | undefined;
@@ -91,16 +96,7 @@ function canResize(job: Job, { task, ready, leaving }: TaskFacts, nowMs: number)
     return false;
   if (mark && isInProgress(task) && mark.sinceMs + timeoutMs <= nowMs) return false;
   const resized = withResources(task.spec, job.spec.template.spec);
-  return !needsRestart(task.spec) && resizeCauses(resized, task.spec).length === 0;
-}
-
-/** A restart would make the task unavailable outside the limits of the update. */
-function needsRestart({ containers, initContainers = [] }: Containers): boolean {
-  return [...containers, ...initContainers].some(
-    ({ resizePolicy = [], env = [] }) =>
-      resizePolicy.some(({ restartPolicy }) => restartPolicy === 'RestartContainer') ||
-      env.some(({ valueFrom }) => valueFrom?.resourceFieldRef),
-  );
+  return !needsRestart(task.spec, resized) && resizeCauses(resized, task.spec).length === 0;
 }
 
 /** Returns the next write for a task, or the time until which to wait. */
@@ -110,7 +106,7 @@ function nextStage(job: Job, task: Task, nowMs: number): ResizeTask | number {
     return {
       type: 'resize',
       task,
-      change: { hash: `resizing-${baseHash(job)}-${Math.floor(nowMs / 1000)}` },
+      change: { hash: `${resizingPrefix}${baseHash(job)}-${Math.floor(nowMs / 1000)}` },
     };
   const spec = withResources(task.spec, job.spec.template.spec);
   if (!sameJson(spec, task.spec)) return { type: 'resize', task, change: { spec } };
@@ -122,7 +118,7 @@ function nextStage(job: Job, task: Task, nowMs: number): ResizeTask | number {
 const isInProgress = ({ status }: Task): boolean => isConditionTrue(status.conditions, resizeInProgress);
 
 function markOf({ metadata }: Task): { base: string; sinceMs: number } | undefined {
-  const [, base, seconds] = /^resizing-(\w+)-(\d+)$/.exec(metadata.labels?.[templateHashLabel] ?? '') ?? [];
+  const [, base, seconds] = markPattern.exec(metadata.labels?.[templateHashLabel] ?? '') ?? [];
   return base === undefined ? undefined : { base, sinceMs: Number(seconds) * 1000 };
 }
 

@@ -1,22 +1,4 @@
-/** Decides which containers get exclusive CPUs, and which CPUs they get. Pure functions. */
-import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
-import { qosClass } from '../../api/kinds/tasks/task-qos.ts';
-import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { resourceAmounts } from '../../api/meta/quantity.ts';
-
-/**
- * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
- * the task must be Guaranteed and the CPU limit a whole number. Tasks that run on overcommitted capacity get
- * no exclusive CPUs.
- */
-export function exclusiveCpuCount(
-  task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
-  container: Container,
-): number {
-  if (task.lent) return 0;
-  const milli = resourceAmounts(container.resources.limits)['cpu'] ?? 0;
-  return milli > 0 && milli % 1000 === 0 && qosClass(task) === 'Guaranteed' ? milli / 1000 : 0;
-}
+/** Decides which exclusive CPUs a container gets. Pure functions. */
 
 /**
  * Chooses `count` logical CPUs from `free`. Returns undefined if too few are free. Prefers to take all

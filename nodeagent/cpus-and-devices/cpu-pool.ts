@@ -9,13 +9,14 @@
  */
 
 import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
+import { exclusiveCpuCount } from '../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { holderId } from '../runtime/shared-processes.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
-import { chooseCpus, exclusiveCpuCount } from './choose-cpus.ts';
+import { chooseCpus } from './choose-cpus.ts';
 import { formatCpuList, parseCpuList } from './cpu-list.ts';
 
 export interface CpuPoolOptions {

@@ -10,6 +10,8 @@ export const jobNameLabel = 'gantry.dev/job';
 export const maxJobNameLength = 63;
 export const taskIndexLabel = 'gantry.dev/index';
 export const templateHashLabel = 'gantry.dev/template-hash';
+/** The template hash label starts with this while the job controller resizes the task. */
+export const resizingPrefix = 'resizing-';
 /** Label on the tasks beyond a job's core replicas (`spec.surplus`): the name of their PriorityClass. */
 export const surplusLabel = 'gantry.dev/surplus';
 

@@ -3,6 +3,7 @@
  * load the Task schema.
  */
 import { resourceAmounts } from '../../meta/quantity.ts';
+import type { Container } from './task-container.ts';
 import type { TaskSpec, TaskStatus } from './task-schema.ts';
 
 export type QosClass = NonNullable<TaskStatus['qosClass']>;
@@ -26,4 +27,18 @@ export function qosClass({
     counted.every((name) => limits[name] && requests[name] === limits[name]),
   );
   return isGuaranteed ? 'Guaranteed' : 'Burstable';
+}
+
+/**
+ * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
+ * the task must be Guaranteed and the CPU limit a whole number. Tasks that run on overcommitted capacity get
+ * no exclusive CPUs.
+ */
+export function exclusiveCpuCount(
+  task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
+  container: Container,
+): number {
+  if (task.lent) return 0;
+  const milli = resourceAmounts(container.resources.limits)['cpu'] ?? 0;
+  return milli > 0 && milli % 1000 === 0 && qosClass(task) === 'Guaranteed' ? milli / 1000 : 0;
 }

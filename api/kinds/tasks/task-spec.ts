@@ -252,7 +252,7 @@ export function defaultTemplateSpec(spec: TemplateSpec): void {
   for (const ref of resourceFieldRefs(spec)) if (ref.divisor === '0') delete ref.divisor;
 }
 
-function resourceFieldRefs({
+export function resourceFieldRefs({
   containers,
   initContainers = [],
   volumes = [],

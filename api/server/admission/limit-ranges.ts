@@ -4,6 +4,7 @@
  * Kubernetes.
  */
 
+import { resizingPrefix, templateHashLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { LimitRange, LimitRangeItem } from '../../kinds/quotas/limit-range.ts';
 import { withLimitsAsRequests } from '../../kinds/quotas/quota-usage.ts';
@@ -51,11 +52,12 @@ export function admitLimits(call: Call, object: AnyObject): void {
 }
 
 /**
- * Throws ApiError Forbidden if a user's in-place resize takes a task outside the range of a LimitRange. The vertical
- * autoscaler keeps requests within the range itself.
+ * Throws ApiError Forbidden if an in-place resize takes a task outside the range of a LimitRange. Only the vertical
+ * autoscaler is exempt, because it keeps requests within the range itself.
  */
 export function admitResizeLimits(call: Call, task: AnyObject): void {
-  if (call.user.name !== componentNames.controllers)
+  const isFromTemplate = task.metadata.labels?.[templateHashLabel]?.startsWith(resizingPrefix);
+  if (isFromTemplate || call.user.name !== componentNames.controllers)
     refuse(call, task, podProblems(task, itemsFor(call, task)));
 }
 

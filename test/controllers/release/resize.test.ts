@@ -1,6 +1,6 @@
 /** Tests when a change of resources resizes the tasks of a job or Deployment, and when it replaces them. */
 import { afterEach, expect, test } from 'vitest';
-import { Job, ResourceQuota } from '../../../api/kinds/resources.ts';
+import { Job, LimitRange, ResourceQuota } from '../../../api/kinds/resources.ts';
 import { key, kinds, ServiceCluster } from './service-cluster.ts';
 
 let web: ServiceCluster;
@@ -74,6 +74,23 @@ test('a resize stays within the quota of the namespace', async () => {
     (await web.client.get(Job, key)).status.conditions?.some(({ message }) => message?.includes('quota')),
   );
   expect(await countWith('200m')).toBe(1);
+});
+
+test('a resize stays within the LimitRange of the namespace', async () => {
+  await start('job');
+  const spec = { limits: [{ type: 'Pod' as const, min: { cpu: '100m' } }] };
+  await web.client.create(LimitRange, { metadata: key, spec });
+  await web.setContainer(cpu('50m'));
+  await web.line.cluster.clock.advance(5000);
+  expect(await countWith('50m')).toBe(0);
+  expect((await web.line.gantry('get events')).out).toMatch(/cannot be resized.*minimum cpu/);
+});
+
+test('an unscheduled task does not keep the others from shrinking', async () => {
+  await start('job');
+  await web.patch({ ...web.manifest({}, cpu('50m')).spec, replicas: 5 });
+  web.schedules = false;
+  await web.until(async () => (await countWith('50m')) === 5);
 });
 
 test('a staged release resizes only the tasks of its step', async () => {

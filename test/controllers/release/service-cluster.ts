@@ -31,6 +31,8 @@ export class ServiceCluster {
   readonly resource: Resource<KubeObject>;
   /** Whether the controllers are killed after each of their writes. */
   crashes = false;
+  /** Whether new tasks are bound to the node. */
+  schedules = true;
   #writes = 0;
   #runtime: ControllerRuntime | undefined;
 
@@ -103,6 +105,7 @@ export class ServiceCluster {
     const { name, deletionTimestamp, generation } = metadata;
     if (deletionTimestamp) return this.line.cluster.endTasks(name);
     if (status.observedGeneration === generation || spec.containers[0]?.image === 'broken') return;
+    if (!spec.nodeName && !this.schedules) return;
     if (!spec.nodeName)
       await this.client.commit({ mode: 'Incremental', binds: [{ ...key, name, node: 'sim-1' }] });
     const body = {

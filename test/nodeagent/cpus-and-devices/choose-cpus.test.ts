@@ -1,8 +1,9 @@
 /** Tests exclusive CPUs: which containers get them, which CPUs are chosen, and the CPU list format. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { exclusiveCpuCount } from '../../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
-import { chooseCpus, exclusiveCpuCount } from '../../../nodeagent/cpus-and-devices/choose-cpus.ts';
+import { chooseCpus } from '../../../nodeagent/cpus-and-devices/choose-cpus.ts';
 import { formatCpuList, parseCpuList } from '../../../nodeagent/cpus-and-devices/cpu-list.ts';
 
 /** Maps a CPU to its physical core. Each core has two threads: 0 and 4, 1 and 5, and so on. */
