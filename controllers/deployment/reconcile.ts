@@ -119,9 +119,10 @@ async function reconcileDeployment(
     current && job && resizesInPlace(deployment)
       ? resizedPods(current, job, podsOf(current, context))
       : undefined;
+  const isRollingBack = stage?.release?.phase === 'RollingBack';
   let status = deploymentStatus(
     deployment,
-    { ...sets, resized, release: releaseCondition(deployment, stage, job) },
+    { ...sets, resized, isRollingBack, release: releaseCondition(deployment, stage, job) },
     clock.now(),
   );
   if (refusal) {
@@ -137,8 +138,7 @@ async function reconcileDeployment(
     await ignoringChanges(() => client.updateStatus(Deployment, statusBody(deployment, status)));
   }
   if (refusal) throw refusal;
-  if (stage?.release?.phase === 'RollingBack')
-    return ignoringChanges(() => client.update(Deployment, rolledBack(deployment, stage)));
+  if (isRollingBack) return ignoringChanges(() => client.update(Deployment, rolledBack(deployment, stage)));
   if (isAtRest && !stage)
     for (const { metadata } of expiredReplicaSets(deployment, sets.old)) {
       const preconditions = { resourceVersion: metadata.resourceVersion ?? '' };

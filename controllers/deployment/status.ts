@@ -21,21 +21,25 @@ const noDeadline = 2 ** 31 - 1;
 interface Rollout extends ReplicaSets {
   /** The condition that reports a staged release or its rollback. */
   release?: NewCondition | undefined;
+  /** Whether a staged release has failed, and the Deployment still has its template. */
+  isRollingBack?: boolean;
   /** If the Deployment resizes in place, the number of pods that have the current resources. */
   resized?: number | undefined;
 }
 
-/** The deadline of a staged release applies to each step, and the release controller enforces it. */
-const staged: NewCondition = {
-  type,
-  status: 'True',
-  reason: stagedReason,
-  message: 'A staged release is in progress.',
-};
+/**
+ * The deadline of a staged release applies to each step, and the release controller enforces it. Any failure is
+ * reported as a timeout, which is the only reason that makes `kubectl rollout status` fail.
+ */
+function stagedProgress({ message = '' }: NewCondition, isRollingBack: boolean): NewCondition {
+  return isRollingBack
+    ? { type, status: 'False', reason: timedOutReason, message }
+    : { type, status: 'True', reason: stagedReason, message: 'A staged release is in progress.' };
+}
 
 export function deploymentStatus(
   deployment: Deployment,
-  { release, resized, ...sets }: Rollout,
+  { release, isRollingBack = false, resized, ...sets }: Rollout,
   nowMs: number,
 ): Status {
   const { metadata, status: before } = deployment;
@@ -56,7 +60,7 @@ export function deploymentStatus(
   if (release) set(release);
   const progress =
     release?.type === releasingCondition
-      ? staged
+      ? stagedProgress(release, isRollingBack)
       : progressOf(deployment, { sets, counts, isProgress, nowMs });
   if (deployment.spec.progressDeadlineSeconds === noDeadline)
     conditions = conditions.filter((condition) => condition.type !== type);

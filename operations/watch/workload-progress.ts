@@ -80,6 +80,8 @@ function whatStops(workload: Workload): string | undefined {
       ? 'its strategy is OnDelete: pods are replaced only when you delete them'
       : undefined;
   if (workload.spec.paused) return `it is paused; to continue, run gantry rollout resume deployment/${name}`;
+  // A staged release that fails is rolled back without user action.
+  if (conditionOf(workload.status.conditions, releasingCondition)) return undefined;
   const progressing = conditionOf(workload.status.conditions, 'Progressing');
   return progressing?.status === 'False' ? progressing.message : undefined;
 }
