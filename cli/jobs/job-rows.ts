@@ -122,6 +122,13 @@ export const jobRows: readonly CommandRow[] = [
     load: async () => (await import('./rollout.ts')).rolloutPromote,
   },
   {
+    name: 'rollout abort',
+    arguments: '[type-or-name...]',
+    summary: 'stop a staged release and restore the stable version',
+    examples: '  gantry rollout abort job/web',
+    load: async () => (await import('./rollout.ts')).rolloutAbort,
+  },
+  {
     name: 'set image',
     arguments: '[type-name-and-images...]',
     summary: 'set the images of containers: CONTAINER=IMAGE, or *=IMAGE for all',

@@ -1,5 +1,5 @@
 /**
- * `gantry rollout`: watches, restarts, pauses, resumes and promotes the rollouts of jobs and Kubernetes
+ * `gantry rollout`: watches, restarts, pauses, resumes, promotes and aborts the rollouts of jobs and Kubernetes
  * workloads.
  */
 
@@ -8,10 +8,10 @@ import { formatLabelSelector } from '../../api/meta/label-selector.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
+  abortRelease,
   hasRollout,
   isJob,
-  promoteDeployment,
-  promoteJob,
+  promoteWorkload,
   promotionMessage,
   restartWorkload,
 } from '../../operations/jobs/rollout.ts';
@@ -76,21 +76,29 @@ async function setPaused(context: CommandContext, args: string[], paused: boolea
 
 export const rolloutPromote: CommandFunction<{ full?: boolean }> = async (context, args, { full }) => {
   const session = await context.session();
+  return eachReported(context, await canaryTargets(args, session), async (located) => {
+    const promotion = await promoteWorkload(session.client, located, full ? 'full' : 'step');
+    context.io.out(`${promotionMessage(located, promotion)}\n`);
+  });
+};
+
+export const rolloutAbort: CommandFunction = async (context, args) => {
+  const session = await context.session();
+  return eachReported(context, await canaryTargets(args, session), async (located) => {
+    await abortRelease(session.client, located);
+    context.io.out(`${shownName(located.resource, located.key.name)} is rolling back\n`);
+  });
+};
+
+async function canaryTargets(args: readonly string[], session: Session): Promise<Located[]> {
   const objects = await namedObjects(args, session);
   const other = objects.find((located) => !isJob(located) && located.resource.kind !== Deployment.kind);
   if (other)
     throw new UsageError(
       `${other.resource.plural} do not support canaries; specify a job or a Deployment, such as job/web`,
     );
-  const scope = full ? 'full' : 'step';
-  return eachReported(context, objects, async (located) => {
-    const { resource, key } = located;
-    const message = isJob(located)
-      ? promotionMessage(await promoteJob(session.client, key, scope))
-      : promotionMessage(await promoteDeployment(session.client, key, scope), shownName(resource, key.name));
-    context.io.out(`${message}\n`);
-  });
-};
+  return objects;
+}
 
 /**
  * Resolves the arguments to objects. Each object must be a Job, or a Kubernetes workload with rolling

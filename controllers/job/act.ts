@@ -163,9 +163,7 @@ async function deleteTasks(
 async function revert(job: Job, { template }: RevertTemplate, { client, events }: ActContext): Promise<void> {
   await ignoringChanges(async () => {
     await client.update(Job, { ...job, spec: { ...job.spec, template } });
-    const cause = job.spec.update.release
-      ? 'the release failed'
-      : 'the update exceeded its progress deadline';
+    const cause = job.status.release?.message ?? 'the update exceeded its progress deadline';
     const message = `${cause}; rolled back to the last working template`;
     events.record(job, { type: 'Warning', reason: 'Reverted', message });
   });

@@ -7,7 +7,14 @@
  * Invariant: a step ends only on gate results from the same reconcile, never on stored ones.
  */
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
-import { isUnderway, promotedStepAnnotation, promotionToken } from '../../api/kinds/jobs/release-state.ts';
+import { queryWindowMs } from '../../api/kinds/jobs/query-window.ts';
+import {
+  abortedReleaseAnnotation,
+  isUnderway,
+  promotedStepAnnotation,
+  promotionToken,
+  releaseId,
+} from '../../api/kinds/jobs/release-state.ts';
 import type { GateStatus, ReleasePlan, ReleaseStatus } from '../../api/kinds/jobs/staged-release.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -67,6 +74,10 @@ export function endRelease(release: ReleaseStatus, restoredGeneration: number | 
 
 export function advanceRelease(before: ReleaseStatus, observed: Observation): ReleaseStatus {
   const { job, plan } = observed;
+  if (job.metadata.annotations?.[abortedReleaseAnnotation] === releaseId(before)) {
+    const message = `a user aborted the release at ${stepText(before, plan)}`;
+    return { ...before, phase: 'RollingBack', reason: 'Aborted', message };
+  }
   if (isPromoted(job, before, 'full')) return promoted(before, 'a user skipped the remaining steps');
   if (before.phase === 'Scheduled') return awaitStart(before, observed);
   const halt = haltOf(job);
@@ -106,6 +117,13 @@ export function waitEndMs(
 
 function isWaitOver(release: ReleaseStatus, { job, plan, nowMs }: Observation): boolean {
   return isPromoted(job, release, 'step') || (waitEndMs(release, plan) ?? Number.POSITIVE_INFINITY) <= nowMs;
+}
+
+/** Returns the time from which the Prometheus gates see only samples that were taken during the step. */
+function queriesCoverStepMs({ pauseStartTime }: ReleaseStatus, { plan, nowMs }: Observation): number {
+  const startMs = pauseStartTime === undefined ? nowMs : Date.parse(pauseStartTime);
+  const queries = plan.gates?.flatMap(({ prometheus }) => prometheus?.query ?? []) ?? [];
+  return Math.max(0, ...queries.map((query) => startMs + (queryWindowMs(query) ?? 0)));
 }
 
 function isPromoted({ metadata }: Job, release: ReleaseStatus, scope: 'step' | 'full'): boolean {
@@ -211,6 +229,7 @@ function awaitPause(before: ReleaseStatus, observed: Observation): ReleaseStatus
     !plan.gates?.length ||
     (before.phase === 'Paused' &&
       before.pauseStartTime !== undefined &&
+      queriesCoverStepMs(before, observed) <= nowMs &&
       results?.every(({ result }) => result === 'Passed'));
   if (!havePassed || !isWaitOver(release, observed))
     return { ...release, ...describePause(release, observed) };
@@ -236,7 +255,14 @@ function describePause(
 }
 
 function waitOf(release: ReleaseStatus, observed: Observation): [reason: string, text: string] {
-  if (isWaitOver(release, observed)) return ['CheckingGates', 'waiting for the gates'];
+  if (isWaitOver(release, observed)) {
+    const coveredMs = queriesCoverStepMs(release, observed);
+    const text =
+      coveredMs > observed.nowMs
+        ? `waiting until ${timestamp(coveredMs)}, because a Prometheus query still covers time before this step`
+        : 'waiting for the gates';
+    return ['CheckingGates', text];
+  }
   const endMs = waitEndMs(release, observed.plan);
   return endMs === undefined
     ? ['AwaitingPromotion', "waiting for 'gantry rollout promote'"]

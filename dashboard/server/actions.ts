@@ -9,7 +9,12 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { undoChange, undoMessage } from '../../operations/history/undo.ts';
-import { promoteJob, promotionMessage, restartWorkload } from '../../operations/jobs/rollout.ts';
+import {
+  abortRelease,
+  promoteWorkload,
+  promotionMessage,
+  restartWorkload,
+} from '../../operations/jobs/rollout.ts';
 import { scaleObject } from '../../operations/jobs/scale.ts';
 import { triggerRun } from '../../operations/jobs/trigger.ts';
 import { cordonMessage, setUnschedulable } from '../../operations/nodes/cordon.ts';
@@ -74,6 +79,14 @@ const ofEveryKind: Actions = {
 };
 const restartable: Actions = { restart: { verb: 'patch', run: restart } };
 const scalable: Actions = { ...restartable, scale: { verb: 'patch', subresource: 'scale', run: scale } };
+const releasable: Actions = {
+  ...scalable,
+  promote: {
+    verb: 'patch',
+    run: async ({ client }, object) => promotionMessage(object, await promoteWorkload(client, object)),
+  },
+  abort: { verb: 'patch', run: abort },
+};
 
 /**
  * The available actions, keyed by object type (`job`, or `*` for all) and then by action name (`restart`). The
@@ -81,14 +94,8 @@ const scalable: Actions = { ...restartable, scale: { verb: 'patch', subresource:
  */
 export const actions: Readonly<Record<string, Actions>> = {
   '*': ofEveryKind,
-  job: {
-    ...scalable,
-    promote: {
-      verb: 'patch',
-      run: async ({ client }, { key }) => promotionMessage(await promoteJob(client, key)),
-    },
-  },
-  'deployment.apps': scalable,
+  job: releasable,
+  'deployment.apps': releasable,
   'statefulset.apps': scalable,
   fleetdeployment: scalable,
   'daemonset.apps': restartable,
@@ -173,6 +180,15 @@ async function restart(
 ): Promise<string> {
   await restartWorkload(client, job, clock.now());
   return `${target} restarted`;
+}
+
+async function abort(
+  { client }: ActionContext,
+  workload: Located,
+  { target }: ActionRequest,
+): Promise<string> {
+  await abortRelease(client, workload);
+  return `${target} is rolling back`;
 }
 
 async function scale(

@@ -1,13 +1,20 @@
-/** Restarts jobs and workloads, and promotes canary updates and staged releases. */
+/** Restarts jobs and workloads, promotes canary updates, and promotes or aborts staged releases. */
 import { promotedTemplateAnnotation, restartedAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait } from '../../api/kinds/jobs/job-state.ts';
-import { isUnderway, promotedStepAnnotation, promotionToken } from '../../api/kinds/jobs/release-state.ts';
+import {
+  abortedReleaseAnnotation,
+  isUnderway,
+  promotedStepAnnotation,
+  promotionToken,
+  releaseId,
+} from '../../api/kinds/jobs/release-state.ts';
 import { DaemonSet, Deployment, FleetDeployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Located } from '../objects/object-source.ts';
+import { shownName } from '../objects/resource-names.ts';
 
 /**
  * Restarts a workload by changing an annotation in its template. The controller then replaces the tasks, as
@@ -27,7 +34,6 @@ export async function restartWorkload(
 export type PromotionScope = 'step' | 'full';
 
 export interface Promotion {
-  job: string;
   /**
    * True if this request let the job's rollout continue past its canary tasks. False if the job had no
    * rollout that was waiting for promotion.
@@ -40,11 +46,7 @@ export interface Promotion {
  * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet, or if
  * `spec.after` holds that change back.
  */
-export async function promoteJob(
-  client: Client,
-  key: ObjectKey,
-  scope: PromotionScope = 'step',
-): Promise<Promotion> {
+async function promoteJob(client: Client, key: ObjectKey, scope: PromotionScope): Promise<Promotion> {
   const job = await client.get(Job, key);
   const { metadata, status } = job;
   // Refuse to promote the update until the job controller has observed the job's current generation. Until
@@ -61,24 +63,55 @@ export async function promoteJob(
       `cannot promote job/${key.name} before its update has started. ${wait.message}`,
     );
   const annotations = promotionAnnotations(job, scope);
-  if (!annotations) return { job: key.name, promoted: false };
+  if (!annotations) return { promoted: false };
   const body = { metadata: { annotations } };
   await client.patch(Job, key, { type: 'merge', body }, { fieldManager: 'gantry' });
-  return { job: key.name, promoted: true };
+  return { promoted: true };
 }
 
-/** Promotes the staged release of a Deployment, whose state is in the Deployment's job. */
-export async function promoteDeployment(
+/** Promotes the update of a job, or the staged release of a Deployment. */
+export async function promoteWorkload(
   client: Client,
-  key: ObjectKey,
-  scope: PromotionScope,
+  located: Located,
+  scope: PromotionScope = 'step',
 ): Promise<Promotion> {
+  if (isJob(located)) return promoteJob(client, located.key, scope);
+  const job = await jobOfDeployment(client, located.key);
+  return job?.spec.update.release ? promoteJob(client, job.metadata, scope) : { promoted: false };
+}
+
+/** Rolls back the staged release of a job or Deployment. Throws ApiError Conflict if none is in progress. */
+export async function abortRelease(client: Client, located: Located): Promise<void> {
+  const { resource, key } = located;
+  const job = await (isJob(located) ? client.get(Job, key) : jobOfDeployment(client, key));
+  const id = job && idOfReleaseUnderway(job);
+  if (id) {
+    const body = { metadata: { annotations: { [abortedReleaseAnnotation]: id } } };
+    const patched = await client.patch(
+      Job,
+      job.metadata,
+      { type: 'merge', body },
+      { fieldManager: 'gantry' },
+    );
+    // The release may have been promoted since the job was read.
+    if (idOfReleaseUnderway(patched) === id) return;
+  }
+  const name = shownName(resource, key.name);
+  throw new ApiError(
+    'Conflict',
+    `${name} has no staged release in progress; to return to an earlier version, see 'gantry rollout history ${name}'`,
+  );
+}
+
+function idOfReleaseUnderway({ status: { release } }: Job): string | undefined {
+  return release && isUnderway(release) ? releaseId(release) : undefined;
+}
+
+/** The state of a Deployment's release is in the job that runs its pods. */
+async function jobOfDeployment(client: Client, key: ObjectKey): Promise<Job | undefined> {
   const { uid, namespace = '' } = (await client.get(Deployment, key)).metadata;
   const { items } = await client.list(Job, { namespace, fieldSelector: 'spec.type=Service' });
-  const job = items.find((each) => controllerOf(each)?.uid === uid);
-  return job?.spec.update.release
-    ? promoteJob(client, job.metadata, scope)
-    : { job: key.name, promoted: false };
+  return items.find((job) => controllerOf(job)?.uid === uid);
 }
 
 function promotionAnnotations(job: Job, scope: PromotionScope): object | undefined {
@@ -90,8 +123,8 @@ function promotionAnnotations(job: Job, scope: PromotionScope): object | undefin
     : undefined;
 }
 
-export function promotionMessage({ job, promoted }: Promotion, name = `job/${job}`): string {
-  return `${name} ${promoted ? 'promoted' : 'has nothing to promote: no update is waiting for promotion'}`;
+export function promotionMessage({ resource, key }: Located, { promoted }: Promotion): string {
+  return `${shownName(resource, key.name)} ${promoted ? 'promoted' : 'has nothing to promote: no update is waiting for promotion'}`;
 }
 
 function awaitsPromotion({ metadata, status }: Job): boolean {

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Ingress, Node, Task } from '../../api/kinds/resources.ts';
 import { formatAmount, resourceAmounts } from '../../api/meta/quantity.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
+import { startBrowser } from '../kit/browser.ts';
 import { eventually } from '../kit/eventually.ts';
 import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -114,6 +115,46 @@ describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout:
     },
   );
 
+  it('the dashboard promotes a step of a Deployment, and aborts the next', async ({ onTestFinished }) => {
+    const steps = [1, 2].map((replicas) => ({ replicas, pause: 'manual' }));
+    await rollOut('deploy', 'manual', { release: { steps }, template: templateOf('manual', 200) });
+    await cluster.succeed('rollout', 'restart', 'deploy/manual');
+    const served = cluster.lines('dashboard');
+    onTestFinished(async () => void (await served.end()));
+    const browser = await startBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    await page.goto(/http\S+/.exec(await served.next())![0]);
+    await page.getByRole('navigation').getByRole('link', { name: 'Workloads' }).click();
+    await page.getByRole('link', { name: 'manual', exact: true }).first().click();
+    const dialog = page.getByRole('dialog');
+    for (const [at, name] of ['Promote', 'Abort'].entries()) {
+      await page
+        .getByText(`step ${at + 1} of 2: waiting`)
+        .first()
+        .waitFor();
+      await page.getByRole('button', { name }).click();
+      await dialog.getByRole('button', { name, exact: true }).click();
+      await dialog.getByText(/manual (promoted|is rolling back)/).waitFor();
+      await dialog.getByRole('button', { name: 'Close', exact: true }).click();
+    }
+    const { stderr } = await cluster.gantry(['rollout', 'status', 'deploy/manual']);
+    expect(stderr).toContain('a user aborted the release at step 2 of 2');
+  });
+
+  it('kubectl rollout status fails when a release is rolled back', async () => {
+    const failing = { steps: [{ replicas: 1 }], gates: [{ probe: 'closed' }], periodSeconds: 5 };
+    const file = join(cluster.directory, '..', 'probe.json');
+    const probe = { metadata: { name: 'closed' }, spec: { tcp: { host: 'missing.default.svc', port: 80 } } };
+    writeFileSync(file, JSON.stringify({ apiVersion: 'gantry.dev/v1', kind: 'Probe', ...probe }));
+    await cluster.succeed('apply', '-f', file);
+    await rollOut('deploy', 'watched', { release: failing, template: templateOf('watched', 200) });
+    await cluster.succeed('rollout', 'restart', 'deploy/watched');
+    const status = () => cluster.kubectl('rollout', 'status', 'deploy/watched');
+    expect((await status()).stderr).toContain('exceeded its progress deadline');
+    await eventually('the stable version', async () => (await status()).exitCode === 0);
+  });
+
   it.concurrent.each(['job', 'deploy'])('a %s gets new resources without a restart', async (kind) => {
     const name = `sized-${kind}`;
     const resize = (memory: string) =>
@@ -124,6 +165,10 @@ describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout:
     const status = { containerStatuses: [{ restartCount: 0, resources: { limits: { memory: '96Mi' } } }] };
     expect(await tasksOf(name)).toMatchObject(
       before.map(({ metadata: { uid } }) => ({ metadata: { uid }, status })),
+    );
+    expect(await resize('64Mi')).toMatchObject({ exitCode: 0 });
+    await eventually('replacements with the lower limit', async () =>
+      (await tasksOf(name)).every(({ spec }) => spec.attempt !== 0),
     );
   });
 

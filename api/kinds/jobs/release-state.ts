@@ -7,15 +7,19 @@ export const releasingCondition = 'Releasing';
 /** Annotation on a job, which `gantry rollout promote` sets to a `promotionToken`. */
 export const promotedStepAnnotation = 'gantry.dev/promoted-step';
 
+/** Annotation on a job, which `gantry rollout abort` sets to a `releaseId`. */
+export const abortedReleaseAnnotation = 'gantry.dev/aborted-release';
+
+export function releaseId({ version, generation }: ReleaseStatus): string {
+  return `${version}/${generation}`;
+}
+
 export function isUnderway({ phase }: ReleaseStatus): boolean {
   return phase === 'Scheduled' || phase === 'Updating' || phase === 'Paused';
 }
 
 /** Identifies the current step or the whole release, so that a promotion never applies to a later one. */
-export function promotionToken(
-  { version, generation, phase, step }: ReleaseStatus,
-  scope: 'step' | 'full',
-): string {
-  const current = phase === 'Scheduled' ? 'start' : step;
-  return `${version}/${generation}/${scope === 'full' ? scope : current}`;
+export function promotionToken(release: ReleaseStatus, scope: 'step' | 'full'): string {
+  const current = release.phase === 'Scheduled' ? 'start' : release.step;
+  return `${releaseId(release)}/${scope === 'full' ? scope : current}`;
 }

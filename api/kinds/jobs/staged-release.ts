@@ -13,6 +13,9 @@ import {
   text,
   time,
 } from '../shapes.ts';
+import { queryWindowMs } from './query-window.ts';
+
+const longestStepMs = 720 * 3_600_000;
 
 const stepShape = closedObject({
   replicas: optional(
@@ -55,7 +58,7 @@ const prometheusShape = closedObject(
       maxLength: 2000,
     }),
     query: text(
-      'A PromQL query. $(TASKS) expands to a regular expression that matches the names of the tasks of the new version.',
+      'A PromQL query. $(TASKS) expands to a regular expression that matches the names of the tasks of the new version. Each step lasts at least as long as the query looks back, and at least two minutes.',
       { minLength: 1, maxLength: 4000 },
     ),
     min: optional(Type.Number({ description: 'The lowest acceptable value.' })),
@@ -154,8 +157,7 @@ function stepCauses({ replicas, traffic, pause }: ReleaseStep, path: string, nee
     return [
       { field: `${path}.traffic`, message: 'must be above 0%, because the errorRate gate needs requests' },
     ];
-  const problem =
-    pause === undefined || pause === 'manual' ? undefined : durationError(pause, 720 * 3_600_000);
+  const problem = pause === undefined || pause === 'manual' ? undefined : durationError(pause, longestStepMs);
   return problem ? [{ field: `${path}.pause`, message: `${problem}, or "manual"` }] : [];
 }
 
@@ -163,13 +165,20 @@ function gateCauses(gate: ReleaseGate, path: string): Cause[] {
   if (Object.keys(gate).length !== 1)
     return [{ field: path, message: 'must set exactly one of probe, errorRate and prometheus' }];
   if (!gate.prometheus) return [];
-  const { url, min, max } = gate.prometheus;
+  const { url, query, min, max } = gate.prometheus;
   const field = `${path}.prometheus`;
   if (!URL.canParse(url) || !/^https?:\/\/[^@?#]+$/.test(url))
     return [
       {
         field: `${field}.url`,
         message: 'must be an http or https URL without credentials, query or fragment',
+      },
+    ];
+  if ((queryWindowMs(query) ?? Number.POSITIVE_INFINITY) > longestStepMs)
+    return [
+      {
+        field: `${field}.query`,
+        message: 'each range must be a duration in s, m, h or d, such as [5m], with at most 30d in total',
       },
     ];
   if (min === undefined && max === undefined) return [{ field, message: 'must set min, max or both' }];

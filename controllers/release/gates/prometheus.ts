@@ -1,4 +1,5 @@
 /** Checks a gate with an instant query to a Prometheus server. A user wrote the URL, so the request is guarded. */
+import { lookbackSeconds } from '../../../api/kinds/jobs/query-window.ts';
 import type { GateStatus, PrometheusGate } from '../../../api/kinds/jobs/staged-release.ts';
 import { readBody } from '../../../api/meta/bounded-body.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -7,7 +8,6 @@ import { sendGuarded } from '../../outgoing/outgoing.ts';
 import type { CheckContext } from '../../probe/check.ts';
 
 const timeoutSeconds = 10;
-const maxAgeSeconds = 120;
 const maxBytes = 1 << 20;
 
 type Sample = [seconds: number, value: string];
@@ -40,7 +40,7 @@ export async function checkQuery(
 
 async function send(base: string, query: string, { outgoing, signal }: CheckContext): Promise<QueryResponse> {
   const url = new URL(`${base.replace(/\/$/, '')}/api/v1/query`);
-  url.search = new URLSearchParams({ query, lookback_delta: `${maxAgeSeconds}s` }).toString();
+  url.search = new URLSearchParams({ query, lookback_delta: `${lookbackSeconds}s` }).toString();
   const response = await sendGuarded(outgoing, url, { headers: { accept: 'application/json' }, signal });
   const body = parseResponse((await readBody(response, maxBytes)).toString());
   if (response.statusCode === 200 && body.status === 'success') return body;
@@ -75,8 +75,8 @@ function judge(
     message: `the query returned ${what}`,
   });
   if (samples.length === 0) return returned('NoData', 'no series');
-  if (!samples.every(([seconds]) => nowMs / 1000 - seconds <= maxAgeSeconds))
-    return returned('NoData', `a result that is more than ${maxAgeSeconds} s old`);
+  if (!samples.every(([seconds]) => nowMs / 1000 - seconds <= lookbackSeconds))
+    return returned('NoData', `a result that is more than ${lookbackSeconds} s old`);
   const values = samples.map(([, text]) => Number.parseFloat(String(text).replace('Inf', 'Infinity')));
   const outside = values.find((value) => value < min || value > max);
   if (outside !== undefined)

@@ -7,8 +7,13 @@ export const actionTexts = {
   scale: { button: 'Scale', text: 'Changes the number of replicas.', command: 'scale' },
   promote: {
     button: 'Promote',
-    text: 'Promotes the canary, so that the update continues with the remaining tasks.',
+    text: 'Lets the update continue. A staged release ends its current pause, but must still pass its gates.',
     command: 'rollout promote',
+  },
+  abort: {
+    button: 'Abort',
+    text: 'Stops the release and restores the stable version.',
+    command: 'rollout abort',
   },
   undo: { button: 'Undo', text: 'Restores an earlier version of the object.', command: 'undo' },
   delete: { button: 'Delete', text: 'Deletes the object and the objects that it owns.', command: 'delete' },

@@ -1,4 +1,5 @@
 /** The pages of Gantry Jobs and of the Kubernetes workload kinds. */
+import { releasingCondition } from '../../../api/kinds/jobs/release-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { workloadTypes } from '../../protocol/kinds.ts';
@@ -68,11 +69,13 @@ function Actions({ object, on }: ViewProps) {
   const { isBatch, desired } = progressOf(object);
   const { spec, status } = object as Partial<Job>;
   if (isBatch) return <ActionButton on={on} action="undo" />;
+  const isReleasing = conditionOf(status?.conditions, releasingCondition) !== undefined;
   return (
     <>
-      {conditionOf(status?.conditions, 'Progressing')?.reason === 'CanariesReady' && (
+      {(isReleasing || conditionOf(status?.conditions, 'Progressing')?.reason === 'CanariesReady') && (
         <ActionButton on={on} action="promote" look="primary" />
       )}
+      {isReleasing && <ActionButton on={on} action="abort" />}
       {spec?.type !== 'PerNode' && !spec?.scale && <ActionButton on={on} action="scale" replicas={desired} />}
       <ActionButton on={on} action="restart" />
       <ActionButton on={on} action="undo" />

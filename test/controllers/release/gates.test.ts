@@ -3,8 +3,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, BlockList } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { ReleaseStatus } from '../../../api/kinds/jobs/staged-release.ts';
+import type { Job } from '../../../api/kinds/resources.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../client/controller.ts';
+import type { TaskFacts } from '../../../controllers/job/task-facts.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
+import { advanceRelease } from '../../../controllers/release/decide.ts';
 import { judgeErrorRate, trafficBetween } from '../../../controllers/release/gates/error-rate.ts';
 import { checkQuery } from '../../../controllers/release/gates/prometheus.ts';
 import { countersIn } from '../../../controllers/release/gates/proxy-counters.ts';
@@ -49,6 +54,25 @@ test.each([
   ['NoData', 'not a query result', null],
 ])('a query gate reports %s: %s', async (result, message, response) => {
   expect(await check(response)).toEqual({ result, message: expect.stringContaining(message) });
+});
+
+test.each([
+  ['lag{code=~"[45].."} # [1h]', 2],
+  ['rate(errors[10m]) / rate(requests[3m])', 10],
+  ['max_over_time(rate(errors[5m])[30m:1m])', 35],
+])('the query %s ends a step only after %d minutes', (query, minutes) => {
+  const plan = { steps: [{ replicas: 1 }], gates: [{ prometheus: { url: '', query, max: 1 } }] };
+  const spec = { type: 'Service', replicas: 1, template: { spec: {} }, update: { release: plan } };
+  const after = (elapsedMs: number) =>
+    advanceRelease({ phase: 'Paused', step: 1, pauseStartTime: timestamp(clock.now()) } as ReleaseStatus, {
+      job: { metadata: {}, spec, status: {} } as Job,
+      plan,
+      canaries: [{ available: true } as TaskFacts],
+      results: [{ result: 'Passed', message: '' }],
+      nowMs: clock.now() + elapsedMs,
+    });
+  expect(after(minutes * 60_000 - 1000).message).toContain('still covers time before this step');
+  expect(after(minutes * 60_000).phase).toBe('Promoted');
 });
 
 test('a query is not sent to an address that tenants may not reach', async () => {

@@ -90,6 +90,19 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
     await reaches('Promoted', 'v2 v2 v2 v2');
   });
 
+  test('can be aborted after other changes, which does not affect the next release', async () => {
+    await web.deploy({ release: { steps } });
+    expect((await gantry('rollout abort')).err).toContain('has no staged release in progress');
+    await web.setContainer({ image: 'v2' });
+    await web.patch({ replicas: 2 });
+    await reaches('AwaitingPromotion', 'v1 v2');
+    expect((await gantry('rollout abort')).out).toContain('web is rolling back');
+    await reaches('RolledBack', 'v1 v1');
+    expect((await gantry('rollout status')).err).toContain('a user aborted the release at step 1 of 2');
+    await web.setContainer({ image: 'v2' });
+    await reaches('AwaitingPromotion', 'v1 v2');
+  });
+
   test('waits for its start time, and for a Probe of its own namespace', async () => {
     await createProbe('/up', 'kube-system');
     await web.deploy({ release: gated });
@@ -157,6 +170,7 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
       'gates[0]:': { steps, gates: [{}] },
       'gates[0].prometheus:': { steps, gates: [{ prometheus }] },
       'gates[0].prometheus.url': { steps, gates: [{ prometheus: { ...prometheus, url: 'prometheus' } }] },
+      'gates[0].prometheus.query': { steps, gates: [{ prometheus: { ...prometheus, query: 'up[5m*2]' } }] },
       startTime: { steps, startTime: 'tomorrow' },
     };
     for (const [path, plan] of Object.entries(invalid))

@@ -138,6 +138,25 @@ test('the page has a description for exactly the actions that the server can run
   expect(new Set(Object.keys(actionTexts))).toEqual(new Set(runnable));
 });
 
+test('a staged release can be promoted and aborted, but not by a viewer', async () => {
+  await createJob();
+  await grantView('viewer', 'default');
+  const spec = { update: { release: { steps: [{ replicas: 1, pause: 'manual' }] } } };
+  await cluster.client.patch(Job, web, { type: 'merge', body: { spec } });
+  const versions = { version: 'b', previousVersion: 'a', generation: 2 };
+  const release = { ...versions, phase: 'Paused', step: 1, reason: 'AwaitingPromotion', message: 'waiting' };
+  const body = { status: { observedGeneration: 2, release } };
+  await cluster.client.patch(Job, web, { type: 'merge', body }, { subresource: 'status' });
+  const target = 'job/web';
+  expect((await act({ action: 'abort', target }, 'viewer'))[0]).toBe(403);
+  expect(await act({ action: 'promote', target })).toEqual([200, 'job/web promoted\n']);
+  expect(await act({ action: 'abort', target })).toEqual([200, 'job/web is rolling back\n']);
+  expect((await cluster.client.get(Job, web)).metadata.annotations).toMatchObject({
+    'gantry.dev/promoted-step': 'b/2/1',
+    'gantry.dev/aborted-release': 'b/2',
+  });
+});
+
 test('actions change the cluster and report the same messages as the CLI', async () => {
   await createJob();
   const target = 'job/web';
