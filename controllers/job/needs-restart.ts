@@ -1,8 +1,9 @@
 /** Decides whether a task must restart to use new resources, although the API would resize it. Pure functions. */
+
+import { resourceFieldRefs } from '../../api/kinds/tasks/resource-field-refs.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { exclusiveCpuCount } from '../../api/kinds/tasks/task-qos.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task-schema.ts';
-import { resourceFieldRefs } from '../../api/kinds/tasks/task-spec.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 
 export function needsRestart(spec: TaskSpec, resized: TaskSpec): boolean {

@@ -26,6 +26,7 @@ import {
 import { bandwidthCauses } from './bandwidth.ts';
 import { gpuMilli, wholeDevice } from './devices.ts';
 import { validateHostAccess, validateMountModes } from './host-access.ts';
+import { resourceFieldRefs } from './resource-field-refs.ts';
 import { taskSecurityShape, validateTaskSecurity } from './security-context.ts';
 import { type Affinity, affinityShape, type NodeSelectorTerm, validateAffinity } from './task-affinity.ts';
 import {
@@ -39,7 +40,6 @@ import {
   validateInitContainer,
 } from './task-container.ts';
 import { taskNameFields, validateTaskNames } from './task-dns.ts';
-import type { ResourceFieldRef } from './task-downward.ts';
 import { validateEnvironment } from './task-environment.ts';
 import {
   hostPortKey,
@@ -250,23 +250,6 @@ export function defaultTemplateSpec(spec: TemplateSpec): void {
     if (Object.keys(volume).every((field) => field === 'name')) volume.emptyDir = {};
   // Kubernetes serializes an unset `resourceFieldRef.divisor` as 0, so treat 0 as unset.
   for (const ref of resourceFieldRefs(spec)) if (ref.divisor === '0') delete ref.divisor;
-}
-
-export function resourceFieldRefs({
-  containers,
-  initContainers = [],
-  volumes = [],
-}: TemplateSpec): ResourceFieldRef[] {
-  const variables = [...containers, ...initContainers].flatMap(({ env = [] }) =>
-    env.map(({ valueFrom }) => valueFrom),
-  );
-  const files = volumes
-    .flatMap(({ downwardAPI, projected }) => [
-      downwardAPI,
-      ...(projected?.sources ?? []).map((source) => source.downwardAPI),
-    ])
-    .flatMap((source) => source?.items ?? []);
-  return [...variables, ...files].flatMap((source) => source?.resourceFieldRef ?? []);
 }
 
 /**
