@@ -49,11 +49,6 @@ export interface LeaderElectionOptions {
   /** Called after each attempt to acquire or renew the Lease, with its error if it failed. */
   onAttempt?: (error?: unknown) => void;
   /**
-   * Treats a missing Lease as one that was just deleted. Two candidates then never lead at once, but the very
-   * first leader waits for one lease duration.
-   */
-  waitsIfMissing?: boolean;
-  /**
    * The timing of the election, with the same meanings as in client-go:
    * - `leaseDurationMs`: how long other candidates wait before they take over a Lease that is not being
    *   renewed. Defaults to 15 s.
@@ -216,7 +211,7 @@ export class LeaderElection {
     this.#observe(lease);
     if (lease && ![this.identity, unknownHolder].includes(lease.spec.holderIdentity ?? ''))
       this.#endTerm('another candidate acquired the lease');
-    if (!lease && (this.#observed || this.#options.waitsIfMissing) && !this.isLeader) {
+    if (!lease && this.#observed && !this.isLeader) {
       await this.#replaceDeleted(signal);
       return;
     }

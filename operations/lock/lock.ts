@@ -54,7 +54,6 @@ export function acquireLock(request: LockRequest): Promise<HeldLock> {
       lease,
       identity,
       logger: silentLogger,
-      waitsIfMissing: true,
       leaseDurationMs: ttlMs,
       renewDeadlineMs: ttlMs * lockTiming.renewDeadline,
       retryPeriodMs: ttlMs * lockTiming.retry,
@@ -105,5 +104,5 @@ function waitChecker({
 function holderText({ leaderIdentity, lease }: LeaderElection): string {
   return leaderIdentity
     ? `it is held by ${leaderIdentity}`
-    : `its Lease is new, so any earlier holder gets ${lease?.spec.leaseDurationSeconds} s to stop`;
+    : `its Lease was deleted, so the earlier holder gets ${lease?.spec.leaseDurationSeconds} s to stop`;
 }

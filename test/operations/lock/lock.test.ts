@@ -40,31 +40,50 @@ async function acquire(identity: string, more: Partial<LockRequest> = {}): Promi
   return held;
 }
 
-it('a live holder keeps the lock until it releases it, even if the Lease is deleted', async () => {
+it('a new lock is acquired at once', async () => {
+  const startMs = cluster.clock.monotonicMs();
+  await acquire('a');
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(100);
+});
+
+it('a holder whose Lease is deleted and taken loses the lock, and has the lower token', async () => {
+  const first = await acquire('a');
+  await cluster.client.delete(Lease, lease);
+  const second = await acquire('b');
+  expect(Number(second.token)).toBeGreaterThan(Number(first.token));
+  await cluster.clock.advance(2 * ttlMs * lockTiming.retry);
+  expect([first.lost.aborted, second.lost.aborted]).toEqual([true, false]);
+});
+
+it('a live holder keeps the lock until it releases it, and recreates a deleted Lease', async () => {
   const first = await acquire('a');
   await expect(acquire('b', { timeoutMs: 20_000 })).rejects.toThrow('it is held by a');
   await cluster.client.delete(Lease, lease);
+  await cluster.clock.advance(2 * ttlMs * lockTiming.retry);
   await expect(acquire('b')).rejects.toThrow('it is held by a');
   expect(first.lost.aborted).toBe(false);
   await onClock(cluster.clock, first.release());
   expect(Number((await acquire('b')).token)).toBeGreaterThan(Number(first.token));
 });
 
-it.each(['kept', 'deleted'])('a disconnected holder has time to stop if the Lease is %s', async (state) => {
-  let [isConnected, lostMs] = [true, Number.NaN];
-  const client = fencedClient(cluster.client, () => {
-    if (!isConnected) throw new Error('disconnected');
-  });
-  const first = await acquire('a', { client });
-  first.lost.onabort = () => {
-    lostMs = cluster.clock.monotonicMs();
-  };
-  isConnected = false;
-  if (state === 'deleted') await cluster.client.delete(Lease, lease);
-  const second = await acquire('b');
-  expect(cluster.clock.monotonicMs() - lostMs).toBeGreaterThan(ttlMs * lockTiming.grace);
-  expect(Number(second.token)).toBeGreaterThan(Number(first.token));
-});
+it.each(['kept', 'deleted during the wait'])(
+  'a disconnected holder has time to stop if the Lease is %s',
+  async (state) => {
+    let [isConnected, lostMs] = [true, Number.NaN];
+    const client = fencedClient(cluster.client, () => {
+      if (!isConnected) throw new Error('disconnected');
+    });
+    const first = await acquire('a', { client });
+    first.lost.onabort = () => {
+      lostMs = cluster.clock.monotonicMs();
+    };
+    isConnected = false;
+    if (state !== 'kept') cluster.clock.after(1000, () => void cluster.client.delete(Lease, lease));
+    const second = await acquire('b', { timeoutMs: state === 'kept' ? 0 : 2 * ttlMs });
+    expect(cluster.clock.monotonicMs() - lostMs).toBeGreaterThan(ttlMs * lockTiming.grace);
+    expect(Number(second.token)).toBeGreaterThan(Number(first.token));
+  },
+);
 
 it('a missing permission or namespace ends the wait', async () => {
   const timeoutMs = Number.POSITIVE_INFINITY;
