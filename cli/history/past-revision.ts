@@ -3,6 +3,8 @@
  * renew their Leases every few seconds. The Lease renewal times stored at a revision therefore show when that
  * revision was written.
  */
+
+import { nodeLeaseNamespace, systemNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -58,7 +60,11 @@ async function timeAt(client: Client, revision: number): Promise<number | undefi
       resourceVersion: String(revision),
       resourceVersionMatch: 'Exact',
     });
-    return Math.max(0, ...items.map(({ spec }) => Date.parse(spec?.renewTime ?? '') || 0));
+    // Users can write any time into the Leases of their own namespaces.
+    const trusted = items.filter(
+      ({ metadata: { namespace } }) => namespace === nodeLeaseNamespace || namespace === systemNamespace,
+    );
+    return Math.max(0, ...trusted.map(({ spec }) => Date.parse(spec?.renewTime ?? '') || 0));
   } catch (error) {
     if (hasReason(error, 'Expired', 'Gone')) return undefined;
     throw error;

@@ -46,6 +46,8 @@ test('diff --from maps a time to a revision by using node lease renewals', async
   await client.create(Lease, { metadata: lease });
   await renew();
   await line.gantry('apply -f -', { stdin: manifest });
+  // A tenant's Lease must not affect the result.
+  await client.create(Lease, { metadata: key, spec: { renewTime: '2099-01-01T00:00:00.000000Z' } });
   for (let minute = 0; minute < 5; minute++) {
     await clock.advance(60_000);
     await renew();

@@ -156,6 +156,7 @@ const editRules: readonly PolicyRule[] = [
   ...viewRules,
   { verbs: read, apiGroups: [''], resources: ['pods/proxy', 'secrets', 'services/proxy'] },
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks/messages', 'tasks/proxy'] },
+  { verbs: [...read, ...write], apiGroups: [names.Lease.group], resources: ['leases'] },
   // The view role excludes Uploads, because a working directory may contain credentials.
   { verbs: [...read, ...write], apiGroups: ['gantry.dev'], resources: ['uploads'] },
   // Users write StoredImages by pushing to the registry, which checks the image's name.

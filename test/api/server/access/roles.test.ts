@@ -5,6 +5,7 @@ import {
   ClusterRoleBinding,
   ConfigMap,
   Job,
+  Lease,
   Namespace,
   Node,
   Role,
@@ -178,6 +179,15 @@ test('only a user with system:auth-delegator may review the access of other user
   await expect(proxy.raw(reviews, mayRead('', []))).rejects.toThrow(
     'spec.user and spec.groups must be specified',
   );
+});
+
+test('the edit role covers the Leases of its own namespace only', async () => {
+  await bind({ kind: 'User', name: 'holder' }, ['ClusterRole', 'edit']);
+  const holder = cluster.clientAs({ name: 'holder', groups: [authenticated] });
+  const create = (namespace: string) => holder.create(Lease, { metadata: { namespace, name: 'n1' } });
+  await holder.update(Lease, await holder.get(Lease, (await create('a')).metadata));
+  for (const namespace of ['b', 'kube-system', 'kube-node-lease'])
+    await expect(create(namespace)).rejects.toMatchObject(forbidden);
 });
 
 test('a transaction needs no permission of its own, but each of its writes is authorized', async () => {
