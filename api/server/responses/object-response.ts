@@ -46,8 +46,29 @@ export function objectResponse(context: ResponseContext, object: CachedObject, s
 }
 
 export function warningHeaders({ warnings }: ResponseContext): Record<string, string[]> {
-  if (warnings.length === 0) return {};
-  return { warning: [...new Set(warnings)].map((text) => `299 - ${JSON.stringify(asAscii(text))}`) };
+  return warnings.length === 0 ? {} : limitedWarningHeaders(warnings.map(warningLine));
+}
+
+/** Node.js clients fail on more than 16 KiB of headers, and would take a successful write for a failed one. */
+const maxWarningBytes = 12 * 1024;
+
+/** Takes the values of Warning headers, and drops those that repeat or do not fit. */
+export function limitedWarningHeaders(lines: readonly string[]): Record<string, string[]> {
+  const distinct = [...new Set(lines)];
+  let bytes = 0;
+  const warning = distinct.filter((line) => {
+    bytes += `warning: ${line}\r\n`.length;
+    return bytes <= maxWarningBytes;
+  });
+  if (warning.length < distinct.length)
+    warning.push(
+      warningLine(`${distinct.length - warning.length} of ${distinct.length} warnings are not shown`),
+    );
+  return warning.length === 0 ? {} : { warning };
+}
+
+function warningLine(text: string): string {
+  return `299 - ${JSON.stringify(asAscii(text))}`;
 }
 
 /** A warning can quote the user's text, and Node.js refuses to send a header with most other characters. */

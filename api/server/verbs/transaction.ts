@@ -12,6 +12,7 @@ import { ApiError, type Status } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
 import { parseRequestPath } from '../http/request-path.ts';
+import { limitedWarningHeaders } from '../responses/object-response.ts';
 import { JointTransaction } from '../transactions/joint-transaction.ts';
 
 type Handle = (backend: Backend, request: ApiRequest) => Promise<ApiResponse>;
@@ -53,13 +54,14 @@ export async function postTransaction(
       const answer = await handle(within, { ...request, ...connection, ...operation, headers });
       if (answer.status >= 300) failure ??= failureOf(answer, index);
       joint.end(answer.status < 300 ? 'done' : 'failed');
-      return answer.body as Buffer;
+      return answer;
     }),
   );
   if (failure) throw failure;
   const head = `{"kind":"TransactionResult","apiVersion":"${apiVersionOf(names.Task)}","objects":[`;
-  const objects = answers.flatMap((answer, index) => (index === 0 ? [answer] : [comma, answer]));
-  return bytesResponse(200, Buffer.concat([Buffer.from(head), ...objects, Buffer.from(']}')]));
+  const objects = answers.flatMap((answer) => [comma, answer.body as Buffer]).slice(1);
+  const warnings = limitedWarningHeaders(answers.flatMap(({ headers }) => headers['warning'] ?? []));
+  return bytesResponse(200, Buffer.concat([Buffer.from(head), ...objects, Buffer.from(']}')]), warnings);
 }
 
 const comma = Buffer.from(',');

@@ -57,6 +57,20 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     expect(await find('old')).toBe(404);
   });
 
+  it('returns as many warnings of its operations as clients accept', async () => {
+    const operations = Array.from({ length: 40 }, (_, index) => ({
+      method: 'POST',
+      path: `${configMaps}?fieldValidation=Warn&dryRun=All`,
+      body: {
+        ...configMap(`warned-${index}`),
+        ...Object.fromEntries([...'abcdefghij'].map((name) => [`${name}${index}`.padEnd(30, 'x'), 1])),
+      },
+    }));
+    const warnings = String((await transact(...operations)).headers['warning']);
+    expect(warnings).toMatch(/a0x.*a1x.* of 400 warnings are not shown/);
+    expect(warnings.length).toBeLessThan(12 * 1024);
+  });
+
   it('stores nothing if one operation is rejected, and reports its index', async () => {
     const { status, body } = await transact(creation('first'), creation('changed'), creation('last'));
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'AlreadyExists' });
