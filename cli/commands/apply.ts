@@ -13,6 +13,7 @@ import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followApplied } from '../jobs/follow-applied.ts';
+import { followRelease } from '../jobs/follow-release.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
 import type { FileOptions } from '../manifests/manifest-files.ts';
@@ -79,7 +80,6 @@ export async function applyManifests(
     await printObjects(io, applied, { format, single: applied.length === 1 });
   if (!options.wait || dryRun !== 'none') return code;
   if (options.atomic && options.rollback !== false) {
-    const { followRelease } = await import('../jobs/follow-release.ts');
     const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
     return Math.max(code, await followRelease(context, client, { applied, timeoutMs }));
   }

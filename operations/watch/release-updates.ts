@@ -1,6 +1,6 @@
 /** Follows the workloads of one apply together, and fails as soon as one of them does. */
 import { merge, type Observable } from 'rxjs';
-import { BatchJob, type Resource } from '../../api/kinds/resources.ts';
+import { BatchJob, type Job, type Resource } from '../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
@@ -12,6 +12,7 @@ import { withoutProgramText } from '../why/redaction.ts';
 import type { Progress } from './job-progress.ts';
 import { jobRollout, type Rollout, type RolloutUpdate, rolloutUpdates } from './rollout-updates.ts';
 import type { WatchContext } from './streams.ts';
+import { unobservedConfig } from './unobserved-config.ts';
 import { type Workload, workloadProgress } from './workload-progress.ts';
 
 /** Fails with the errors of `rolloutUpdates`. */
@@ -22,7 +23,7 @@ export function releaseUpdates(
 ): Observable<RolloutUpdate> {
   const rollouts = objects
     .filter(({ object }) => !isOnHold(object))
-    .flatMap((one) => rolloutOf(context, one, timeoutMs) ?? []);
+    .flatMap((one) => rolloutOf(context, one, { objects, timeoutMs }) ?? []);
   return merge(...rollouts.map((rollout) => rolloutUpdates(context, rollout)));
 }
 
@@ -34,16 +35,19 @@ function isOnHold(object: AnyObject): boolean {
   );
 }
 
+interface Release {
+  objects: readonly Fetched[];
+  timeoutMs: number;
+}
+
 function rolloutOf(
   context: WatchContext,
   { resource, object }: Fetched,
-  timeoutMs: number,
+  release: Release,
 ): Rollout | undefined {
   const { client } = context;
   const { metadata: key } = object;
-  // A watch for each job could use up the client's connections.
-  if (isJob({ resource, key }))
-    return { ...jobRollout(context, { key, generation: key.generation, timeoutMs }), completions: undefined };
+  if (isJob({ resource, key })) return jobRolloutOf(context, object as Job, release);
   const isBatch = resource.kind === BatchJob.kind && resource.group === BatchJob.group;
   if (!isBatch && !hasRollout({ resource, key })) return undefined;
   return {
@@ -53,7 +57,22 @@ function rolloutOf(
         ? batchProgress(await client.get(BatchJob, key))
         : workloadProgress(await client.get(resource as Resource<Workload>, key), key.generation),
     tasks: { namespace: key.namespace, labelSelector: formatLabelSelector(object.spec?.['selector'] ?? {}) },
-    timeoutMs,
+    timeoutMs: release.timeoutMs,
+  };
+}
+
+function jobRolloutOf(context: WatchContext, job: Job, { objects, timeoutMs }: Release): Rollout {
+  const rollout = jobRollout(context, { key: job.metadata, generation: job.metadata.generation, timeoutMs });
+  return {
+    ...rollout,
+    // A watch for each job could use up the client's connections.
+    completions: undefined,
+    progress: async () => {
+      const config = await unobservedConfig(context.client, job, objects);
+      return config
+        ? { state: 'underway', text: `waiting for the job controller to observe ${config}` }
+        : rollout.progress();
+    },
   };
 }
 

@@ -1,6 +1,6 @@
 /** Tests `gantry apply --atomic --wait` with the real workload controllers. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ConfigMap, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
+import { ConfigMap, Deployment, Job, Secret, StatefulSet } from '../../api/kinds/resources.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { sleep } from '../../lib/clock.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
@@ -17,6 +17,7 @@ beforeEach(async () => {
   await plane.addNode('n1');
   plane.startControllers(undefined, {
     clock: line.cluster.clock,
+    random: line.cluster.random,
     isChosen: (name) => /^(job|release|deployment|replica-?set|stateful-?set)$/.test(name),
   });
   stopped = new AbortController();
@@ -104,6 +105,24 @@ it('a staged release that fails takes the others with it', async () => {
   const { err } = await apply(staged(release('v2', { web: 'broken' })));
   expect(err).toMatch(/web: was rolled back.*The release failed and was rolled back/s);
   expect(await state()).toEqual(before);
+});
+
+it('a release that changes only a ConfigMap waits for the jobs that follow it', async () => {
+  const images = { api: 'v1', web: 'v1' };
+  await apply(release('v1'));
+  expect(await apply(release('v2', images))).toMatchObject({ code: 0, err: '' });
+  await onClock(line.cluster.clock, plane.stopControllers());
+  expect((await apply(release('v2', images))).code).toBe(0);
+  expect((await apply(release('v3', images))).err).toContain('to observe configmap/conf after 20 s');
+  expect(await config()).toMatchObject({ version: 'v2' });
+});
+
+it('a Secret gets its earlier values back', async () => {
+  const secret = (value: string): string =>
+    `---\n{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {password: ${value}}}`;
+  await apply(release('v1') + secret('old'));
+  await apply(release('broken') + secret('new'));
+  expect((await plane.client.get(Secret, key('login'))).data).toEqual({ password: btoa('old') });
 });
 
 it('later changes are never overwritten', async () => {

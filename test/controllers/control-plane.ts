@@ -79,6 +79,7 @@ export class ControlPlane {
       | 'certificates'
       | 'signing'
       | 'clock'
+      | 'random'
       | 'machineProviders'
       | 'openStream'
     > = {},
