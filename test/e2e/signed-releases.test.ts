@@ -1,11 +1,13 @@
 /** A release pipeline on a real cluster: signed images, an atomic apply that rolls back, and a lock. */
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { namespacePath } from '../../cluster/local/network.ts';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
 import { createSigner } from '../kit/cosign.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
@@ -68,10 +70,52 @@ describe('a release pipeline', {
       expect((await cluster.gantry(['why', 'deploy/early'])).stdout).toContain(refusal),
     );
     await signer.sign(image);
-    // The node has its own loopback interface, so it cannot pull this image.
+    // The node has its own loopback interface, so it cannot pull this image yet.
     await eventuallyPasses(async () =>
       expect((await tasksOf('early'))[0]!.spec.containers[0]!.image).toContain(`${image}@sha256:`),
     );
+  });
+
+  it('pulls the verified digest after the tag has moved', async ({ onTestFinished }) => {
+    const [{ metadata, spec }] = (await tasksOf('early')) as [Task];
+    const digest = spec.containers[0]!.image!.split('@')[1]!;
+    // Another manifest format has another digest.
+    await execa('skopeo', [
+      'copy',
+      '--format=v2s2',
+      '--dest-tls-verify=false',
+      `oci-archive:${path('busybox.tar')}`,
+      `docker://${image}`,
+    ]);
+    expect((await apply(deployment('web', image))).stderr).toContain('has no signature');
+    const network = namespacePath(cluster.record.nodes[0]!.networkNamespace!);
+    const onNode = execa(
+      'nsenter',
+      [`--net=${network}`, 'docker-registry', 'serve', join(registry.directory, 'config.yml')],
+      { reject: false },
+    );
+    onTestFinished(() => void onNode.kill());
+    await cluster.succeed('wait', `task/${metadata.name}`, '--for=condition=Ready', '--timeout=120s');
+    const { status } = await cluster.json<Task>('get', 'task', metadata.name);
+    expect(status.containerStatuses![0]!.imageID).toContain(digest);
+  });
+
+  it('stores nothing if the API server is killed during admission', async ({ onTestFinished }) => {
+    const silent = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1');
+    onTestFinished(() => void silent.close());
+    await once(silent, 'listening');
+    const host = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+    const { publicKey } = await createSigner(registry, 'silent');
+    await apply(policy('silent', { images: [`${host}/**`], publicKeys: [publicKey] }));
+    const manifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: half}}\n${deployment('half', `${host}/app`)}`;
+    const interrupted = apply(manifests, '--atomic');
+    await once(silent, 'connection');
+    process.kill(cluster.parts.parts['apiserver']!.pid, 'SIGKILL');
+    expect((await interrupted).exitCode).toBe(1);
+    await eventuallyPasses(async () =>
+      expect((await apply(manifests, '--atomic')).stderr).toContain('does not satisfy ImagePolicy "silent"'),
+    );
+    expect((await cluster.succeed('get', 'configmaps,deployments')).stdout).not.toContain('half');
   });
 
   it("verifies images in the cluster's own registry", async () => {
@@ -95,8 +139,9 @@ describe('a release pipeline', {
       `docker://${address}`,
     ]);
     const signer = await createSigner({ directory: path('.'), caFile: path('ca/ca.crt'), user }, 'keys');
-    await apply(policy('stored', { images: ['docker.io/library/shop'], publicKeys: [signer.publicKey] }));
+    await apply(policy('stored', { images: ['**'], publicKeys: [signer.publicKey] }));
     expect((await apply(deployment('shop', 'shop:1'))).stderr).toContain('has no signature');
+    expect((await cluster.gantry(['run', '--no-upload', '--', 'true'])).stderr).toContain('without an image');
     await signer.sign(address);
     expect(
       await apply(

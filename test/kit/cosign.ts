@@ -1,5 +1,6 @@
 /** Runs the real cosign with a local key, and with the transparency log and all other public services off. */
-import { mkdirSync, readFileSync } from 'node:fs';
+import { generateKeyPairSync } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 
@@ -12,6 +13,7 @@ export interface Signer {
 export async function createSigner(
   registry: { directory: string; caFile: string; user: string },
   name: string,
+  keyType: 'ecdsa' | 'rsa' = 'ecdsa',
 ): Promise<Signer> {
   const cwd = join(registry.directory, name);
   mkdirSync(cwd);
@@ -26,7 +28,11 @@ export async function createSigner(
     `--registry-username=${user}`,
     `--registry-password=${password}`,
   ];
-  await cosign('generate-key-pair');
+  if (keyType === 'rsa') {
+    const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+    writeFileSync(join(cwd, 'rsa.pem'), privateKey.export({ type: 'pkcs1', format: 'pem' }));
+    await cosign('import-key-pair', '--key=rsa.pem', '--output-key-prefix=cosign');
+  } else await cosign('generate-key-pair');
   return {
     publicKey: readFileSync(join(cwd, 'cosign.pub'), 'utf8'),
     sign: (image, ...flags) => cosign('sign', ...common, ...flags, image),

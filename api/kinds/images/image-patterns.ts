@@ -32,6 +32,9 @@ export function matchesImage(pattern: string, { registry, repository }: ImageNam
   return matched[text.length]!;
 }
 
+/** Whether the pattern consists of wildcards alone, like `**`, and so is meant to cover everything that runs. */
+export const isCatchAll = (pattern: string): boolean => /^[*/]+$/.test(pattern) && pattern.includes('**');
+
 /** Rejects patterns that no canonical name matches, because such a policy would silently protect nothing. */
 export function patternError(pattern: string): string | undefined {
   if (pattern === '**') return undefined;

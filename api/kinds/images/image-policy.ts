@@ -25,7 +25,7 @@ const specShape = closedObject(
   {
     images: list(
       text('A pattern.', { maxLength: 255 }),
-      'Patterns for the registry and repository, such as `ghcr.io/acme/**`. `*` matches within one path segment, and `**` across segments.',
+      'Patterns for the registry and repository, such as `ghcr.io/acme/**`. `*` matches within one path segment, and `**` across segments. The pattern `**` also refuses containers without an image, except in kube-system.',
       { minItems: 1, maxItems: 64 },
     ),
     namespaceSelector: optional({
@@ -83,6 +83,7 @@ export const imagePolicyKind = defineKind<ImagePolicy>({
       ...spec.images.flatMap((pattern, index) => invalid(`spec.images[${index}]`, patternError(pattern))),
       ...spec.publicKeys.flatMap((key, index) => invalid(`spec.publicKeys[${index}]`, keyError(key))),
       ...invalid('spec.registryCA', spec.registryCA && certificateError(spec.registryCA)),
+      ...invalid('spec.plainHTTP', plainHttpError(spec)),
       ...validateSelector(spec.namespaceSelector, 'spec.namespaceSelector'),
     ],
   },
@@ -90,6 +91,11 @@ export const imagePolicyKind = defineKind<ImagePolicy>({
 
 function invalid(field: string, problem: string | undefined): Cause[] {
   return problem ? [{ field, message: `Invalid value: ${problem}` }] : [];
+}
+
+function plainHttpError({ plainHTTP, images }: ImagePolicy['spec']): string | undefined {
+  if (!plainHTTP || images.some((pattern) => /^[^*/]+\//.test(pattern))) return undefined;
+  return 'needs a pattern that names its registry without a wildcard, such as registry.example:5000/**';
 }
 
 function keyError(pem: string): string | undefined {

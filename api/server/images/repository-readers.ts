@@ -86,7 +86,11 @@ export function remoteRepository(
     blob: (digest) =>
       withLogin(async (from) => readBody(await client.blob(from, digest, 0, signal), maxManifestBytes)),
     // Registries without this endpoint respond with various errors.
-    referrers: (digest) => withLogin((from) => client.referrers(from, digest, signal)).catch(() => undefined),
+    referrers: (digest) =>
+      withLogin((from) => client.referrers(from, digest, signal)).catch((error: unknown) => {
+        if (hasReason(error, 'TooManyRequests')) throw error;
+        return undefined;
+      }),
   };
 }
 

@@ -11,8 +11,12 @@ import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
-import { admitSignedImages, needsImageCheck, writesTask } from '../admission/image-policies/admit-images.ts';
-import { keepPinnedDigests } from '../admission/image-policies/image-uses.ts';
+import {
+  admitSignedImages,
+  keepPinnedDigests,
+  needsImageCheck,
+  writesTask,
+} from '../admission/image-policies/admit-images.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
@@ -166,7 +170,7 @@ interface ProposedUpdate {
 /** Like `decideChange`, but also applies image policies, which may have to ask a registry. */
 async function decideVerified(call: Call, update: ProposedUpdate): Promise<Change> {
   if (!needsImageCheck(call)) return decideChange(call, update);
-  if (writesTask(call)) keepPinnedDigests(update.proposed, update.old);
+  if (writesTask(call)) keepPinnedDigests(call, update.proposed, update.old);
   const change = decideChange(call, update);
   if (change.type === 'put') await admitSignedImages(call, change.object, update.old);
   return change;

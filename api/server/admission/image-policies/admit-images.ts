@@ -6,10 +6,10 @@
  */
 
 import { messageOf } from '../../../../lib/errors.ts';
-import { canonicalName, matchesImage } from '../../../kinds/images/image-patterns.ts';
-import { names } from '../../../kinds/names.ts';
+import { canonicalName, isCatchAll, matchesImage } from '../../../kinds/images/image-patterns.ts';
+import { names, systemNamespace } from '../../../kinds/names.ts';
 import type { ImagePolicy } from '../../../kinds/resources.ts';
-import { parseReference } from '../../../kinds/tasks/image-reference.ts';
+import { type ImageName, parseReference } from '../../../kinds/tasks/image-reference.ts';
 import type { TaskSpec } from '../../../kinds/tasks/task.ts';
 import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
@@ -57,68 +57,106 @@ export function needsImageCheck(call: Call): boolean {
 
 /** Verifies the images that the write adds, and pins those of a task. Throws ApiError Forbidden. */
 export async function admitSignedImages(call: Call, object: AnyObject, old?: AnyObject): Promise<void> {
-  const identity = ({ owner, image }: ImageUse): string => (writesTask(call) ? `${owner} ${image}` : image);
+  const identity = ({ owner, image = '' }: ImageUse): string =>
+    writesTask(call) ? `${owner} ${image}` : image;
   const known = new Set(old && imagesOf(call, old).map(identity));
   const added = imagesOf(call, object).filter((use) => !known.has(identity(use)));
   if (added.length === 0) return;
-  const policies = await policiesOf(call);
+  const { cache } = call.backend;
+  // The namespace or a pull secret may just have been written through another API server.
+  if (!isController(call) || !cache.kind(names.Namespace).get(call.path.namespace ?? ''))
+    await cache.waitUntilCurrent();
+  const policies = policiesOf(call).filter(({ spec }) => spec.mode === 'Enforce' || !isController(call));
   const admitted = new Map<string, string>();
   for (const use of added) {
+    if (use.image === undefined) {
+      for (const policy of policies) checkImageless(call, { object, use, policy });
+      continue;
+    }
     let image = admitted.get(use.image);
     if (image === undefined) {
       image = use.image;
       // Each policy sees the digest that the previous one verified, even if the tag moves in between.
-      for (const policy of policies) image = await applyPolicy(call, { object, use, image, policy });
+      for (const policy of policies) image = await applyPolicy(call, { object, use, policy }, image);
       admitted.set(use.image, image);
     }
     if (writesTask(call)) use.set(image);
   }
   // The annotation for stored images is keyed by the references that have just changed.
-  if (writesTask(call)) admitStoredImages(call.backend.cache, object, old);
+  if (writesTask(call)) admitStoredImages(cache, object, old);
 }
+
+/** Keeps a task's digests when its manifest is applied again, so that no container restarts. Mutates `proposed`. */
+export function keepPinnedDigests(call: Call, proposed: AnyObject, old: AnyObject): void {
+  const before = new Map(imageUses(old.spec).map(({ owner, image }) => [owner, image]));
+  for (const use of imageUses(proposed.spec)) {
+    const pinned = before.get(use.owner);
+    if (use.image === undefined || !pinned?.startsWith(`${use.image}@`)) continue;
+    const name = nameOf(pinned);
+    // Where no policy applies, the user wrote the digest and may remove it.
+    if (name && policiesOf(call).some((policy) => covers(policy, name))) use.set(pinned);
+  }
+}
+
+function nameOf(image: string): ImageName | undefined {
+  return image.length > maxReferenceLength ? undefined : parseReference(image);
+}
+
+function covers({ spec }: ImagePolicy, name: ImageName): boolean {
+  return spec.images.some((pattern) => matchesImage(pattern, canonicalName(name)));
+}
+
+/** The placeholder tasks of a Reservation only hold capacity. */
+const isPlaceholder = ({ spec, image }: SpecImage): boolean =>
+  spec.reservation !== undefined && image === undefined;
 
 function imagesOf({ served }: Call, object: AnyObject): SpecImage[] {
   const kind = kindId(served.kind);
   return [...taskSpecsOf(kind, object), ...workloadSpecsOf(kind, object)].flatMap(({ spec, path }) =>
-    imageUses(spec).map((use) => ({ ...use, spec, field: `${path}.${use.field}` })),
+    imageUses(spec)
+      .map((use) => ({ ...use, spec, field: `${path}.${use.field}` }))
+      .filter((use) => !isPlaceholder(use)),
   );
 }
 
 const asPolicy = (object: AnyObject): ImagePolicy => object as ImagePolicy;
 
-async function policiesOf(call: Call): Promise<ImagePolicy[]> {
-  const { cache } = call.backend;
-  const { namespace = '' } = call.path;
-  // The namespace or a pull secret may just have been written through another API server.
-  if (!isController(call) || !cache.kind(names.Namespace).get(namespace)) await cache.waitUntilCurrent();
+function policiesOf({ backend: { cache }, path: { namespace = '' } }: Call): ImagePolicy[] {
   const labels = cache.kind(names.Namespace).get(namespace)?.parse().metadata.labels;
   return [...cache.kind(names.ImagePolicy).list()]
     .map((cached) => cached.fact(asPolicy))
-    .filter(({ spec }) => spec.mode === 'Enforce' || !isController(call))
     .filter(({ spec }) => matchesLabels(requirementsOf(spec.namespaceSelector ?? {}), labels));
 }
 
 interface PolicyCheck {
   object: AnyObject;
   use: SpecImage;
-  /** The reference, with its digest if another policy has pinned it. */
-  image: string;
   policy: ImagePolicy;
 }
 
-/** Returns the reference that a task should run. */
-async function applyPolicy(call: Call, check: PolicyCheck): Promise<string> {
-  const { image, policy, use } = check;
+/** Gantry's own tasks in kube-system, such as the ingress proxies and the registry, have no image. */
+function checkImageless(call: Call, check: PolicyCheck): void {
+  const { images, mode } = check.policy.spec;
+  if (call.path.namespace !== systemNamespace && images.some(isCatchAll))
+    report(call, check, {
+      problem: "the node's programs cannot be verified; set a signed image",
+      refuses: mode === 'Enforce',
+    });
+}
+
+/** Returns the reference that a task should run. `image` has a digest if another policy has pinned it. */
+async function applyPolicy(call: Call, check: PolicyCheck, image: string): Promise<string> {
+  const { policy, use } = check;
   const { namespace = '' } = call.path;
   const isEnforced = policy.spec.mode === 'Enforce';
-  const name = image.length > maxReferenceLength ? undefined : parseReference(image);
+  const name = nameOf(image);
   if (!name) {
     // A template may have a placeholder here.
     if (writesTask(call))
       report(call, check, { problem: 'it is not a valid image reference', refuses: isEnforced });
     return image;
   }
-  if (!policy.spec.images.some((pattern) => matchesImage(pattern, canonicalName(name)))) return image;
+  if (!covers(policy, name)) return image;
   const { logins, problems } = pullSecretsOf(call.backend.cache, namespace, use.spec);
   try {
     const digest = await call.backend.verifyImage({ namespace, name, policy, logins });
@@ -144,10 +182,13 @@ function report(
   }: PolicyCheck,
   { problem, refuses }: { problem: string; refuses: boolean },
 ): void {
-  const image = JSON.stringify(use.image.slice(0, maxReferenceLength));
+  const subject =
+    use.image === undefined
+      ? 'a container without an image'
+      : `image ${JSON.stringify(use.image.slice(0, maxReferenceLength))}`;
   // The problem may quote a registry, and warnings are sent as HTTP headers.
   const message =
-    `${use.field}: image ${image} does not satisfy ImagePolicy "${policy.metadata.name}": ${problem}`.replace(
+    `${use.field}: ${subject} does not satisfy ImagePolicy "${policy.metadata.name}": ${problem}`.replace(
       /[^\x20-\x7e]/g,
       '?',
     );
@@ -156,6 +197,7 @@ function report(
       group: kind.group,
       kind: kind.plural,
       name,
+      causes: [{ field: use.field, message: problem, reason: 'FieldValueForbidden' }],
     });
   warnings.push(message);
 }

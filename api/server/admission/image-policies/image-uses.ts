@@ -1,13 +1,13 @@
 /** Finds the fields of a task spec that name an image. The spec need not have been validated. */
 import { isJsonObject } from '../../../../lib/json.ts';
-import type { AnyObject } from '../../../meta/object-meta.ts';
 
 export interface ImageUse {
   /** The path within the spec, such as `containers[0].image`. */
   field: string;
   /** Identifies the container or volume across updates. */
   owner: string;
-  image: string;
+  /** Undefined for a container that runs the programs of its node. */
+  image: string | undefined;
   set(image: string): void;
 }
 
@@ -22,22 +22,15 @@ function useIn(item: unknown, list: string, index: number): ImageUse | undefined
   if (!isJsonObject(item)) return undefined;
   const [holder, key, path] =
     list === 'volumes' ? [item['image'], 'reference', 'image.reference'] : [item, 'image', 'image'];
-  if (!isJsonObject(holder) || typeof holder[key] !== 'string') return undefined;
+  if (!isJsonObject(holder)) return undefined;
+  const image = typeof holder[key] === 'string' ? holder[key] : undefined;
+  if (image === undefined && list === 'volumes') return undefined;
   return {
     field: `${list}[${index}].${path}`,
     owner: JSON.stringify([list, item['name']]),
-    image: holder[key],
-    set: (image) => {
-      holder[key] = image;
+    image,
+    set: (pinned) => {
+      holder[key] = pinned;
     },
   };
-}
-
-/** Keeps a task's digests when its manifest is applied again, so that no container restarts. Mutates `proposed`. */
-export function keepPinnedDigests(proposed: AnyObject, old: AnyObject): void {
-  const before = new Map(imageUses(old.spec).map(({ owner, image }) => [owner, image]));
-  for (const use of imageUses(proposed.spec)) {
-    const pinned = before.get(use.owner);
-    if (pinned?.startsWith(`${use.image}@`)) use.set(pinned);
-  }
 }

@@ -1,10 +1,11 @@
 /** Image policies, with a real registry and real cosign on loopback. */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
   Deployment,
   ImagePolicy,
@@ -88,14 +89,44 @@ async function copyTag(from: string, to: string, type = manifestType): Promise<v
   await send(`manifests/${to}`, { method: 'PUT', body }, type);
 }
 
+interface RegistryProxy {
+  host: string;
+  state: 'up' | 'down' | 'throttled';
+}
+
+/**
+ * Makes the policy trust a plain HTTP proxy of the registry. docker-registry lacks the referrers API, so the proxy
+ * serves cosign's index under that path, and hides its tag.
+ */
+async function useProxy(): Promise<RegistryProxy> {
+  const server = createHttpServer(async ({ url = '', socket }, response) => {
+    const isReferrers = url.includes('/referrers/');
+    if (proxy.state === 'down') return socket.destroy();
+    if (proxy.state === 'throttled' && isReferrers) return response.writeHead(429).end();
+    if (url.includes('/sha256-')) return response.writeHead(404).end();
+    const path = url.replace('referrers/sha256:', 'manifests/sha256-');
+    return response.end((await send(path, {}, isReferrers ? indexType : manifestType)).body);
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const proxy: RegistryProxy = { host, state: 'up' };
+  await changePolicy({ images: [`${host}/**`], plainHTTP: true });
+  return proxy;
+}
+
 describe('an image policy', needs(program('cosign'), program('docker-registry')), () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'gantry-cosign-'));
     registry = await new TestRegistry(directory).up();
-    [signer, stranger] = await Promise.all([createSigner(registry, 'own'), createSigner(registry, 'other')]);
-    for (const tag of ['bundle', 'legacy', 'unsigned', 'attested', 'copied']) await push(tag);
+    [signer, stranger] = await Promise.all([
+      createSigner(registry, 'own'),
+      createSigner(registry, 'other', 'rsa'),
+    ]);
+    for (const tag of ['bundle', 'legacy', 'unsigned', 'attested', 'copied', 'rsa']) await push(tag);
     await signer.sign(image('bundle'));
     await signer.sign(image('legacy'), '--new-bundle-format=false');
+    await stranger.sign(image('rsa'));
     await signer.attest(image('attested'));
   }, 120_000);
   afterAll(async () => {
@@ -210,7 +241,7 @@ describe('an image policy', needs(program('cosign'), program('docker-registry'))
     const other = { ...key, namespace: 'other' };
     await client.create(Namespace, { metadata: { name: 'other' } });
     await createPod(pinned('bundle'));
-    await expect(createPod(pinned('bundle'), {}, other)).rejects.toThrow('401');
+    await expect(createPod(pinned('bundle'), {}, other)).rejects.toThrow(': 401 ');
     await changePolicy({ namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'default' } } });
     await createPod(image('unsigned'), {}, other);
     await expect(createPod(image('unsigned'))).rejects.toThrow('has no signature');
@@ -228,14 +259,10 @@ describe('an image policy', needs(program('cosign'), program('docker-registry'))
     await expect(createPod(image('bundle'))).rejects.toThrow('destination not allowed');
   });
 
-  it('admits only recently verified digests while the registry is down', async ({ onTestFinished }) => {
-    await createPod(image('bundle'));
-    await registry.down();
-    onTestFinished(() => registry.start());
-    await expect(createPod(image('bundle'))).rejects.toThrow('cannot reach the registry');
-    await createPod(pinned('bundle'));
-    await cluster.clock.advance(600_000);
-    await expect(createPod(pinned('bundle'))).rejects.toThrow('cannot reach the registry');
+  it('accepts an RSA key', async () => {
+    await expect(createPod(image('rsa'))).rejects.toThrow('not with a key of the policy');
+    await changePolicy({ publicKeys: [signer.publicKey, stranger.publicKey] });
+    expect((await createPod(image('rsa'))).spec.containers[0]!.image).toBe(pinned('rsa'));
   });
 
   it.each([Pod, Task])('pins the $kind template that a hub sends to a member', async (resource) => {
@@ -253,7 +280,67 @@ describe('an image policy', needs(program('cosign'), program('docker-registry'))
     await expect(admit('unsigned')).rejects.toThrow('ImagePolicy "signed"');
   });
 
-  it('waits only once for a registry that hangs', async ({ onTestFinished }) => {
+  it('uses the referrers API, and plain HTTP only on request', async () => {
+    const proxy = await useProxy();
+    const tagged = `${proxy.host}/app:bundle`;
+    proxy.state = 'throttled';
+    await expect(createPod(tagged)).rejects.toThrow('429 Too Many Requests');
+    proxy.state = 'up';
+    expect((await createPod(tagged)).spec.containers[0]!.image).toBe(`${tagged}@${digests['bundle']}`);
+    await expect(changePolicy({ images: ['**'] })).rejects.toThrow('spec.plainHTTP');
+    await changePolicy({ plainHTTP: false });
+    await expect(createPod(tagged)).rejects.toThrow('cannot reach the registry');
+  });
+
+  it('refuses containers without an image if it covers all images', async () => {
+    const spec = { containers: [{ name: 'main', command: ['true'] }] };
+    const createTask = (namespace: string, more: object = {}) =>
+      client.create(Task, { metadata: { namespace, generateName: 'plain-' }, spec: { ...spec, ...more } });
+    const earlier = await createTask('default');
+    await changePolicy({ images: ['**', `${registry.host}/**`] });
+    const refusal = '[0].image: a container without an image does not satisfy ImagePolicy "signed"';
+    const initContainers = [{ name: 'init', command: ['true'] }];
+    // `gantry cp` learns from the cause that it needs an image.
+    await expect(createTask('default')).rejects.toMatchObject({
+      details: { causes: [{ field: 'spec.containers[0].image' }] },
+    });
+    await expect(createTask('default', { ...specOf(image('bundle')), initContainers })).rejects.toThrow(
+      refusal,
+    );
+    await expect(client.create(Job, { metadata: key, spec: { template: { spec } } })).rejects.toThrow(
+      refusal,
+    );
+    await client.patch(Task, earlier.metadata, { type: 'merge', body: { metadata: { labels: { a: 'b' } } } });
+    await createTask('kube-system');
+    await createTask('default', { reservation: 'spare' });
+    await changePolicy({ mode: 'Warn' });
+    await createTask('default');
+    expect(warnings.join()).toContain(refusal);
+  });
+
+  it('lets a user remove the digest of an image that it does not match', async () => {
+    await changePolicy({ images: [`${registry.host}/other`] });
+    await createPod(pinned('bundle'), {}, key);
+    const { spec } = await client.patch(Pod, key, {
+      type: 'strategic',
+      body: { spec: specOf(image('bundle')) },
+    });
+    expect(spec.containers[0]!.image).toBe(image('bundle'));
+  });
+
+  it('admits only recently verified digests while the registry is down', async () => {
+    const proxy = await useProxy();
+    const tagged = `${proxy.host}/app:bundle`;
+    const exact = `${tagged}@${digests['bundle']}`;
+    await createPod(tagged);
+    proxy.state = 'down';
+    await expect(createPod(tagged)).rejects.toThrow('cannot reach the registry');
+    await createPod(exact);
+    await cluster.clock.advance(600_000);
+    await expect(createPod(exact)).rejects.toThrow('cannot reach the registry');
+  });
+
+  it('waits only once for a registry that hangs', async () => {
     const silent = createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1');
     onTestFinished(() => void silent.close());
     await once(silent, 'listening');
