@@ -39,12 +39,12 @@ const cpuColumns = ['own ms/job', 'members ms/job', 'load ms/job', 'cores used']
 const cpuNote =
   'ms/job is the CPU time of the cluster that accepts the jobs, of its members, and of the load generator.';
 
-/** Runs the benchmark. Arguments: `[rate|complete|wait] [--members 10] [--nodes 100] [--seconds 120]`. */
+/** Runs the benchmark. Arguments: `[rate|complete|wait] [--members 10] [--nodes 100] [--seconds 300]`. */
 export async function run(args: string[]): Promise<Table> {
   const options = {
     members: { type: 'string', default: '10' },
     nodes: { type: 'string', default: '100' },
-    seconds: { type: 'string', default: '120' },
+    seconds: { type: 'string', default: '300' },
   } as const;
   const {
     values,
