@@ -85,8 +85,7 @@ export async function applyManifests(
     const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
     return Math.max(code, await release.followRelease(context, client, { applied, timeoutMs }));
   }
-  const objects = applied.map(({ object }) => object);
-  return Math.max(code, await followApplied(context, client, { objects, deadlineMs }));
+  return Math.max(code, await followApplied(context, client, { applied, deadlineMs }));
 }
 
 function settingsOf(options: ApplyOptions): ApplySettings {

@@ -4,6 +4,7 @@ import { FleetDeployment } from '../../api/kinds/resources.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { awaitedNames, isGantryJob } from '../../operations/apply/job-order.ts';
+import type { Fetched } from '../../operations/objects/object-source.ts';
 import { workloadProgress } from '../../operations/watch/workload-progress.ts';
 import type { CommandContext } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
@@ -16,8 +17,9 @@ import { follow, followJob } from './follow-job.ts';
 export async function followApplied(
   context: CommandContext,
   client: Client,
-  { objects, deadlineMs }: { objects: readonly AnyObject[]; deadlineMs: number },
+  { applied, deadlineMs }: { applied: readonly Fetched[]; deadlineMs: number },
 ): Promise<number> {
+  const objects = applied.map(({ object }) => object);
   const jobs = new Map(objects.filter(isGantryJob).map((job) => [keyOf(job), job]));
   const connected = new Set(
     [...jobs].flatMap(([key, job]) =>
@@ -33,6 +35,7 @@ export async function followApplied(
         generation: metadata.generation,
         timeoutMs: remainingMs(),
         followed,
+        applied,
       }),
     );
   for (const [key, job] of jobs) if (connected.has(key)) followed.set(key, followEach([job]));

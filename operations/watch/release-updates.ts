@@ -1,6 +1,6 @@
 /** Follows the workloads of one apply together, and fails as soon as one of them does. */
 import { merge, type Observable } from 'rxjs';
-import { BatchJob, type Job, type Resource } from '../../api/kinds/resources.ts';
+import { BatchJob, type Resource } from '../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
@@ -12,7 +12,6 @@ import { withoutProgramText } from '../why/redaction.ts';
 import type { Progress } from './job-progress.ts';
 import { jobRollout, type Rollout, type RolloutUpdate, rolloutUpdates } from './rollout-updates.ts';
 import type { WatchContext } from './streams.ts';
-import { unobservedConfig } from './unobserved-config.ts';
 import { type Workload, workloadProgress } from './workload-progress.ts';
 
 /** Fails with the errors of `rolloutUpdates`. */
@@ -23,7 +22,7 @@ export function releaseUpdates(
 ): Observable<RolloutUpdate> {
   const rollouts = objects
     .filter(({ object }) => !isOnHold(object))
-    .flatMap((one) => rolloutOf(context, one, { objects, timeoutMs }) ?? []);
+    .flatMap((one) => rolloutOf(context, one, { applied: objects, timeoutMs }) ?? []);
   return merge(...rollouts.map((rollout) => rolloutUpdates(context, rollout)));
 }
 
@@ -36,7 +35,7 @@ function isOnHold(object: AnyObject): boolean {
 }
 
 interface Release {
-  objects: readonly Fetched[];
+  applied: readonly Fetched[];
   timeoutMs: number;
 }
 
@@ -47,7 +46,12 @@ function rolloutOf(
 ): Rollout | undefined {
   const { client } = context;
   const { metadata: key } = object;
-  if (isJob({ resource, key })) return jobRolloutOf(context, object as Job, release);
+  if (isJob({ resource, key }))
+    // A watch for each job could use up the client's connections.
+    return {
+      ...jobRollout(context, { key, generation: key.generation, ...release }),
+      completions: undefined,
+    };
   const isBatch = resource.kind === BatchJob.kind && resource.group === BatchJob.group;
   if (!isBatch && !hasRollout({ resource, key })) return undefined;
   return {
@@ -58,21 +62,6 @@ function rolloutOf(
         : workloadProgress(await client.get(resource as Resource<Workload>, key), key.generation),
     tasks: { namespace: key.namespace, labelSelector: formatLabelSelector(object.spec?.['selector'] ?? {}) },
     timeoutMs: release.timeoutMs,
-  };
-}
-
-function jobRolloutOf(context: WatchContext, job: Job, { objects, timeoutMs }: Release): Rollout {
-  const rollout = jobRollout(context, { key: job.metadata, generation: job.metadata.generation, timeoutMs });
-  return {
-    ...rollout,
-    // A watch for each job could use up the client's connections.
-    completions: undefined,
-    progress: async () => {
-      const config = await unobservedConfig(context.client, job, objects);
-      return config
-        ? { state: 'underway', text: `waiting for the job controller to observe ${config}` }
-        : rollout.progress();
-    },
   };
 }
 

@@ -30,10 +30,12 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { ObjectKey } from '../../client/client.ts';
+import type { Fetched } from '../objects/object-source.ts';
 import { explainStuck, type FollowedJobs } from './job-failure.ts';
 import { notRunningReasons, type Progress, progressOf } from './job-progress.ts';
 import { objectStates } from './object-states.ts';
 import { aborted, after, type WatchContext } from './streams.ts';
+import { unobservedConfig } from './unobserved-config.ts';
 
 const pollMs = 500;
 /**
@@ -63,6 +65,8 @@ export interface JobRollout {
   /** The job's `metadata.generation` when the rollout being watched began, if known. */
   generation?: number;
   followed?: FollowedJobs;
+  /** The objects that were applied with the job. Its ConfigMaps and Secrets among them must roll out too. */
+  applied?: readonly Fetched[];
   timeoutMs: number;
 }
 
@@ -75,7 +79,7 @@ export interface RolloutUpdate {
 
 export function jobRollout(
   context: WatchContext,
-  { key, generation, followed, timeoutMs }: JobRollout,
+  { key, generation, followed, applied = [], timeoutMs }: JobRollout,
 ): Rollout {
   const states =
     (followed?.size ?? 0) > maxWatchedJobs ? EMPTY : objectStates(context, { resource: Job, key });
@@ -85,6 +89,8 @@ export function jobRollout(
     name: `job/${key.name}`,
     progress: async () => {
       const job = await context.client.get(Job, key);
+      const config = await unobservedConfig(context.client, job, applied);
+      if (config) return { state: 'underway', text: `waiting for the job controller to observe ${config}` };
       const progress = progressNow(job);
       return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
     },

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { Job } from '../../api/kinds/resources.ts';
+import type { Job } from '../../api/kinds/resources.ts';
 import { followedConfigObjects, parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -16,14 +16,13 @@ import { shownName } from '../objects/resource-names.ts';
 /** Names an applied object whose content the job has yet to roll out, such as `configmap/conf`. */
 export async function unobservedConfig(
   client: Client,
-  { metadata, spec }: Job,
+  job: Job,
   applied: readonly Fetched[],
 ): Promise<string | undefined> {
-  if (spec.update.follow !== 'settings') return undefined;
-  const job = await client.get(Job, metadata);
-  if (isFinished(job)) return undefined;
-  const used = followedConfigObjects(job.spec.template.spec);
-  const pins = parseConfigPins(job.metadata, followedAnnotation);
+  const { metadata, spec } = job;
+  if (spec.update.follow !== 'settings' || isFinished(job)) return undefined;
+  const used = followedConfigObjects(spec.template.spec);
+  const pins = parseConfigPins(metadata, followedAnnotation);
   for (const { resource, object } of applied) {
     const name = shownName(resource, object.metadata.name);
     const pin = object.metadata.namespace === metadata.namespace && used.includes(name) && pins.get(name);

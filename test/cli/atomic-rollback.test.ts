@@ -115,6 +115,7 @@ it('a release that changes only a ConfigMap waits for the jobs that follow it', 
   expect((await apply(release('v2', images))).code).toBe(0);
   expect((await apply(release('v3', images))).err).toContain('to observe configmap/conf after 20 s');
   expect(await config()).toMatchObject({ version: 'v2' });
+  expect((await apply(release('v4', images), '--no-rollback')).err).toContain('to observe configmap/conf');
 });
 
 it('a Secret gets its earlier values back', async () => {
