@@ -65,7 +65,7 @@ export function advanceNode(entry: ActiveNode, input: StepInput): StepResult {
 
 /** Restarts a failed step. A command that is still running, or has succeeded late, is not repeated. */
 export function retryNode(entry: ActiveNode, input: StepInput): StepResult {
-  // The scheduler evaluates a drain anew, because the node's tasks or spec.drain may have changed.
+  // The scheduler evaluates the drain again, because the node's tasks or spec.drain may have changed.
   if (!hasStartedUpdate(entry)) return { next: 'released', writes: uncordonWrites(entry, input) };
   if (!isSelected(input)) return { next: 'released', writes: disownCordon(input.node, input.maintenance) };
   const phase = taskOf(entry, input)?.status.phase ?? 'Failed';

@@ -26,7 +26,7 @@ export function releaseUpdates(
   return merge(...rollouts.map((rollout) => rolloutUpdates(context, rollout)));
 }
 
-/** Such a workload does not roll out by itself, which is no failure. */
+/** Such a workload waits for a user before it rolls out, which is not a failure. */
 function isOnHold(object: AnyObject): boolean {
   return (
     ['spec.suspend', 'spec.paused', 'spec.update.onDelete'].some((path) => valueAt(object, path) === true) ||
