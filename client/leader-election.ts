@@ -212,7 +212,7 @@ export class LeaderElection {
     if (lease && ![this.identity, unknownHolder].includes(lease.spec.holderIdentity ?? ''))
       this.#endTerm('another candidate acquired the lease');
     if (!lease && this.#observed && !this.isLeader) {
-      await this.#replaceDeleted(signal);
+      await this.#replaceDeleted(this.#observed, signal);
       return;
     }
     if (!this.#mayTake()) return;
@@ -244,8 +244,7 @@ export class LeaderElection {
     this.#renewTerm(sentMs);
   }
 
-  async #replaceDeleted(signal: AbortSignal): Promise<void> {
-    const { leaseDurationSeconds = 0 } = this.#observed?.spec ?? {};
+  async #replaceDeleted({ spec: { leaseDurationSeconds = 0 } }: Lease, signal: AbortSignal): Promise<void> {
     const promised = Math.max(leaseDurationSeconds, Math.ceil(this.#leaseDurationMs / 1000));
     const spec = { ...this.#claim(undefined), holderIdentity: unknownHolder, leaseDurationSeconds: promised };
     this.#observe(

@@ -200,6 +200,11 @@ export function undefinedIfNotFound(error: unknown): undefined {
   if (!hasReason(error, 'NotFound')) throw error;
 }
 
+export function undefinedIfForbidden(error: unknown): undefined {
+  if (hasReason(error, 'Forbidden')) return undefined;
+  throw error;
+}
+
 function isReason(word: string | undefined): word is Reason {
   return word !== undefined && Object.hasOwn(reasons, word);
 }

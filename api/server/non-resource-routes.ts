@@ -25,8 +25,7 @@ import { registryPermission } from './images/registry-permissions.ts';
 import { handleJournal, journalPermission } from './journal/journal-handler.ts';
 import { handleMeasurements, measurementsPermission } from './journal/measurements-handler.ts';
 import { stateMetrics, statePath } from './state-metrics/state-metrics.ts';
-import type { User } from './user.ts';
-import { componentNames } from './user.ts';
+import { componentNames, type User } from './user.ts';
 
 /** The parts of the server that the handlers use. */
 export interface RouteServices {

@@ -4,9 +4,10 @@
  */
 import type { ReleaseStatus } from '../../api/kinds/jobs/staged-release.ts';
 import type { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
-import { jsonAnnotation, releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
+import { releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
+import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import { sameJson } from '../../lib/json.ts';
 import { activeRelease, releasing, stagedReplicas } from '../job/release-step.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';

@@ -3,6 +3,7 @@ import { cordonedByAnnotation, cordonFinalizer } from '../../api/kinds/nodes/cor
 import { Node } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
+import { withoutFinalizer } from '../garbage-collector/decide.ts';
 
 const nameOf = ({ kind, metadata }: KubeObject): string => `${kind.toLowerCase()}/${metadata.name}`;
 
@@ -32,6 +33,5 @@ function cordonWrite(
 }
 
 export function withoutCordonFinalizer<T extends KubeObject>(owner: T): T {
-  const finalizers = (owner.metadata.finalizers ?? []).filter((name) => name !== cordonFinalizer);
-  return { ...owner, metadata: { ...owner.metadata, finalizers } };
+  return withoutFinalizer(owner, cordonFinalizer);
 }

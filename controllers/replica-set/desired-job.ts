@@ -6,12 +6,12 @@ import type { JobReplicaSet } from '../../api/kinds/jobs/job-update.ts';
 import type { Deployment, Job } from '../../api/kinds/resources.ts';
 import { withResources } from '../../api/kinds/tasks/task-resize.ts';
 import {
-  jsonAnnotation,
   releaseAnnotation,
   resizeAnnotation,
   resizesInPlace,
   surplusAnnotation,
 } from '../../api/kinds/workloads/deployment-annotations.ts';
+import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import { sameJson } from '../../lib/json.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { asKnownTo, belongingTo, followOf, taskTemplateOf } from '../workloads/job-of.ts';

@@ -1,6 +1,6 @@
 /** Reads member clusters and their workloads through the hub, which authorizes each request as the user. */
 import { fleetDeploymentLabel } from '../../api/kinds/fleet/deployment-state.ts';
-import { clustersPath, type MemberSummary } from '../../api/kinds/fleet/member-state.ts';
+import { clustersPath } from '../../api/kinds/fleet/member-state.ts';
 import { healthOf, type Related, relatedIn, worstFirst } from '../../api/kinds/health/health.ts';
 import {
   BatchJob,
@@ -12,11 +12,12 @@ import {
   type Resource,
   StatefulSet,
 } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfForbidden } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { AnyObject, KubeObject, ObjectList } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { collectionPath, withQuery } from '../../client/resource-path.ts';
+import { listMembers } from '../../operations/fleet/member-client.ts';
 import type { ClusterRow, MemberWorkload, MemberWorkloads } from '../protocol/clusters.ts';
 import { typeOf } from '../protocol/kinds.ts';
 import { progressOf, workloadKindText } from '../protocol/workloads.ts';
@@ -28,7 +29,7 @@ const maxRows = 50;
 
 export async function clusterRows(client: Client, namespace: string | undefined): Promise<ClusterRow[]> {
   const [members, objects] = await Promise.all([
-    membersOf(client, namespace),
+    listMembers(client, namespace),
     client.list(MemberCluster).catch(undefinedIfForbidden),
   ]);
   return members.map((member) => {
@@ -44,7 +45,7 @@ export async function memberWorkloads(
   client: Client,
   { name, namespace, nowMs }: { name: string; namespace: string | undefined; nowMs: number },
 ): Promise<MemberWorkloads> {
-  const member = (await membersOf(client, namespace)).find((each) => each.name === name);
+  const member = (await listMembers(client, namespace)).find((each) => each.name === name);
   if (!member) throw new ApiError('NotFound', `member cluster "${name}" not found`);
   const kinds = member.type === 'Gantry' ? [...kubernetesKinds, Job] : kubernetesKinds;
   const lists: Listed[] = [];
@@ -58,10 +59,6 @@ export async function memberWorkloads(
   if (rows.length > maxRows)
     notes.push(`Showing ${maxRows} of ${rows.length} workloads, those with problems first.`);
   return { rows: rows.slice(0, maxRows), notes };
-}
-
-async function membersOf(client: Client, namespace: string | undefined): Promise<MemberSummary[]> {
-  return ((await client.raw(withQuery(clustersPath, { namespace }))) as { items: MemberSummary[] }).items;
 }
 
 interface Listed {
@@ -100,8 +97,4 @@ function rowOf(object: AnyObject, related: Related): MemberWorkload {
     health: healthOf(object, related),
     ...progressOf(object),
   };
-}
-
-function undefinedIfForbidden(error: unknown): undefined {
-  if (!hasReason(error, 'Forbidden')) throw error;
 }

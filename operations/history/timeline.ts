@@ -4,7 +4,7 @@
  */
 import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfForbidden } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
@@ -138,6 +138,7 @@ async function changesOf(
     if (!resource) return;
     const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
     let after: Version | undefined;
+    // A user may read the timeline without being allowed to read every object in it.
     const versions = await recordedVersions(access.client, located).catch(undefinedIfForbidden);
     for (const version of versions ?? []) {
       const edit = after?.edit;
@@ -156,12 +157,6 @@ async function changesOf(
     .slice(0, mostDetailed);
   await lastValueFrom(from(groups).pipe(mergeMap(describe, concurrentReads), toArray()));
   return texts;
-}
-
-/** A user may read the timeline without being allowed to read every object in it. */
-function undefinedIfForbidden(error: unknown): undefined {
-  if (hasReason(error, 'Forbidden')) return undefined;
-  throw error;
 }
 
 function changeBetween(before: AnyObject | undefined, after: AnyObject | undefined): string {

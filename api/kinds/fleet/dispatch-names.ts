@@ -1,4 +1,6 @@
 /** Names for jobs that run in member clusters, which clients can use without loading the schemas. */
+
+import { jsonAnnotation } from '../../meta/json-annotation.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /** The annotation that gives a batch/v1 Job a placement, in JSON. */
@@ -18,11 +20,6 @@ export const forwardedFields = [
 ] as const;
 
 /** Returns the parsed annotation, or its text if it is not JSON. */
-export function annotatedPlacement({ metadata }: KubeObject): unknown {
-  const text = metadata.annotations?.[placementAnnotation];
-  try {
-    return text && JSON.parse(text);
-  } catch {
-    return text;
-  }
+export function annotatedPlacement(job: KubeObject): unknown {
+  return jsonAnnotation(job, placementAnnotation);
 }

@@ -11,16 +11,3 @@ export const resizeAnnotation = 'gantry.dev/resize';
 export function resizesInPlace({ metadata }: KubeObject): boolean {
   return metadata.annotations?.[resizeAnnotation] === 'InPlace';
 }
-
-/**
- * Returns the parsed value of an annotation. Text that is not JSON is returned as it is, so that the validation
- * of the job reports it.
- */
-export function jsonAnnotation({ metadata }: KubeObject, name: string): unknown {
-  const text = metadata.annotations?.[name];
-  try {
-    return text === undefined ? undefined : JSON.parse(text);
-  } catch {
-    return text;
-  }
-}

@@ -6,13 +6,13 @@ import { names } from '../../kinds/names.ts';
 import type { Deployment } from '../../kinds/resources.ts';
 import { closedObject } from '../../kinds/shapes.ts';
 import {
-  jsonAnnotation,
   releaseAnnotation,
   resizeAnnotation,
   surplusAnnotation,
 } from '../../kinds/workloads/deployment-annotations.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { suggestionText } from '../../meta/field-path.ts';
+import { jsonAnnotation } from '../../meta/json-annotation.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';

@@ -5,7 +5,8 @@
 import { surplusLabel } from '../../kinds/jobs/job-labels.ts';
 import type { Surplus } from '../../kinds/jobs/job-surplus.ts';
 import { names } from '../../kinds/names.ts';
-import { jsonAnnotation, surplusAnnotation } from '../../kinds/workloads/deployment-annotations.ts';
+import { surplusAnnotation } from '../../kinds/workloads/deployment-annotations.ts';
+import { jsonAnnotation } from '../../meta/json-annotation.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';

@@ -1,0 +1,15 @@
+/** Reads annotations that hold a field of a job as JSON. */
+import type { KubeObject } from './object-meta.ts';
+
+/**
+ * Returns the parsed value of an annotation. Text that is not JSON is returned as it is, so that the validation
+ * of the job reports it.
+ */
+export function jsonAnnotation({ metadata }: KubeObject, name: string): unknown {
+  const text = metadata.annotations?.[name];
+  try {
+    return text === undefined ? undefined : JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
