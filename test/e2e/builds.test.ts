@@ -1,6 +1,6 @@
 /** Builds with the real buildah, skopeo and docker-registry. Each test builds on the ones before it. */
 
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -14,6 +14,7 @@ import {
   Job,
   Namespace,
   PersistentVolume,
+  ResourceQuota,
   RoleBinding,
   ServiceAccount,
   StoredImage,
@@ -258,6 +259,54 @@ describe('built images', () => {
     await send('DELETE', 'team/tools/manifests/all');
   });
 
+  it("are refused beyond the namespace's quota, whatever size their manifest states", async () => {
+    const [metadata, resource] = [{ namespace: 'team', name: 'images' }, 'gantry.dev/image-storage'];
+    const put = async (method: string, url: string, body: Buffer | string) => {
+      const headers = { 'content-type': 'application/vnd.oci.image.manifest.v1+json' };
+      const sent = request(`${config.server}${url}`, { method, ca: config.ca, auth: `ci:${token}`, headers });
+      const [response] = await once(sent.end(body), 'response');
+      return `${response.statusCode} ${await text(response)}`;
+    };
+    const upload = async (name: string, content: Buffer) => {
+      const digest = `sha256:${createHash('sha256').update(content).digest('hex')}`;
+      const { location } = (await send('POST', `team/${name}/blobs/uploads/`)).headers;
+      const result = await put('PUT', `${location}&digest=${digest}`, content);
+      return { result, blob: { digest, size: 1, mediaType: 'application/vnd.oci.image.layer.v1.tar' } };
+    };
+    const tag = (name: string, blob: object, ...layers: object[]) =>
+      put('PUT', `/v2/team/${name}/manifests/1`, JSON.stringify({ schemaVersion: 2, config: blob, layers }));
+    await client.create(ResourceQuota, { metadata, spec: { hard: { [resource]: '3Mi' } } });
+    await succeed('delete', 'storedimages', '--all', '-n', 'team');
+    const names = ['one', 'two'];
+    const blobs = await Promise.all(
+      names.map(async (name) => (await upload(name, randomBytes(2 ** 21))).blob),
+    );
+    const results = await Promise.all(names.map((name, index) => tag(name, blobs[index]!)));
+    expect(results.toSorted()).toEqual(['201 ', expect.stringMatching(/^403 .*exceeded quota: images/)]);
+    const [name, blob] = results[0] === '201 ' ? ['one', blobs[0]!] : ['two', blobs[1]!];
+    expect(await tag(name, blob, blob)).toBe('201 ');
+    await eventually('the status shows the shared layer once', async () =>
+      /^2097\d{3}$/.test(String((await client.get(ResourceQuota, metadata)).status?.used?.[resource])),
+    );
+    const small = await Promise.all([1, 2].map(async () => (await upload(name, randomBytes(600_000))).blob));
+    expect(await tag(name, blob, ...small)).toMatch(/^403 .*exceeded quota/);
+    expect((await upload(name, randomBytes(2 ** 23))).result).toMatch(
+      /^403 .*image-storage=8Mi.*image delete/,
+    );
+    expect(await tag(name, blob, { ...blob, urls: ['https://layers.invalid/1'] })).toMatch(
+      /^400 .*foreign layer/,
+    );
+    expect(await put('PUT', `/v2/team/${name}/manifests/1`, '{')).toMatch(/^400 .*not JSON/);
+    await client.patch(ResourceQuota, metadata, {
+      type: 'merge',
+      body: { spec: { hard: { [resource]: '1Mi' } } },
+    });
+    expect((await push('team/tools:1')).stderr).toContain('exceeded quota');
+    await succeed('image', 'delete', `${name}:1`, '-n', 'team');
+    await client.delete(ResourceQuota, metadata);
+    await push('team/tools:1');
+  });
+
   it('are not in a new namespace of the same name', async () => {
     const blob = `team/tools/blobs/${await configDigestOf('team', 'tools')}`;
     expect((await send('GET', blob)).statusCode).toBe(200);
@@ -274,7 +323,7 @@ describe('built images', () => {
     await succeed('delete', 'task', waiting.metadata.name);
     await succeed('image', 'delete', 'team/shop');
     expect(await succeed('image', 'prune', '--stored')).toMatch(
-      new RegExp(`^${first} deleted .*\n[4-9]Mi freed$`),
+      new RegExp(`^${first} deleted .*\n[1-9]\\d*Mi freed$`),
     );
     expect(readdirSync(join(await volumePath(), 'docker/registry/v2/repositories'))).toEqual([
       expect.stringMatching(/\.shop$/),

@@ -52,6 +52,20 @@ export function isUntagged(versions: readonly ImageVersion[], digest: string): b
   return !findVersion(versions, digest)?.tags?.length && !platformDigests(versions).has(digest);
 }
 
+/** Returns the space that the versions take. A multi-platform image takes none beyond that of its platforms. */
+export function storedBytes(versions: readonly ImageVersion[] = []): number {
+  const seen = new Set<string>();
+  let total = 0;
+  for (const { sizeBytes, largeLayers = [] } of versions.filter(({ manifests }) => !manifests)) {
+    total += sizeBytes;
+    for (const { id, bytes } of largeLayers) {
+      if (seen.has(id)) total -= bytes;
+      seen.add(id);
+    }
+  }
+  return total;
+}
+
 function withoutTags(version: ImageVersion, removed: readonly string[]): ImageVersion {
   return { ...version, tags: (version.tags ?? []).filter((tag) => !removed.includes(tag)) };
 }

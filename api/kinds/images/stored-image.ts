@@ -19,11 +19,15 @@ import {
 
 export const maxVersions = 1000;
 export const maxTags = 1000;
+/** With more, an image with the most versions would not fit into one object. */
+export const maxLargeLayers = 10;
 
 const description =
   "The versions of one image name in the cluster's registry. Tasks of the same namespace run them by that name. gantry build and pushes to the registry create and update the object.";
 
 const digestPattern = { pattern: '^sha256:[a-f0-9]{64}$', expected: 'sha256: and 64 hexadecimal digits' };
+
+const anySize = { maximum: Number.MAX_SAFE_INTEGER };
 
 const versionShape = closedObject({
   digest: text('The digest of the manifest.', digestPattern),
@@ -37,7 +41,17 @@ const versionShape = closedObject({
       'For a multi-platform image, the versions that it lists.',
     ),
   ),
-  sizeBytes: count('The size of the compressed layers.', { maximum: Number.MAX_SAFE_INTEGER }),
+  sizeBytes: count('The size of the compressed layers, the configuration and the manifest.', anySize),
+  largeLayers: optional(
+    list(
+      closedObject({
+        id: text("The first 32 digits of the layer's digest."),
+        bytes: count('The compressed size.', anySize),
+      }),
+      'The largest layers. A quota counts each of them once, however many versions contain it.',
+      { maxItems: maxLargeLayers },
+    ),
+  ),
   pushTime: time('When the version was last pushed.'),
 });
 

@@ -5,6 +5,8 @@
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
+import { storedBytes } from '../images/image-versions.ts';
+import type { StoredImage } from '../images/stored-image.ts';
 import { type KindNames, names } from '../names.ts';
 import { gatewayNamespaceOf, gatewayProxies, proxyRequests } from '../services/gateway-proxies.ts';
 import type { Service } from '../services/service.ts';
@@ -47,19 +49,39 @@ export function countNames({ group, plural }: Kind): string[] {
   return group === '' ? [`count/${plural}`, plural] : [`count/${plural}.${group}`];
 }
 
+/** The quota resource for the bytes of a namespace's images in the cluster's registry. */
+export const imageStorageResource = 'gantry.dev/image-storage';
+
+interface MeteredKind {
+  kind: Kind;
+  amounts(object: AnyObject): ResourceAmounts;
+}
+
+/**
+ * The kinds whose objects use more of a quota than their count. The quota's status and the checks of writes both
+ * follow from an entry. A resource whose name ends with `storage` is shown in bytes.
+ */
+const meteredKinds: readonly MeteredKind[] = [
+  { kind: names.Task, amounts: (task) => ({ 'count/pods': 1, ...podUsage((task as Task).spec) }) },
+  { kind: names.PersistentVolumeClaim, amounts: (claim) => claimUsage(claim as PersistentVolumeClaim) },
+  {
+    kind: names.VolumeSnapshot,
+    amounts: (snapshot) => resourceAmounts((snapshot as VolumeSnapshot).status?.quotaUsage),
+  },
+  { kind: names.Service, amounts: (service) => serviceUsage(service as Service) },
+  {
+    kind: names.StoredImage,
+    amounts: (image) => ({ [imageStorageResource]: storedBytes((image as StoredImage).versions) }),
+  },
+];
+
+export const isMetered = (kind: Kind): boolean => meteredKinds.some((metered) => is(kind, metered.kind));
+
 /** Returns the quota usage of an object. Terminated tasks use no quota. */
 export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
+  if (isTaskKind(kind) && isTerminal((object as Task).status?.phase)) return {};
   const counted = Object.fromEntries(countNames(kind).map((name) => [name, 1]));
-  if (isTaskKind(kind)) {
-    const task = object as Task;
-    return isTerminal(task.status?.phase) ? {} : { ...counted, 'count/pods': 1, ...podUsage(task.spec) };
-  }
-  if (is(kind, names.PersistentVolumeClaim))
-    return { ...counted, ...claimUsage(object as PersistentVolumeClaim) };
-  if (is(kind, names.VolumeSnapshot))
-    return { ...counted, ...resourceAmounts((object as VolumeSnapshot).status?.quotaUsage) };
-  if (is(kind, names.Service)) return { ...counted, ...serviceUsage(object as Service) };
-  return counted;
+  return { ...counted, ...meteredKinds.find((metered) => is(kind, metered.kind))?.amounts(object) };
 }
 
 /**
@@ -141,12 +163,16 @@ function serviceUsage({ spec }: Service): ResourceAmounts {
   };
 }
 
-/** Reports whether an object matches the quota's scopes. A scoped quota only counts pods. */
-export function isInScope({ spec }: ResourceQuota, kind: Kind, object: AnyObject): boolean {
-  const scopes: QuotaScope[] = [
+export function scopesOf({ spec }: ResourceQuota): QuotaScope[] {
+  return [
     ...(spec?.scopes ?? []).map((scopeName) => ({ scopeName, operator: 'Exists' as const })),
     ...(spec?.scopeSelector?.matchExpressions ?? []),
   ];
+}
+
+/** Reports whether an object matches the quota's scopes. A scoped quota only counts pods. */
+export function isInScope(quota: ResourceQuota, kind: Kind, object: AnyObject): boolean {
+  const scopes = scopesOf(quota);
   if (scopes.length === 0) return true;
   return isTaskKind(kind) && scopes.every((scope) => matchesScope(scope, object as Task));
 }

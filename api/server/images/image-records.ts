@@ -28,13 +28,13 @@ export function versionsOf(
   return cache.kind(names.StoredImage).get(key)?.parse<StoredImage>().versions;
 }
 
-/** Creates the StoredImage if necessary. The write counts against the namespace's storage limit. */
+/** Creates the StoredImage if necessary. The write counts against the namespace's quotas and storage limit. */
 export async function changeVersions(
   backend: Backend,
   { namespace, repository, user }: Repository & { user: User },
   change: (versions: ImageVersion[]) => ImageVersion[],
 ): Promise<void> {
-  const { objects, clock, random } = backend;
+  const { objects, quotas, clock, random } = backend;
   const served = servedKind(backend, names.StoredImage);
   const { kind } = served;
   const name = storedImageName(repository);
@@ -49,30 +49,29 @@ export async function changeVersions(
     validateObject(served, next);
     return next;
   };
-  const options = { dryRun: false, user };
-  if (!versionsOf(backend, { namespace, repository })) {
-    const metadata = { namespace, name };
-    const image = changed({
-      apiVersion: apiVersionOf(kind),
-      kind: kind.kind,
-      metadata,
-      repository,
-      versions: [],
-    });
-    stampObject(image, { nowMs: clock.now(), random });
+  const key = `${namespace}/${name}`;
+  const metadata = { namespace, name };
+  const empty = { apiVersion: apiVersionOf(kind), kind: kind.kind, metadata, repository, versions: [] };
+  if (!backend.cache.kind(kind).get(key)) {
+    const object = changed(empty);
+    stampObject(object, { nowMs: clock.now(), random });
     try {
-      await objects.create(kind, image, options);
+      await quotas.keep({ kind, object }, (guard) =>
+        objects.create(kind, object, { dryRun: false, user, guard }),
+      );
       return;
     } catch (error) {
       if (!hasReason(error, 'AlreadyExists')) throw error;
     }
   }
-  await objects.change(
-    kind,
-    `${namespace}/${name}`,
-    (current) => ({ type: 'put', object: changed(current.parse()) }),
-    options,
-  );
+  // The guard runs after each decision, and has to see the object on which that decision was based.
+  const update = { kind, old: empty as AnyObject, object: empty as AnyObject };
+  const decide = (current: CachedObject): Change => {
+    update.old = current.parse();
+    update.object = changed(current.parse());
+    return { type: 'put', object: update.object };
+  };
+  await quotas.keep(update, (guard) => objects.change(kind, key, decide, { dryRun: false, user, guard }));
 }
 
 /**

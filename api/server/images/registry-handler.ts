@@ -24,6 +24,7 @@ import {
 } from '../../kinds/images/registry-names.ts';
 import type { ImageVersion } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
+import { imageStorageResource } from '../../kinds/quotas/quota-usage.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
@@ -35,6 +36,8 @@ import { methodNotAllowed } from '../http/routing-errors.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { nodeNameOf } from '../user.ts';
 import { changeVersions, pinWaitingTasks, versionsOf } from './image-records.ts';
+import { LimitedUpload } from './limited-upload.ts';
+import { contentOf, type PushedManifest, parseManifest } from './pushed-manifest.ts';
 import { requestRegistry } from './registry-connection.ts';
 import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
 import { parseRegistryPath, parseRepository, type RegistryPath, versionHeader } from './registry-protocol.ts';
@@ -93,7 +96,7 @@ function listTags(call: RegistryCall): ApiResponse {
 }
 
 async function upload(call: RegistryCall): Promise<ApiResponse> {
-  const { request, query, reference } = call;
+  const { backend, namespace, request, query, reference } = call;
   const passed = new URLSearchParams([
     ...[...query].filter(([name]) => name === '_state' || name === 'digest'),
     ...Object.entries(mountParameters(call)),
@@ -107,16 +110,13 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     'content-type': 'application/octet-stream',
   };
   request.allowSlowBody?.();
+  const body = new LimitedUpload(backend.quotas.roomFor(namespace, imageStorageResource), request);
   try {
-    return await forward(call, path, {
-      headers,
-      body: request.body,
-      bodyStream: request.bodyStream?.bind(request),
-    });
+    return await forward(call, path, { headers, bodyStream: () => body.chunks() });
   } catch (error) {
     // A client that cannot send its whole layer reports a broken pipe, and never reads the cause.
     await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
-    throw error;
+    throw body.refusal ?? error;
   }
 }
 
@@ -147,8 +147,10 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`;
   if (isDigest(reference) && reference !== digest)
     throw new ApiError('BadRequest', `the manifest has the digest ${digest}, not ${reference}`);
+  const manifest = parseManifest(body, type);
   const response = await forward(call, `manifests/${digest}`, { headers: { 'content-type': type }, body });
   if (response.status !== 201) return response;
+  const sizes = await blobSizes(call, manifest);
   if (namespaceUidOf(backend.cache, namespace) !== call.namespaceUid)
     throw notFound(names.Namespace, namespace);
   const pushed = {
@@ -157,7 +159,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
     pushTime: timestamp(backend.clock.now()),
   };
   await changeVersions(backend, call, (versions) =>
-    withVersion(versions, { ...pushed, ...contentOf(body, versions) }),
+    withVersion(versions, { ...pushed, ...contentOf(manifest, sizes, versions) }),
   );
   // A garbage collection that began between the two writes did not know the version.
   const check = await forward(call, `manifests/${digest}`, { method: 'HEAD', headers: acceptManifests });
@@ -167,29 +169,16 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   return response;
 }
 
-interface Manifest {
-  config?: { digest: string };
-  layers?: { size?: number }[];
-  manifests?: { digest: string }[];
-}
-
-/** Summarizes a manifest that docker-registry has accepted. Throws ApiError Conflict. */
-function contentOf(
-  body: Buffer,
-  versions: readonly ImageVersion[],
-): Pick<ImageVersion, 'configDigest' | 'manifests' | 'sizeBytes'> {
-  const { config, layers, manifests } = JSON.parse(body.toString()) as Manifest;
-  if (!manifests)
-    return {
-      configDigest: config?.digest,
-      sizeBytes: (layers ?? []).reduce((sum, { size = 0 }) => sum + size, 0),
-    };
-  const digests = new Set(manifests.map(({ digest }) => digest));
-  const parts = versions.filter(({ digest }) => digests.has(digest));
-  // Until the index arrives, its platforms have no tag, so a prune deletes them.
-  if (parts.length < digests.size)
-    throw new ApiError('Conflict', 'a platform of the image was deleted during the push; push it again');
-  return { manifests: [...digests], sizeBytes: parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
+/** docker-registry accepts any size that a manifest states, so the quota relies only on the stored blobs. */
+async function blobSizes(call: RegistryCall, { blobs }: PushedManifest): Promise<Map<string, number>> {
+  const sizes = new Map<string, number>();
+  for (const digest of new Set(blobs)) {
+    const { status, headers } = await forward(call, `blobs/${digest}`, { method: 'HEAD', headers: {} });
+    if (status !== 200)
+      throw new ApiError('BadRequest', `the manifest refers to the blob ${digest}, which was not pushed`);
+    sizes.set(digest, Number(headers['content-length']));
+  }
+  return sizes;
 }
 
 /** With `?ifUntagged`, throws ApiError Conflict if the version has a tag or is part of a multi-platform image. */

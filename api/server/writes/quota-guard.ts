@@ -18,6 +18,7 @@ import {
   isInScope,
   isTaskKind,
   missingAmounts,
+  scopesOf,
   shownAmount,
   usageIn,
 } from '../../kinds/quotas/quota-usage.ts';
@@ -56,6 +57,15 @@ interface QuotaGuardParts {
 interface Addition {
   kind: ServedKind['kind'];
   object: AnyObject;
+  /** The object that it replaces. Only the growth then counts. */
+  old?: AnyObject | undefined;
+}
+
+/** The quota that leaves the least of a resource. */
+export interface QuotaRoom {
+  quota: string;
+  used: number;
+  hard: number;
 }
 
 /**
@@ -88,7 +98,7 @@ export class QuotaGuard {
   }
 
   /**
-   * Enforces ResourceQuotas while an object is created. The caller supplies the create operation as the
+   * Enforces ResourceQuotas while an object is created, or replaces `old`. The caller supplies the write as the
    * callback `act`. If any quota applies, the callback is passed a `guard` function, and must:
    *
    * 1. Call `guard`, which throws if the object would exceed a quota.
@@ -115,7 +125,21 @@ export class QuotaGuard {
    */
   checkGrowth(change: Addition, old: AnyObject): void {
     for (const namespace of this.#limitedNamespaces(change))
-      for (const quota of this.#quotasOf(namespace)) this.#check(quota, change, old);
+      for (const quota of this.#quotasOf(namespace)) this.#check(quota, { ...change, old });
+  }
+
+  /**
+   * For a resource that is consumed before an object records it, such as the bytes of an upload. Returns
+   * undefined if no quota of the namespace limits the resource.
+   */
+  roomFor(namespace: string, resource: string): QuotaRoom | undefined {
+    const rooms = this.#quotasOf(namespace).flatMap((counted) => {
+      const quota = counted.parse<ResourceQuota>();
+      const hard = hardAmounts(quota)[resource];
+      if (hard === undefined || scopesOf(quota).length > 0) return [];
+      return [{ quota: quota.metadata.name, used: this.#parts.usage.of(counted)[resource] ?? 0, hard }];
+    });
+    return rooms.sort((one, other) => one.hard - one.used - (other.hard - other.used))[0];
   }
 
   /** Returns the namespaces whose ResourceQuotas the new object counts against. */
@@ -144,7 +168,8 @@ export class QuotaGuard {
   }
 
   /** Throws ApiError Forbidden if the object would exceed the quota. */
-  #check(counted: CachedObject, addition: Addition, old?: AnyObject): void {
+  #check(counted: CachedObject, addition: Addition): void {
+    const { old } = addition;
     const quota = counted.parse<ResourceQuota>();
     const { of, stored } = storedForm(addition);
     if (isTaskKind(of) && !isInScope(quota, of, stored)) return;

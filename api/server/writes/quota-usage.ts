@@ -4,7 +4,7 @@
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';
-import { countNames, usageIn } from '../../kinds/quotas/quota-usage.ts';
+import { countNames, isMetered, usageIn } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
@@ -14,15 +14,6 @@ import type { KindTable, ServedKind } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 type Kind = ServedKind['kind'];
-
-/**
- * The kinds whose quota usage depends on what is in each object, such as a Task's CPU requests or a
- * PersistentVolumeClaim's size. For all other kinds, a quota only counts the objects.
- */
-const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service, names.VolumeSnapshot].map(
-  kindId,
-);
-const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
 
 interface Counted {
   used: ResourceAmounts;
@@ -96,7 +87,7 @@ export class QuotaUsage {
     const hard = Object.keys(spec?.hard ?? {});
     const stored = this.#kinds.all().flatMap(({ kind }) => (kind.namespaced && !kind.view ? [kind] : []));
     const counted = stored.filter(
-      (kind) => hasAmounts(kind) || countNames(kind).some((name) => hard.includes(name)),
+      (kind) => isMetered(kind) || countNames(kind).some((name) => hard.includes(name)),
     );
     return [...new Map(counted.map((kind) => [kindId(kind), kind])).values()];
   }

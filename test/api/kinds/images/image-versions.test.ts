@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import {
+  storedBytes,
   storedImageName,
   withoutReference,
   withVersion,
@@ -36,4 +37,12 @@ it('a version is deleted with its last tag, and takes the platforms that nothing
   );
   expect(once).toHaveLength(4);
   expect(withoutReference(once, '2')).toEqual(others);
+});
+
+it('a layer that versions share counts once, and a multi-platform image adds nothing', () => {
+  const base = { id: 'base', bytes: 1000 };
+  const sized = (sizeBytes: number, rest: object = {}) => ({ ...version('a', []), sizeBytes, ...rest });
+  const [first, second] = [sized(1010, { largeLayers: [base] }), sized(1020, { largeLayers: [base] })];
+  expect(storedBytes([first, second, sized(2030, { manifests: [] }), sized(7)])).toBe(1037);
+  expect(storedBytes([second])).toBe(1020);
 });
