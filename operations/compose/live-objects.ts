@@ -1,4 +1,5 @@
 /** Compares a Compose project with what its namespace holds. Labels record which project an object belongs to. */
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   ConfigMap,
   Job,
@@ -7,6 +8,7 @@ import {
   type Resource,
   Secret,
   Service,
+  Task,
 } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
@@ -16,6 +18,7 @@ import { merged } from '../apply/three-way-merge.ts';
 import type { Project } from './file/project.ts';
 import { bindClaimName } from './objects/bind-sources.ts';
 import { type ComposeObject, objectName, projectLabel, serviceLabel } from './objects/compose-object.ts';
+import { refuseSecondWriters, warnOfReplacedVolumes } from './renames.ts';
 
 export interface Destination {
   client: Client;
@@ -39,6 +42,7 @@ export async function fitToNamespace(
   { client, namespace }: Destination,
 ): Promise<ComposeObject[]> {
   await refuseReplacedClaims(objects, project, { client, namespace });
+  await checkRenames(objects, project, { client, namespace });
   const existing = await Promise.all(
     objects.map(({ object: { kind, metadata } }) =>
       client
@@ -83,6 +87,26 @@ async function refuseReplacedClaims(
         `the source is not empty, so a temporary copy would replace the volume pvc/${name}; to keep the data, mount a named volume "${name}" instead; to use the copy, add :ro or delete the claim`,
       );
   }
+}
+
+async function checkRenames(
+  objects: readonly ComposeObject[],
+  project: Project,
+  { client, namespace }: Destination,
+): Promise<void> {
+  if (project.services.every(({ mounts }) => mounts.length === 0)) return;
+  const { items: jobs } = await client.list(Job, {
+    namespace,
+    labelSelector: `${projectLabel}=${project.name}`,
+  });
+  const labelSelector = `${jobNameLabel},${jobNameLabel} notin (${project.serviceNames.map(objectName).join()})`;
+  const tasks = await client.list(Task, { namespace, labelSelector }).catch((error: unknown) => {
+    if (!hasReason(error, 'Forbidden')) throw error;
+  });
+  const stopping = (tasks?.items ?? []).filter(({ metadata }) => metadata.deletionTimestamp);
+  const live = { namespace, jobs, stopping };
+  refuseSecondWriters(objects, project, live);
+  warnOfReplacedVolumes(objects, project, live);
 }
 
 function withSizeOf(live: KubeObject, wanted: AnyObject): AnyObject {

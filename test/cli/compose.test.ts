@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Job, Namespace, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Job, Namespace, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { corpus, corpusPath, directoryWith, writeFiles } from '../operations/compose/projects.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -113,4 +114,47 @@ test('a new file in a bind-mounted directory does not detach its claim', async (
   });
   edit(shop.replaceAll('data:', 'state:'));
   expect((await run('apply')).code).toBe(0);
+});
+
+test('a renamed service is refused while the old one can write to its volume', async () => {
+  const { run, edit } = await deployed('renamed');
+  edit(shop.replace('[db]', '[database]').replace('  db:', '  database:'));
+  const refusal = { code: 1, out: '', err: expect.stringMatching(/compose.yaml:3:.*db.* pvc\/data/) };
+  const refused = await run('apply');
+  expect(refused).toMatchObject(refusal);
+  expect((await run('diff')).err).toBe(refused.err);
+  const { client } = line.cluster;
+  const { spec } = (await client.get(Job, { namespace: 'renamed', name: 'db' })).spec.template;
+  const key = { namespace: 'renamed', name: 'stopping' };
+  await client.create(Task, {
+    metadata: { ...key, labels: { [jobNameLabel]: 'db' }, finalizers: ['example.com/hold'] },
+    spec,
+  });
+  await client.delete(Task, key);
+  expect(
+    (await line.gantry(`${/gantry (.*)/.exec(refused.err)?.[1]} --no-wait --cascade background`)).code,
+  ).toBe(0);
+  expect(await run('apply')).toMatchObject(refusal);
+  await client.patch(Task, key, { type: 'merge', body: { metadata: { finalizers: null } } });
+  expect(await run('apply')).toMatchObject({ code: 0, out: expect.stringContaining('job/database created') });
+});
+
+test('a service that already shared a volume, or only reads it, is not a second writer', async () => {
+  const shared = shop.replace('env_file: web.env', 'volumes: ["data:/files"]');
+  const { run, edit } = await deployed('sharing', shared);
+  edit(`services:
+  db: {image: "db:1", volumes: ["data:/data"]}
+  reader: {image: "web:1", volumes: ["data:/files:ro"]}
+volumes: {data: }`);
+  expect((await run('apply')).code).toBe(0);
+});
+
+test('a renamed volume gives a warning that names the claim with the data', async () => {
+  const { run, edit } = await deployed('moved');
+  edit(shop.replaceAll('data:', 'state:'));
+  expect(await run('apply')).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/compose.yaml:3:.*\/data .*pvc\/state.*stays in pvc\/data/),
+  });
+  expect((await run('apply')).err).toBe('');
 });

@@ -14,7 +14,12 @@ export interface Scope {
   onWarning: (text: string) => void;
   /** The files and services that led here, for detecting cycles. */
   trail: readonly string[];
+  /** The work that `include` and `extends` have caused in the whole project. */
+  spent: { references: number; bytes: number };
 }
+
+/** A file is read again for each reference, whose variables may differ, so the work can double with each level. */
+const limits = { depth: 100, references: 5000, bytes: 16 * 1024 ** 2 };
 
 /** Adds the variables of the env files, by default the directory's `.env`. Those already set take precedence. */
 export function withEnvFiles(scope: Scope, files: readonly SourceFile[]): Scope {
@@ -58,10 +63,22 @@ function mapServices(document: Value, change: (service: Value) => Value): Value 
   return document.with(new Map(document.entries()).set('services', services.with(changed)));
 }
 
-const read = (path: Value): SourceFile => readLocalFile(path.path(), path);
+function read(path: Value, { spent }: Scope): SourceFile {
+  const file = readLocalFile(path.path(), path);
+  spent.bytes += file.bytes.length;
+  if (spent.bytes > limits.bytes)
+    throw path.error('include and extends read more than 16 MiB, counting a file each time that it is named');
+  return file;
+}
 
 function entered(scope: Scope, step: string, at: Value): Scope {
   if (scope.trail.includes(step)) throw at.error('refers to itself, directly or indirectly');
+  if (scope.trail.length >= limits.depth)
+    throw at.error(`include and extends are nested more than ${limits.depth} levels deep`);
+  if (++scope.spent.references > limits.references)
+    throw at.error(
+      `the project follows more than ${limits.references} references through include and extends; include each file only once`,
+    );
   return { ...scope, trail: [...scope.trail, step] };
 }
 
@@ -71,9 +88,9 @@ function included(entry: Value, scope: Scope): Value {
   const first = paths[0]?.path();
   if (first === undefined) throw entry.error('path is missing');
   const directory = fields.project_directory?.path() ?? dirname(first);
-  const envFiles = fields.env_file?.oneOrMore().map(read) ?? [];
+  const envFiles = fields.env_file?.oneOrMore().map((path) => read(path, scope)) ?? [];
   return combineFiles(
-    paths.map(read),
+    paths.map((path) => read(path, scope)),
     withEnvFiles({ ...entered(scope, first, entry), directory }, envFiles),
   );
 }
@@ -85,7 +102,9 @@ function extended(service: Value, document: Value, scope: Scope): Value {
   const { file } = fields;
   const name = fields.service?.text();
   if (name === undefined) throw reference.error('service is missing');
-  const [home] = file ? documentsOf(read(file), { ...scope, directory: dirname(file.path()) }) : [document];
+  const [home] = file
+    ? documentsOf(read(file, scope), { ...scope, directory: dirname(file.path()) })
+    : [document];
   const services = new Map(home?.get('services')?.entries());
   const base = services.get(name);
   if (!home || !base)

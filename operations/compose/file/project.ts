@@ -76,6 +76,7 @@ function scopeOf({ files, env, envFiles = [], onWarning }: ProjectRequest): Scop
       warned.add(text);
     },
     trail: [],
+    spent: { references: 0, bytes: 0 },
   };
   return withEnvFiles(
     scope,

@@ -208,3 +208,21 @@ test('a check with pg_isready that names a host stays as it is', async () => {
   const { container } = await converted(app('healthcheck: {test: [CMD, pg_isready, -h, db]}'));
   expect(container('app').startupProbe?.exec?.command).toEqual(['pg_isready', '-h', 'db']);
 });
+
+const chain = (length: number, text: (index: number) => string): Record<string, string> =>
+  Object.fromEntries(Array.from({ length }, (_, index) => [`d${index}.yaml`, text(index)]));
+
+test.each([
+  ['more than 5000 references', 30, (next: string) => `include: [${next}, ${next}]`],
+  ['more than 100 levels', 200, (next: string) => `include: [${next}]`],
+  ['more than 100 levels', 200, (next: string) => `services: {a: {extends: {file: ${next}, service: a}}}`],
+  ['more than 16 MiB', 30, (next: string) => `include: [${next}]\n#${'x'.repeat(1024 ** 2)}`],
+])('include and extends are refused at %s', (message, length, text) => {
+  const files = chain(length, (index) => text(`d${index + 1}.yaml`));
+  const directory = directoryWith({
+    ...files,
+    [`d${length}.yaml`]: 'services: {a: {image: a}}',
+    'compose.yaml': text('d0.yaml'),
+  });
+  expect(() => projectIn(directory)).toThrow(new RegExp(`d\\d+.yaml:1:.*${message}`));
+});
