@@ -5,6 +5,7 @@
 
 import { Counter, Gauge, Registry } from 'prom-client';
 import { groupBy } from '../../lib/group-by.ts';
+import { type DropReason, dropReasons } from '../meta/dropped-connection.ts';
 import { component, RequestMetrics, type RequestObservation } from './request-metrics.ts';
 
 /** The server state from which gauges are read: the watch cache, open watches and certificates. */
@@ -25,6 +26,7 @@ export class Metrics {
   readonly #registry = new Registry();
   readonly #requests = new RequestMetrics(this.#registry);
   readonly #rejected: Counter;
+  readonly #dropped: Counter;
   readonly #binds: Counter;
 
   constructor() {
@@ -35,6 +37,13 @@ export class Metrics {
       labelNames: ['lane', 'reason'],
       registers,
     });
+    this.#dropped = new Counter({
+      name: 'apiserver_dropped_connections_total',
+      help: "Number of connections and HTTP/2 streams that the server closed while the client still used them. The server's log has the cause of each.",
+      labelNames: ['reason'],
+      registers,
+    });
+    for (const reason of dropReasons) this.#dropped.inc({ reason }, 0);
     this.#binds = new Counter({
       name: 'apiserver_plan_binds_total',
       help: 'Number of task-to-node bindings that schedulers submitted. The outcome label is "bound" if the task was bound or nominated to the node, and otherwise the reason for the rejection.',
@@ -152,6 +161,10 @@ export class Metrics {
 
   rejected(lane: string, reason: string): void {
     this.#rejected.inc({ lane, reason });
+  }
+
+  dropped(reason: DropReason): void {
+    this.#dropped.inc({ reason });
   }
 
   text(): Promise<string> {

@@ -6,7 +6,7 @@
  *   const { status, body } = await server.handle({ method: 'GET', url: '/apis/gantry.dev/v1/jobs', … });
  */
 
-import { type Clock, systemClock } from '../../lib/clock.ts';
+import { backgroundClock, type Clock, systemClock } from '../../lib/clock.ts';
 import { parseRanges } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
@@ -15,6 +15,7 @@ import { names } from '../kinds/names.ts';
 import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
+import type { DropReason } from '../meta/dropped-connection.ts';
 import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditLog } from './access/audit.ts';
@@ -43,6 +44,7 @@ import type { KeyRing } from './encryption/key-ring.ts';
 import { SecretKeys } from './encryption/secret-keys.ts';
 import { handleRequest, type Pipeline } from './handle-request.ts';
 import { healthChecks } from './health.ts';
+import { DropLog } from './http/drop-log.ts';
 import { type Listener, type ListenOptions, listen } from './http/listener.ts';
 import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
@@ -201,7 +203,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     },
     async listen(listenOptions) {
       const onClient = (user: string, validity: Validity): void => backend.certificates.note(user, validity);
-      const listener = await listen(handle, clock, { ...listenOptions, onClient });
+      const count = (reason: DropReason): void => backend.metrics.dropped(reason);
+      const drops = new DropLog({ logger: backend.logger, clock: backgroundClock, count });
+      const listener = await listen(handle, { clock, drops }, { ...listenOptions, onClient });
       listeners.push(listener);
       return listener;
     },

@@ -6,11 +6,12 @@
  */
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
-import type { ServerOptions as TlsOptions } from 'node:https';
+import type { Server as HttpsServer, ServerOptions as TlsOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
+import { parseFromStreams } from '../../lib/http-backpressure.ts';
 import type { Logger } from '../../lib/logger.ts';
 
 export type HttpServer = FastifyInstance;
@@ -104,6 +105,7 @@ export function httpServer({
         reply.header('connection', 'close') as FastifyReply,
       ),
   });
+  if (tls) parseFromStreams(server.server as HttpsServer);
   server.addHook('onRequest', ({ raw }, reply, next) => {
     reply.headers(headers);
     if (admit) void refusal(raw).then(next);

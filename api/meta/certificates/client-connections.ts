@@ -5,6 +5,7 @@
  */
 import type { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, Server, TLSSocket } from 'node:tls';
+import { invalidCredentials } from '../dropped-connection.ts';
 import { readCertificate } from './certificate.ts';
 import { hasAllRootsOf, isSignedBy, trustedIssuers } from './trust.ts';
 
@@ -59,7 +60,8 @@ export class ClientConnections {
   }
 
   closeWhere(isRefused: (certificate: ClientCertificate) => boolean): void {
-    for (const [socket, certificate] of this.#open) if (isRefused(certificate)) socket.destroy();
+    for (const [socket, certificate] of this.#open)
+      if (isRefused(certificate)) socket.destroy(invalidCredentials());
   }
 
   /**
@@ -82,7 +84,7 @@ export class ClientConnections {
     const issuers = trustedIssuers(bundle, intermediates.values());
     for (const [socket, raw] of leaves) {
       const leaf = raw && readCertificate(raw);
-      if (!leaf || !issuers.some((issuer) => isSignedBy(leaf, issuer))) socket.destroy();
+      if (!leaf || !issuers.some((issuer) => isSignedBy(leaf, issuer))) socket.destroy(invalidCredentials());
     }
   }
 }

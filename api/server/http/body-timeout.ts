@@ -1,6 +1,7 @@
 /** Disconnects a client that sends its request body too slowly. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../lib/clock.ts';
+import { DroppedConnection } from '../../meta/dropped-connection.ts';
 
 const slowBodies = new WeakSet<IncomingMessage>();
 
@@ -20,7 +21,9 @@ export function limitBodyTime(
     }
     if (response.socket && !response.headersSent)
       socket.write('HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n');
-    socket.destroy();
+    socket.destroy(
+      new DroppedConnection('body_timeout', `the request body did not arrive within ${limitMs / 1000} s`),
+    );
   };
   let timer = clock.after(limitMs, check);
   // The listener closes the connection after a response to an incomplete request.

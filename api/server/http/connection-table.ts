@@ -7,6 +7,7 @@
  * closed to enforce it. The agents of a large cluster alone have more.
  */
 import type { Socket } from 'node:net';
+import { DroppedConnection } from '../../meta/dropped-connection.ts';
 
 export class ConnectionTable {
   readonly #limit: number;
@@ -53,6 +54,11 @@ export class ConnectionTable {
     const [address, sockets] = largest!;
     const [port, oldest] = sockets.entries().next().value!;
     this.#forget(address, port);
-    oldest.destroy();
+    oldest.destroy(
+      new DroppedConnection(
+        'connection_limit',
+        `the server is at its limit of ${this.#limit} connections, and ${address} has the most`,
+      ),
+    );
   }
 }

@@ -13,6 +13,13 @@ import type { Server, TLSSocket } from 'node:tls';
 import type { Clock } from '../../../lib/clock.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type ClientCertificate, certificateOf } from '../../meta/certificates/client-connections.ts';
+import {
+  DroppedConnection,
+  invalidCredentials,
+  responseFailed,
+  shuttingDown,
+} from '../../meta/dropped-connection.ts';
+import type { DropLog } from './drop-log.ts';
 import { type ApiRequest, type ApiResponse, clientAddress, jsonResponse } from './request.ts';
 import { drained } from './response-writer.ts';
 
@@ -20,6 +27,7 @@ export interface Http2ReadsOptions {
   handle: (request: ApiRequest) => Promise<ApiResponse>;
   isAllowed: (certificate: ClientCertificate) => boolean;
   clock: Clock;
+  drops: DropLog;
   /** How long a client may stop reading a response. */
   readMs: number;
   /** How long a connection stays open without traffic. */
@@ -38,7 +46,7 @@ const noBody = Buffer.alloc(0);
 
 export class Http2Reads {
   readonly #options: Http2ReadsOptions;
-  readonly #sockets = new Map<ServerHttp2Session, TLSSocket>();
+  readonly #sessions = new Set<ServerHttp2Session>();
   #isClosed = false;
 
   constructor(options: Http2ReadsOptions) {
@@ -57,33 +65,34 @@ export class Http2Reads {
   /** Closes each connection once its open requests have finished. */
   close(): void {
     this.#isClosed = true;
-    for (const session of this.#sockets.keys()) session.close();
-  }
-
-  destroy(): void {
-    for (const socket of this.#sockets.values()) socket.destroy();
+    for (const session of this.#sessions) session.close();
   }
 
   #accept(socket: TLSSocket): void {
     const certificate = certificateOf(socket);
-    const disconnect = (): void => void socket.destroy();
     if (this.#isClosed || !certificate || !this.#options.isAllowed(certificate)) {
+      const refusal = this.#isClosed
+        ? shuttingDown()
+        : new DroppedConnection('protocol', 'only administrators, nodes and components may use HTTP/2');
       // The server's other listeners still read the certificate from this socket.
-      setImmediate(disconnect);
-      socket.on('error', disconnect);
+      setImmediate(() => socket.destroy(refusal));
       return;
     }
+    const disconnect = (): void => void socket.destroy(invalidCredentials());
+    const close = (): void => void socket.destroy();
+    const report = this.#options.drops.reporter(socket);
     const peer: Peer = { certificate, remoteAddress: clientAddress(socket), disconnect };
     const session = performServerHandshake(socket, sessionOptions);
-    this.#sockets.set(session, socket);
-    socket.once('close', () => this.#sockets.delete(session));
+    this.#sessions.add(session);
+    socket.once('close', () => this.#sessions.delete(session));
     // A closed session would wait for the client to close its side, which a frozen client never does.
-    socket.once('finish', disconnect);
-    session.on('error', disconnect).setTimeout(this.#options.idleMs, () => session.close());
+    socket.once('finish', close);
+    session.on('error', report).on('error', close);
+    session.setTimeout(this.#options.idleMs, () => session.close());
     session.on('stream', (stream, headers) => {
       const request = requestOf(stream, headers as ApiRequest['headers'], peer);
-      stream.on('error', () => {});
-      this.#answer(stream, request).catch((error: Error) => stream.destroy(error));
+      stream.on('error', report);
+      this.#answer(stream, request).catch((error: unknown) => stream.destroy(responseFailed(error)));
     });
   }
 

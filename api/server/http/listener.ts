@@ -8,6 +8,7 @@ import { createServer as createHttpsServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
+import { parseFromStreams } from '../../../lib/http-backpressure.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import {
@@ -15,12 +16,14 @@ import {
   ClientConnections,
   certificateOf,
 } from '../../meta/certificates/client-connections.ts';
+import { invalidCredentials, responseFailed, shuttingDown } from '../../meta/dropped-connection.ts';
 import { groupNames } from '../user.ts';
 import { allowSlowBody, limitBodyTime } from './body-timeout.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
+import type { DropLog } from './drop-log.ts';
 import { Http2Reads } from './http2-reads.ts';
 import { type ApiRequest, type ApiResponse, clientAddress } from './request.ts';
 import { inGroups } from './request-groups.ts';
@@ -88,20 +91,31 @@ const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes
 const maxDiscardedBytes = 16 * 1024 * 1024;
 /** How long shutdown waits for open requests. A limit is needed because followed logs never finish. */
 const drainMs = 3000;
-const idleMs = 75_000;
+/**
+ * Go clients reuse a connection that was idle for up to 90 s. If the server closed it sooner, a write that is sent
+ * at that moment would fail with EOF, and clients do not repeat writes.
+ */
+const idleMs = 120_000;
 
-export async function listen(handle: Handle, clock: Clock, options: ListenOptions): Promise<Listener> {
+export async function listen(
+  handle: Handle,
+  { clock, drops }: { clock: Clock; drops: DropLog },
+  options: ListenOptions,
+): Promise<Listener> {
   const servers: Server[] = [];
+  const sockets = new Set<TLSSocket>();
   const streams = new UpgradeHandler(handle, clock, options.streams);
   const connections = new ClientConnections(options.tls.clientCa);
   const { readMs } = options.clientTimeouts ?? defaultClientTimeouts;
-  const http2 = new Http2Reads({ handle, isAllowed: isProtected, clock, readMs, idleMs });
+  const http2 = new Http2Reads({ handle, isAllowed: isProtected, clock, drops, readMs, idleMs });
   let { port } = options;
   try {
     for (const host of options.addresses) {
       const server = createServer({ handle, http2 }, clock, options);
       acceptStreams(server, streams);
       connections.track(server);
+      drops.watch(server);
+      keepOpenSockets(server, sockets);
       servers.push(server);
       await listening(server, host, port);
       port = (server.address() as AddressInfo).port;
@@ -119,9 +133,18 @@ export async function listen(handle: Handle, clock: Clock, options: ListenOption
     },
     async close() {
       streams.close();
-      await drain(servers, http2, clock);
+      await drain({ servers, sockets, http2 }, clock);
     },
   };
+}
+
+/** Keeps `sockets` equal to the server's open TLS connections. */
+function keepOpenSockets(server: Server, sockets: Set<TLSSocket>): void {
+  server.on('secureConnection', (socket) => {
+    // A WebSocket has more `close` listeners than the 10 above which Node.js warns of a leak.
+    sockets.add(socket.setMaxListeners(20));
+    socket.once('close', () => sockets.delete(socket));
+  });
 }
 
 /** Starts listening. Rejects if the address cannot be bound. */
@@ -148,12 +171,18 @@ function acceptStreams(server: Server, streams: UpgradeHandler): void {
  * Stops accepting connections. In-flight requests have `drainMs` to finish, and then any remaining
  * connections are closed.
  */
-async function drain(servers: readonly Server[], http2: Http2Reads, clock: Clock): Promise<void> {
+async function drain(
+  {
+    servers,
+    sockets,
+    http2,
+  }: { servers: readonly Server[]; sockets: ReadonlySet<TLSSocket>; http2: Http2Reads },
+  clock: Clock,
+): Promise<void> {
   // Closing destroys connections whose response has ended, so first let such a response reach its socket.
   await new Promise((resolve) => setImmediate(resolve));
   const force = clock.after(drainMs, () => {
-    http2.destroy();
-    for (const server of servers) server.closeAllConnections();
+    for (const socket of sockets) socket.destroy(shuttingDown());
   });
   http2.close();
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
@@ -191,6 +220,7 @@ function createServer(
     maxHeaderSize: 16 * 1024,
   });
   http2.attach(server);
+  parseFromStreams(server);
   const connections = new ConnectionTable(maxConnections);
   server.on('connection', (socket) => connections.add(socket as Socket));
   server.on('secureConnection', (socket) => {
@@ -233,10 +263,8 @@ async function answer(handle: Handle, raw: IncomingMessage, writer: ResponseWrit
       await writer.write(chunk);
     }
     response.end();
-  } catch {
-    // The HTTP status code has already been sent, so close the connection to signal that the response is
-    // incomplete.
-    response.destroy();
+  } catch (error) {
+    response.destroy(responseFailed(error));
   }
 }
 
@@ -267,7 +295,7 @@ function hasBody({ headers }: IncomingMessage): boolean {
  */
 function bodyOf(raw: IncomingMessage): Promise<Buffer> {
   if (raw.destroyed) return Promise.reject(incompleteBody());
-  if (raw.complete && raw.readableLength <= maxBodyBytes) return Promise.resolve(raw.read() ?? noBody);
+  if (raw.complete && raw.readableLength <= maxBodyBytes) return Promise.resolve(bufferedBody(raw));
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
@@ -282,9 +310,20 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
       refuseIfOver(bytes);
       if (bytes <= maxBodyBytes) chunks.push(chunk);
     });
-    raw.once('end', () => resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)));
+    raw.once('end', () => resolve(joined(chunks)));
     raw.once('error', () => reject(incompleteBody()));
   });
+}
+
+/** Returns a body that has already arrived. From Node.js 26 on, each `read()` returns only one of its chunks. */
+function bufferedBody(raw: IncomingMessage): Buffer {
+  const chunks: Buffer[] = [];
+  for (let chunk = raw.read(); chunk !== null; chunk = raw.read()) chunks.push(chunk);
+  return joined(chunks);
+}
+
+function joined(chunks: readonly Buffer[]): Buffer {
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
 }
 
 function incompleteBody(): ApiError {
@@ -331,7 +370,7 @@ class SocketRequest implements ApiRequest {
   }
 
   disconnect(): void {
-    this.#raw.socket.destroy();
+    this.#raw.socket.destroy(invalidCredentials());
   }
 
   certificateProblem(): string | undefined {

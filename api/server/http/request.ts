@@ -34,7 +34,7 @@ export interface ApiRequest {
    * client sent none.
    */
   certificateProblem?(): string | undefined;
-  /** Closes the client's connection. */
+  /** Closes the connection of a client whose credentials are no longer valid. */
   disconnect?(): void;
   /** The client's IP address, if known. */
   remoteAddress?: string | undefined;

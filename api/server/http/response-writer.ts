@@ -2,6 +2,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import type { Clock } from '../../../lib/clock.ts';
+import { DroppedConnection } from '../../meta/dropped-connection.ts';
 import type { SharedChunks } from './chunked-coding.ts';
 
 export interface WriterOptions {
@@ -46,7 +47,11 @@ export function drained(
 ): Promise<void> {
   return new Promise((resolve) => {
     // Without an error, an HTTP/2 stream would seem to end normally.
-    const readTimeout = clock.after(readMs, () => response.destroy(new Error('the client stopped reading')));
+    const readTimeout = clock.after(readMs, () =>
+      response.destroy(
+        new DroppedConnection('read_timeout', `the client read nothing for ${readMs / 1000} s`),
+      ),
+    );
     const done = (): void => {
       readTimeout.cancel();
       target.off('drain', done);

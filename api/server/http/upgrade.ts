@@ -12,6 +12,7 @@ import { createWebSocketStream, type WebSocket, WebSocketServer } from 'ws';
 import type { Clock } from '../../../lib/clock.ts';
 import { keepAlive } from '../../../lib/keep-alive.ts';
 import { ApiError } from '../../meta/api-error.ts';
+import { responseFailed, shuttingDown } from '../../meta/dropped-connection.ts';
 import { maxFrameBytes, socketOptions } from '../../meta/streams/stream-channels.ts';
 import { upgradeErrorResponse } from '../../meta/streams/stream-requests.ts';
 import { type RelayOptions, relay } from '../streams/relay.ts';
@@ -105,7 +106,7 @@ export class UpgradeHandler {
 
   /** Closes all open streams. */
   close(): void {
-    for (const socket of this.#open) socket.destroy();
+    for (const socket of this.#open) socket.destroy(shuttingDown());
   }
 
   async #serve(upgrade: Upgrade): Promise<void> {
@@ -234,7 +235,7 @@ function openSocket({ socket, head }: Upgrade, headers: ApiResponse['headers']):
 function passBytes(client: Duplex, server: Duplex): Promise<void> {
   client.pipe(server).pipe(client);
   return new Promise((resolve) => {
-    server.on('error', () => client.destroy());
+    server.on('error', (error) => client.destroy(responseFailed(error)));
     server.once('close', () => client.end());
     client.once('close', () => {
       server.destroy();

@@ -6,7 +6,7 @@ import { ConnectionTable } from '../../../../api/server/http/connection-table.ts
 
 it('a full table closes the oldest unprotected connection of the address that has the most', async () => {
   const table = new ConnectionTable(4);
-  const server = createServer((socket) => table.add(socket)).listen(0, '127.0.0.1');
+  const server = createServer((socket) => table.add(socket.on('error', () => {}))).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const accepted: Socket[] = [];
   onTestFinished(() => {

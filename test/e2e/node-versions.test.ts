@@ -1,0 +1,66 @@
+/**
+ * The built control plane under each major version of Node.js, whose HTTP and stream code differs between
+ * versions: seeded traffic, and upgrades of a chart with large objects by the real Helm.
+ *
+ * `GANTRY_HELM_UPGRADES` sets the number of upgrades. `GANTRY_NODES` replaces the Node.js programs, separated as in PATH.
+ */
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { execa } from 'execa';
+import { expect, it, onTestFinished } from 'vitest';
+import { loadConfigFile } from '../../client/access/kubeconfig.ts';
+import { howToInstall, needs, program } from '../kit/prerequisites.ts';
+import { exerciseTransport } from '../kit/transport-scenario.ts';
+import { builtCommand } from './built-command.ts';
+import { LocalCluster } from './local-cluster.ts';
+
+const installed = resolve(import.meta.dirname, '../../node_modules/.cache/test-tools/nodejs');
+const others = existsSync(installed)
+  ? readdirSync(installed).map((one) => join(installed, one, 'bin/node'))
+  : [];
+const nodes = process.env['GANTRY_NODES']?.split(delimiter) ?? [process.execPath, ...others];
+const upgrades = Number(process.env['GANTRY_HELM_UPGRADES'] ?? 8);
+const otherVersions = { isMet: others.length > 0, reason: `no other Node.js is installed; ${howToInstall}` };
+
+const template = `{{- range until 4 }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: c{{ . }}}
+data: {revision: "{{ $.Release.Revision }}", text: {{ repeat 30000 "x" }}}
+{{- end }}
+`;
+
+function writeChart(directory: string): string {
+  const chart = join(directory, 'chart');
+  mkdirSync(join(chart, 'templates'), { recursive: true });
+  writeFileSync(join(chart, 'Chart.yaml'), 'apiVersion: v2\nname: large\nversion: 1.0.0\n');
+  writeFileSync(join(chart, 'templates/objects.yaml'), template);
+  return chart;
+}
+
+it.for(nodes)(
+  'no connection is dropped under %s',
+  { ...needs(program('helm'), otherVersions), timeout: 300_000 + upgrades * 5000 },
+  async (node) => {
+    const cluster = new LocalCluster('node-versions');
+    onTestFinished(() => cluster.remove());
+    const env = cluster.environment;
+    const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0');
+    await execa(node, up, { env });
+
+    const chart = writeChart(env['HOME']!);
+    for (let revision = 0; revision <= upgrades; revision++)
+      await execa('helm', ['upgrade', '--install', 'large', chart], { env });
+    expect(await cluster.json('get', 'configmap', 'c3')).toMatchObject({
+      data: { revision: String(upgrades + 1), text: 'x'.repeat(30_000) },
+    });
+
+    const { ca, clientCertificate: cert, clientKey: key } = await loadConfigFile(env['KUBECONFIG']!);
+    await exerciseTransport({ port: cluster.record.apiPort, ca: ca!, cert: cert!, key: key! }, 25);
+
+    const { stdout: metrics } = await cluster.kubectl('get', '--raw', '/metrics');
+    const drops = metrics.match(/^apiserver_dropped_connections_total.*$/gm);
+    expect(drops?.filter((line) => !line.endsWith(' 0'))).toEqual([]);
+  },
+);
