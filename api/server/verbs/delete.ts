@@ -3,9 +3,10 @@
  * grace period and finalizers are done.
  */
 
+import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { ApiError, asApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
@@ -44,7 +45,8 @@ export async function deleteObject(call: Call): Promise<ApiResponse> {
 
 /**
  * Deletes all matching objects and returns their last state. Objects that were concurrently deleted are
- * omitted.
+ * omitted. If one of the server's own rules refuses an object, nothing is deleted. If a deletion fails later, such
+ * as in a webhook, the error says how many objects were deleted.
  */
 export async function deleteCollection(call: Call): Promise<ApiResponse> {
   const { backend, served, path, query } = call;
@@ -58,14 +60,19 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
     found = (await backend.converter.readAll(served.kind, found)).filter((object) =>
       selectsConverted(selection, object),
     );
-  const keys = found.map(({ key }) => key);
+  await forEachInTurns(found, (object) => checkDeletion(call, object.read(), parameters));
   const deleted: CachedObject[] = [];
-  await mapConcurrently(keys, 32, async (key) => {
+  await mapConcurrently(found, 32, async ({ key }) => {
     try {
       deleted.push((await deleteOne(call, key, parameters)).object);
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
     }
+  }).catch((error: unknown) => {
+    if (deleted.length === 0 || parameters.dryRun) throw error;
+    const { reason, message, details } = asApiError(error);
+    const progress = `${deleted.length} of the ${found.length} selected objects were deleted`;
+    throw new ApiError(reason, `${message} (${progress})`, details, error);
   });
   return listResponse(call, deleted, { resourceVersion: String(revision) });
 }

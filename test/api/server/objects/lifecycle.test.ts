@@ -410,6 +410,38 @@ describe('deletecollection', () => {
     expect(body.items[0].metadata.deletionTimestamp).toBeDefined();
   });
 
+  it('deletes nothing if it may not delete one of the objects', async () => {
+    const namespaces = '/api/v1/namespaces';
+    const { status, body } = await server.delete(namespaces);
+    expect({ status, message: body.message }).toEqual({
+      status: 403,
+      message: 'namespaces "default" is forbidden: this namespace may not be deleted',
+    });
+    const phases = async () =>
+      (await server.get(namespaces)).body.items.map(
+        (item: { status: { phase: string } }) => item.status.phase,
+      );
+    expect(await phases()).not.toContain('Terminating');
+    expect((await server.delete(`${namespaces}?fieldSelector=metadata.name%3Dother`)).status).toBe(200);
+    expect((await phases()).filter((phase: string) => phase === 'Terminating')).toHaveLength(1);
+  });
+
+  it('says how many objects it deleted before a policy refused one', async () => {
+    const policies = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic';
+    const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['DELETE'], resources: ['configmaps'] };
+    await server.post(`${policies}ies`, {
+      metadata: { name: 'keep' },
+      spec: {
+        matchConstraints: { resourceRules: [rule] },
+        validations: [{ expression: "oldObject.metadata.name != 'a2'" }],
+      },
+    });
+    const binding = { policyName: 'keep', validationActions: ['Deny'] };
+    await server.post(`${policies}ybindings`, { metadata: { name: 'keep' }, spec: binding });
+    const { body } = await server.delete(`${configMaps}?labelSelector=app%3Da`);
+    expect(body.message).toMatch(/'keep'.*\(1 of the 2 selected objects were deleted\)$/);
+  });
+
   it('is not supported across namespaces', async () => {
     expect((await server.delete('/api/v1/configmaps')).status).toBeGreaterThanOrEqual(404);
     expect(await exists(`${configMaps}/a1`)).toBe(true);
