@@ -4,11 +4,12 @@ import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import { Job } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { followRun } from '../../operations/run/follow-run.ts';
+import { followRun, type RunEvent } from '../../operations/run/follow-run.ts';
 import { type ProjectFiles, sizeText, totalBytes } from '../../operations/run/project-files.ts';
 import type { RunRequest } from '../../operations/run/run-job.ts';
-import { runExitCodes } from '../../operations/run/run-outcome.ts';
+import { type RunOutcome, runExitCodes } from '../../operations/run/run-outcome.ts';
 import { ProgramError } from '../../operations/run/script-checks.ts';
 import type { UploadProgress } from '../../operations/run/send-upload.ts';
 import {
@@ -25,6 +26,7 @@ import { parseDryRun } from '../manifests/dry-run.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
+import { RunInput } from './run-input.ts';
 import { parseRunRequest, type RunOptions } from './run-options.ts';
 import { runPrinter, say } from './run-printer.ts';
 
@@ -49,11 +51,16 @@ async function submitAndFollow(
   command: readonly string[],
   options: RunOptions & GlobalOptions,
 ): Promise<number> {
-  const request = parseRunRequest(command, options, context.env);
+  const parsed = parseRunRequest(command, options, context.env);
   const dryRun = options.dryRun === true ? 'client' : parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
   if (options.output !== undefined && (format.type === 'table' || (dryRun === 'none' && !options.detach)))
     throw new UsageError('-o prints the job as yaml, json or name, and requires --dry-run or --detach');
+  const inputType = context.terminal.inputType();
+  // Programs such as Node.js and sshd give every command a socket, whether or not they have input for it.
+  if (options.detach && (inputType === 'pipe' || inputType === 'file'))
+    say(context, 'warning: with --detach, the program gets no standard input; upload a file for it to read');
+  const request = { ...parsed, takesInput: inputType !== 'none' && !options.detach && dryRun === 'none' };
   const session = await openSession(context, options);
   const cluster: RunContext = {
     client: session.withWarningHandler(warningPrinter(context)),
@@ -83,17 +90,34 @@ async function submitAndFollow(
 
 async function attach(
   context: CommandContext,
-  { session: { client }, job, request }: { session: Session; job: Job; request: RunRequest },
+  { session: { client, openStream }, job, request }: { session: Session; job: Job; request: RunRequest },
 ): Promise<number> {
-  const { clock, signal } = context;
+  const { clock } = context;
   const { name } = job.metadata;
   say(context, `created job/${name}; Ctrl-C cancels it`);
-  const outcome = await followRun({ client, clock, signal }, job, runPrinter(context, request)).catch(
-    (error: unknown) => {
-      say(context, `the job continues; to see its output, run: gantry logs -f ${reference(job)}`);
-      throw error;
-    },
-  );
+  const following = new LinkedAbort(context.signal);
+  const giveUp = (reason: string): void => {
+    if (!following.signal.aborted) say(context, reason);
+    following.abort();
+  };
+  const warn = (text: string): void => say(context, `warning: ${text}`);
+  const input = request.takesInput
+    ? new RunInput({ source: context.terminal.input, openStream, clock, warn, giveUp })
+    : undefined;
+  const printer = runPrinter(context, request);
+  const onEvent = (event: RunEvent): void => {
+    input?.onEvent(event);
+    printer.onEvent(event);
+  };
+  const outcome = await followRun({ client, clock, signal: following.signal }, job, {
+    ...printer,
+    onEvent,
+  }).catch((error: unknown) => {
+    say(context, `the job continues; to see its output, run: gantry logs -f ${reference(job)}`);
+    throw error;
+  });
+  following.release();
+  const inputProblem = await input?.finish();
   if (!outcome) {
     // This line stays the last one if the cluster does not respond before the process exits.
     say(context, `cancelling, as with: gantry delete ${reference(job)}`);
@@ -101,9 +125,19 @@ async function attach(
       () => say(context, `job/${name} cancelled`),
       (error: unknown) => say(context, `job/${name} was NOT cancelled: ${messageOf(error)}`),
     );
-    return exitCodes.interrupted;
+    return context.signal.aborted ? exitCodes.interrupted : runExitCodes.noResult;
   }
-  const { exitCode, failedIndexes, problem } = outcome;
+  const result = inputProblem
+    ? { ...outcome, exitCode: runExitCodes.noResult, problem: inputProblem }
+    : outcome;
+  return reportOutcome(context, result, request);
+}
+
+function reportOutcome(
+  context: CommandContext,
+  { exitCode, failedIndexes, problem }: RunOutcome,
+  request: RunRequest,
+): number {
   const total = request.array?.indexes.length;
   if (problem) say(context, problem);
   else if (total !== undefined && exitCode === 0) say(context, `${total} of ${total} tasks succeeded`);

@@ -2,6 +2,8 @@
  * Raw access to the standard streams and the terminal, for commands that connect them to a task. The rest of
  * the CLI writes text through `Output`.
  */
+import { fstatSync, statSync } from 'node:fs';
+import { devNull } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 
 export interface TerminalSize {
@@ -12,6 +14,8 @@ export interface TerminalSize {
 export interface Terminal {
   /** Standard input. It is not consumed until the first read. */
   readonly input: AsyncIterable<Buffer>;
+  /** Returns what standard input is. `none` is a terminal, the null device or an empty file. */
+  inputType(): 'none' | 'file' | 'pipe' | 'socket';
   /** Whether both standard input and standard output are terminals. */
   readonly isInteractive: boolean;
   /** Writes bytes, and resolves when the stream is ready for more. */
@@ -24,6 +28,7 @@ export interface Terminal {
 }
 
 interface TtyIn extends Readable {
+  fd?: number;
   isTTY?: boolean;
   setRawMode?(raw: boolean): unknown;
 }
@@ -38,6 +43,7 @@ export function processTerminal(streams: { stdin: TtyIn; stdout: TtyOut; stderr:
   const { stdin, stdout } = streams;
   return {
     input: stdin,
+    inputType: () => inputTypeOf(stdin),
     isInteractive: stdin.isTTY === true && stdout.isTTY === true,
     write: (to, bytes) => written(streams[to], bytes),
     size: () => ({ columns: stdout.columns ?? 80, rows: stdout.rows ?? 24 }),
@@ -47,6 +53,15 @@ export function processTerminal(streams: { stdin: TtyIn; stdout: TtyOut; stderr:
     },
     setRaw: (raw) => void stdin.setRawMode?.(raw),
   };
+}
+
+function inputTypeOf({ fd, isTTY }: TtyIn): ReturnType<Terminal['inputType']> {
+  if (isTTY || fd === undefined) return 'none';
+  const input = fstatSync(fd);
+  if (input.isFIFO()) return 'pipe';
+  if (input.isSocket()) return 'socket';
+  if (input.isFile()) return input.size > 0 ? 'file' : 'none';
+  return input.rdev === statSync(devNull).rdev ? 'none' : 'file';
 }
 
 function written(stream: Writable, bytes: Buffer): Promise<void> {

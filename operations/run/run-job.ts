@@ -49,6 +49,8 @@ export interface RunRequest {
   /** The time limit of each task, which starts on its node. */
   timeLimitSeconds?: number | undefined;
   ttlSeconds: number;
+  /** Whether each task waits for standard input from one client that attaches to it. */
+  takesInput?: boolean | undefined;
 }
 
 export interface RunSetting {
@@ -137,6 +139,7 @@ function containerOf(request: RunRequest, { upload, isRestricted }: RunSetting):
     ...(image === undefined ? {} : { image }),
     command: command.map(escapeVariables),
     ...(upload === undefined ? {} : { workingDir: workingDirectory }),
+    ...(request.takesInput ? { stdin: true, stdinOnce: true } : {}),
     env: variablesOf(request, isRestricted),
     resources: { requests: { ...resources }, limits: { ...resources } },
     ...(volumeMounts.length === 0 ? {} : { volumeMounts }),

@@ -275,6 +275,23 @@ describe('access to a running task', () => {
       expect(stderr).toContain(`${sha256(data)}  data`);
     });
 
+    it('passes piped input to every task, and to a program that reads only its start', async () => {
+      const piped = (input: Buffer, ...args: string[]) =>
+        cluster.gantry(['run', '--cpu', '0.1', '--no-upload', ...args], { input });
+      const large = Buffer.concat([Buffer.from('first\n'), ...Array(8).fill(data)]);
+      const [sorted, summed, first] = await Promise.all([
+        piped(Buffer.from('b\na\n'), '--image', 'busybox', '--', 'sort'),
+        piped(large, '--array', '0-1%1', '--', 'sha256sum'),
+        piped(large, '--', 'head', '-n1'),
+      ]);
+      expect(sorted).toMatchObject({ exitCode: 0, stdout: 'a\nb' });
+      expect(summed).toMatchObject({
+        exitCode: 0,
+        stdout: `[0] ${sha256(large)}  -\n[1] ${sha256(large)}  -`,
+      });
+      expect(first).toMatchObject({ exitCode: 0, stdout: 'first' });
+    });
+
     it('prefixes the lines of each task of an array with its index', async () => {
       const { exitCode, stdout } = await run('--array', '1-3:2', '-e', 'CODE=0', '--', './job.sh');
       expect({ exitCode, lines: stdout.split('\n').sort() }).toEqual({

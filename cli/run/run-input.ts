@@ -1,0 +1,113 @@
+/**
+ * Sends the standard input of `gantry run` to the job's tasks. Each task, and each new attempt, gets all of it.
+ *
+ * Invariant: a task cannot tell a lost connection from the end of its input, so a run in which the last attempt of
+ * a task got only a part has no result.
+ */
+import { Task } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { attachQuery } from '../../api/meta/streams/stream-requests.ts';
+import { objectPath } from '../../client/resource-path.ts';
+import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { ReplayableInput } from '../../lib/replayable-input.ts';
+import type { RunEvent } from '../../operations/run/follow-run.ts';
+import { containerName } from '../../operations/run/run-job.ts';
+import type { Session } from '../session.ts';
+import { readOutput, sendInput } from '../tasks/task-exec.ts';
+
+export interface RunInputOptions {
+  source: AsyncIterable<Buffer>;
+  openStream: Session['openStream'];
+  clock: Clock;
+  warn(text: string): void;
+  /** Called if a task cannot get its input, and would wait for it without end. */
+  giveUp(reason: string): void;
+}
+
+interface Attempt {
+  task: Task;
+  ended: AbortController;
+  isCutShort?: boolean;
+}
+
+const retryMs = 1000;
+
+export class RunInput {
+  readonly #options: RunInputOptions;
+  readonly #input: ReplayableInput;
+  /** The newest attempt of each index. */
+  readonly #attempts = new Map<number, Attempt>();
+
+  constructor(options: RunInputOptions) {
+    this.#options = options;
+    this.#input = new ReplayableInput(options.source);
+  }
+
+  onEvent(event: RunEvent): void {
+    if (event.type !== 'started' && event.type !== 'ended') return;
+    const { task } = event;
+    const known = this.#attempts.get(task.spec.index ?? 0);
+    if (event.type === 'ended') {
+      if (known?.task.metadata.uid === task.metadata.uid) known?.ended.abort();
+      return;
+    }
+    if (known && (known.task.spec.attempt ?? 0) > (task.spec.attempt ?? 0)) return;
+    known?.ended.abort();
+    const attempt = { task, ended: new AbortController() };
+    this.#attempts.set(task.spec.index ?? 0, attempt);
+    this.#feed(attempt).catch((error: unknown) => {
+      if (!attempt.ended.signal.aborted)
+        this.#options.giveUp(`cannot send standard input: ${messageOf(error)}`);
+    });
+  }
+
+  /** Stops sending. Returns why the run has no result, if a task got only a part of the input. */
+  async finish(): Promise<string | undefined> {
+    const attempts = [...this.#attempts.values()];
+    for (const { ended } of attempts) ended.abort();
+    await this.#input.close();
+    const name = attempts.find(({ isCutShort }) => isCutShort)?.task.metadata.name;
+    return name && `task ${name} got only a part of standard input, because the connection to it was lost`;
+  }
+
+  async #feed(attempt: Attempt): Promise<void> {
+    const { task, ended } = attempt;
+    // Scripts often inherit a pipe that stays open and empty. Such a run needs no connection.
+    await this.#input.has(0);
+    const stream = await this.#attach(attempt);
+    if (!stream) return;
+    ended.signal.addEventListener('abort', () => stream.close());
+    let isAllSent = false;
+    const sending = sendInput(stream, this.#input.fromStart()).then(() => {
+      isAllSent = !stream.gone.aborted;
+    });
+    // The node reports the container's exit on the stream, also if the program did not read all of its input.
+    const exit = readOutput(stream, async () => {}).catch(() => {
+      if (ended.signal.aborted) return;
+      attempt.isCutShort = !isAllSent;
+      this.#options.warn(
+        isAllSent
+          ? `lost the connection that carried the input of task ${task.metadata.name}; input that it had not yet read may be missing`
+          : `lost the connection that carries the input of task ${task.metadata.name}`,
+      );
+    });
+    await Promise.all([sending, exit]);
+  }
+
+  /** Returns undefined if the task ends first. */
+  async #attach({ task, ended: { signal } }: Attempt): Promise<ChannelSocket | undefined> {
+    const query = attachQuery({ stdin: true, stdout: false, stderr: false, tty: false });
+    query.set('container', containerName);
+    while (!signal.aborted) {
+      try {
+        return await this.#options.openStream(`${objectPath(Task, task.metadata, 'attach')}?${query}`);
+      } catch (error) {
+        if (hasReason(error, 'Forbidden', 'Unauthorized')) throw error;
+        await sleep(this.#options.clock, retryMs, signal);
+      }
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,58 @@
+/** Lets several readers each get all of a stream that can be read only once, whenever they start. */
+import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+const readBytes = 64 * 1024;
+
+/** Reads the source only as fast as the fastest reader, and keeps what it has read in a temporary file. */
+export class ReplayableInput {
+  readonly #source: AsyncIterable<Buffer>;
+  #chunks: AsyncIterator<Buffer> | undefined;
+  #file: Promise<FileHandle> | undefined;
+  #bytes = 0;
+  /** The read of the source that is in progress. It stays once the source has ended or failed. */
+  #reading: Promise<boolean> | undefined;
+
+  constructor(source: AsyncIterable<Buffer>) {
+    this.#source = source;
+  }
+
+  /** Waits for the byte at `offset`, and returns false if the source ends before it. Throws the source's error. */
+  async has(offset: number): Promise<boolean> {
+    while (offset >= this.#bytes) if (!(await (this.#reading ??= this.#readSource()))) return false;
+    return true;
+  }
+
+  async *fromStart(): AsyncGenerator<Buffer> {
+    for (let offset = 0; await this.has(offset); ) {
+      const chunk = Buffer.allocUnsafe(Math.min(readBytes, this.#bytes - offset));
+      const { bytesRead } = await (await this.#file!).read(chunk, 0, chunk.length, offset);
+      offset += bytesRead;
+      yield chunk.subarray(0, bytesRead);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#file?.then((file) => file.close()).catch(() => {});
+  }
+
+  async #readSource(): Promise<boolean> {
+    const { done, value } = await (this.#chunks ??= this.#source[Symbol.asyncIterator]()).next();
+    if (done) return false;
+    await (await (this.#file ??= namelessFile())).appendFile(value);
+    this.#bytes += value.length;
+    this.#reading = undefined;
+    return true;
+  }
+}
+
+/** Deletes the file's name at once, so that nothing remains if the process is killed. */
+async function namelessFile(): Promise<FileHandle> {
+  const directory = await mkdtemp(join(tmpdir(), 'gantry-input-'));
+  try {
+    return await open(join(directory, 'input'), 'ax+');
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,101 @@
+/** The input of `gantry run`, over real WebSockets. The test plays the node. */
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { PassThrough } from 'node:stream';
+import { expect, it, onTestFinished } from 'vitest';
+import { WebSocket, WebSocketServer } from 'ws';
+import type { Task } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { channel } from '../../api/meta/streams/stream-channels.ts';
+import { RunInput, type RunInputOptions } from '../../cli/run/run-input.ts';
+import { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { VirtualClock } from '../../lib/clock.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
+
+const taskOf = (attempt: number) =>
+  ({
+    metadata: { namespace: 'a', name: `j-0-${attempt}`, uid: `${attempt}` },
+    spec: { index: 0, attempt },
+  }) as Task;
+
+async function run(options: Partial<RunInputOptions> = {}) {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
+  await once(server, 'listening');
+  const nodes: { socket: WebSocket; received: string }[] = [];
+  server.on('connection', (socket) => {
+    const node = { socket, received: '' };
+    nodes.push(node);
+    socket.on('message', (frame: Buffer) => {
+      node.received += frame[0] === channel.stdin ? frame.subarray(1) : '<end>';
+    });
+  });
+  const clock = new VirtualClock();
+  const source = new PassThrough();
+  const messages: string[] = [];
+  const input = new RunInput({
+    source,
+    clock,
+    warn: (text) => messages.push(text),
+    giveUp: (reason) => messages.push(`gave up: ${reason}`),
+    async openStream() {
+      const socket = new WebSocket(
+        `ws://127.0.0.1:${(server.address() as AddressInfo).port}`,
+        'v5.channel.k8s.io',
+      );
+      await once(socket, 'open');
+      return new ChannelSocket(socket, clock);
+    },
+    ...options,
+  });
+  onTestFinished(async () => {
+    await input.finish();
+    for (const { socket } of nodes) socket.terminate();
+    server.close();
+  });
+  const start = (attempt: number): void => input.onEvent({ type: 'started', task: taskOf(attempt) });
+  const received = (...texts: string[]) =>
+    eventuallyPasses(() => expect(nodes.map((node) => node.received)).toEqual(texts));
+  const said = (text: string) =>
+    eventuallyPasses(() => expect(messages).toEqual([expect.stringContaining(text)]));
+  return { input, source, nodes, start, received, said };
+}
+
+async function cutShort() {
+  const running = await run();
+  running.start(0);
+  running.source.write('one ');
+  await running.received('one ');
+  running.nodes[0]!.socket.terminate();
+  await running.said('lost the connection');
+  return running;
+}
+
+it('a run whose task got only a part of the input has no result', async () => {
+  expect(await (await cutShort()).input.finish()).toContain('task j-0-0 got only a part of standard input');
+});
+
+it('a new attempt gets the input from its start, and gives the run a result again', async () => {
+  const { input, source, start, received } = await cutShort();
+  start(1);
+  source.end('two');
+  await received('one ', 'one two<end>');
+  expect(await input.finish()).toBeUndefined();
+});
+
+it('a run gives up if its user may not attach', async () => {
+  const { source, start, said } = await run({
+    openStream: () => Promise.reject(new ApiError('Forbidden', 'cannot create tasks/attach')),
+  });
+  source.end('text');
+  start(0);
+  await said('gave up: cannot send standard input: cannot create tasks/attach');
+});
+
+it('a run gives up if its input cannot be read to the end', async () => {
+  const { source, start, received, said } = await run();
+  source.write('one ');
+  start(0);
+  await received('one ');
+  source.destroy(new Error('EIO'));
+  await said('gave up: cannot send standard input: EIO');
+});
