@@ -20,6 +20,7 @@ import {
   probeAlertController,
 } from './alerts/reconcile.ts';
 import { backfillController } from './backfill/reconcile.ts';
+import { backupConfirmationController } from './backups/confirmation/reconcile.ts';
 import type { OpenStream } from './backups/hooks.ts';
 import { backupController } from './backups/reconcile.ts';
 import { restoreController } from './backups/restore/reconcile.ts';
@@ -178,6 +179,7 @@ const controllers = (
   detachController,
   backupTargetController,
   backupController(openStream),
+  backupConfirmationController,
   backupScheduleController,
   backupAlertController,
   restoreController,

@@ -123,7 +123,8 @@ async function getTables(call: GetCall & { wide: boolean; showsVolumes: boolean 
   }
   for (const [index, { target, table }] of tables.entries()) {
     if (index > 0) context.io.out('\n');
-    const shown = showsVolumes ? volumeTable(table, context.clock.now()) : table;
+    const isOfClaims = target.resource.kind === names.PersistentVolumeClaim.kind;
+    const shown = showsVolumes && isOfClaims ? volumeTable(table, context.clock.now()) : table;
     printTable(call, shown, targets.length > 1 ? `${shownType(target.resource)}/` : '');
   }
   if (tables.length === 0 && failures.length === 0) await printNoResourcesFound(call);

@@ -25,12 +25,20 @@ export const volumeBackupRows: readonly CommandRow[] = [
         description:
           'use the last backup from this time or earlier (6h, yesterday, "monday 18:04") instead of the newest',
       },
+      { flags: '--backup <name>', description: 'use this VolumeBackup instead of the newest' },
       {
         flags: '--as <name>',
         description: 'create a new claim with this name, and leave the original alone',
       },
       { flags: '--node <name>', description: 'node on which the restored volume is created' },
-      { flags: '--storage-class <name>', description: 'StorageClass of the new claim; requires --as' },
+      {
+        flags: '--size <size>',
+        description: "size of the restored volume (default: the claim's, or more if the files need it)",
+      },
+      {
+        flags: '--storage-class <name>',
+        description: 'StorageClass of the new claim, with --as or if the claim was deleted',
+      },
       { flags: '--lost', description: 'restore every Lost claim of the namespace instead of one claim' },
       {
         flags: '-A, --all-namespaces',
@@ -43,8 +51,8 @@ export const volumeBackupRows: readonly CommandRow[] = [
   },
   {
     name: 'volume backup-target',
-    arguments: '<directory-or-url>',
-    summary: 'set up the directory or S3 bucket that stores volume backups, or update its credentials',
+    arguments: '[directory-or-url]',
+    summary: 'set up the directory or S3 bucket that stores volume backups, or list or import its backups',
     flags: [
       { flags: '--target <name>', description: 'name of the BackupTarget', default: 'default' },
       {
@@ -53,9 +61,24 @@ export const volumeBackupRows: readonly CommandRow[] = [
       },
       { flags: '--ca-file <file>', description: 'PEM certificate of the private CA of an S3 service' },
       { flags: '--region <name>', description: 'region of the S3 bucket' },
+      { flags: '--instance-role', description: "use the nodes' instance role for S3 instead of access keys" },
+      {
+        flags: '--proxy <url>',
+        description: 'HTTP proxy through which nodes reach S3; an empty value removes it',
+      },
+      {
+        flags: '--list',
+        description: "list the namespace's backups in the target, also those that the cluster does not know",
+      },
+      { flags: '--import', description: 'create a VolumeBackup for each of those backups that has none' },
+      { flags: '-A, --all-namespaces', description: 'list or import the backups of all namespaces' },
+      {
+        flags: '--from <directory>',
+        description: 'list or import one NAMESPACE.UID, if several namespaces had that name',
+      },
     ],
     examples:
-      '  gantry volume backup-target /mnt/backups\n  AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… gantry volume backup-target https://s3.example.com/backups',
+      '  gantry volume backup-target /mnt/backups\n  AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… gantry volume backup-target https://s3.example.com/backups\n  gantry volume backup-target /mnt/backups --password-file password.txt --import -A',
     load: async () => (await import('./backup-target.ts')).setBackupTarget,
   },
 ];

@@ -1,4 +1,5 @@
 /** `gantry volume backup` backs up one claim and waits for the result. */
+import { fitsCondition } from '../../api/kinds/backups/backup-names.ts';
 import { PersistentVolumeClaim, type VolumeBackup } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
@@ -32,7 +33,8 @@ export function claimNameOf(text: string): string {
 export function describeResult({ metadata, status }: VolumeBackup): string {
   const { phase, sizeBytes = 0, addedBytes = 0, verifiedPercent, conditions } = status;
   const { reason, message } = conditionOf(conditions, 'Ready') ?? {};
+  const size = conditionOf(conditions, fitsCondition);
   return phase === 'Completed'
-    ? `volumebackup/${metadata.name} completed: ${formatMebibytes(sizeBytes)} of files, ${formatMebibytes(addedBytes)} added, ${verifiedPercent}% of the stored data verified`
+    ? `volumebackup/${metadata.name} completed: ${formatMebibytes(sizeBytes)} of files, ${formatMebibytes(addedBytes)} added, ${verifiedPercent}% of the stored data verified${size ? `\nwarning: ${size.message}` : ''}`
     : `volumebackup/${metadata.name} failed (${reason}): ${message}`;
 }

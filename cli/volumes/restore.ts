@@ -1,17 +1,21 @@
 /** `gantry volume restore` restores one claim, or all Lost claims, from backups. */
 import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { backupAt, restoreAsNew, restoreUnderOwnName } from '../../operations/volumes/restore-backup.ts';
+import { backupAt, backupNamed } from '../../operations/volumes/choose-backup.ts';
+import { restoreAsNew, restoreUnderOwnName } from '../../operations/volumes/restore-backup.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { parsePastTime } from '../history/parse-time.ts';
 import { claimNameOf } from './backup.ts';
 
 interface RestoreOptions {
   at?: string;
+  backup?: string;
   as?: string;
+  size?: string;
   node?: string;
   storageClass?: string;
   lost?: boolean;
@@ -19,11 +23,14 @@ interface RestoreOptions {
 }
 
 export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [name], options) => {
-  const { as, lost, allNamespaces, storageClass, at } = options;
+  const { as, lost, allNamespaces, storageClass, at, backup, size } = options;
   if ((name === undefined) === !lost) throw new UsageError('specify either a claim or --lost');
-  if (lost && as !== undefined) throw new UsageError('--as cannot be used with --lost');
+  for (const [flag, value] of Object.entries({ as, backup, size, 'storage-class': storageClass }))
+    if (lost && value !== undefined) throw new UsageError(`--${flag} cannot be used with --lost`);
+  if (backup !== undefined && at !== undefined) throw new UsageError('specify either --backup or --at');
+  if (size !== undefined && !(isQuantity(size) && wholeUnits(size) > 0))
+    throw new UsageError(`--size: expected a size such as 10Gi, got ${JSON.stringify(size)}`);
   if (allNamespaces && !lost) throw new UsageError('--all-namespaces requires --lost');
-  if (storageClass !== undefined && as === undefined) throw new UsageError('--storage-class requires --as');
   const atMs = at === undefined ? undefined : parsePastTime(at, '--at', context.clock.now());
   const { client, namespace } = await context.session();
   if (name !== undefined) {
@@ -53,13 +60,15 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
 async function restoreOne(
   { io, clock, signal, session }: CommandContext,
   claim: ObjectKey,
-  { as, node, storageClass, atMs }: RestoreOptions & { atMs: number | undefined },
+  { as, backup: name, node, size, storageClass, atMs }: RestoreOptions & { atMs: number | undefined },
 ): Promise<void> {
   const { client } = await session();
-  const backup = await backupAt(client, claim, atMs);
   const claimName = as ?? claim.name;
   const onProgress = (text: string): void => io.err(`${claim.namespace}/${claimName}: ${text}\n`);
-  const request = { claimName, node, storageClass, clock, signal, onProgress };
+  const request = { claimName, node, size, storageClass, clock, signal, onProgress };
+  const backup = await (name === undefined
+    ? backupAt(client, claim, atMs, request)
+    : backupNamed(client, { claim, name }, request));
   onProgress(`restoring backup ${backup.metadata.name}, from ${backup.status.startTime}`);
   await (as === undefined ? restoreUnderOwnName : restoreAsNew)(client, backup, request);
   io.out(`persistentvolumeclaim/${claimName} restored in namespace ${claim.namespace}\n`);

@@ -1,11 +1,13 @@
 /** What the backup controller knows about one claim, and whether that claim can be backed up. Pure functions. */
 
+import { repositoryDirectory } from '../../api/kinds/backups/backup-names.ts';
 import type {
   BackupTarget,
   Namespace,
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
+  ResourceQuota,
   Task,
   VolumeBackup,
 } from '../../api/kinds/resources.ts';
@@ -15,14 +17,17 @@ import { nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { dataNodes } from './data-nodes.ts';
 import type { TaskPlace } from './restic-tasks.ts';
+import { exhaustedQuota } from './stored-size.ts';
 import type { Explanation } from './task-outcome.ts';
 
 export interface ClaimFacts {
   /** The claim's backups, oldest first. */
   backups: readonly VolumeBackup[];
+  /** The backups of the namespace's other claims. */
+  otherBackups: readonly VolumeBackup[];
   /** The data task that writes to the claim's repository. */
   writer: Task | undefined;
-  /** The data tasks that restore from it. */
+  /** The data tasks that restore from it, or confirm its backups. */
   readers: readonly Task[];
   /** Undefined only if the claim has no backups. */
   namespace: Namespace | undefined;
@@ -33,6 +38,8 @@ export interface ClaimFacts {
   users: readonly Task[];
   /** The only node that the claim's access mode now allows to mount the volume. */
   requiredNode: string | undefined;
+  /** Empty unless a backup is about to start. */
+  quotas: readonly ResourceQuota[];
   targets: readonly BackupTarget[];
   nodes: readonly Node[];
   nowMs: number;
@@ -63,8 +70,11 @@ export function sourceOf({ spec }: VolumeBackup, facts: ClaimFacts): BackupSourc
     return { reason: 'Waiting', message: `${name} is held by ${holder}`, passes: true };
   if (claim.status.phase === 'Lost') return { reason: 'ClaimLost', message: `${name} has lost its data` };
   if (!volume) return { reason: 'ClaimNotBound', message: `${name} has no volume with data yet` };
+  const exhausted = exhaustedQuota(facts.quotas, [...facts.backups, ...facts.otherBackups]);
+  if (exhausted) return exhausted;
   const node = nodeThatReads(volume, facts);
-  if (node !== undefined) return { claim, volume, namespace, target, node };
+  if (node !== undefined)
+    return { claim, volume, directory: repositoryDirectory(namespace.metadata), target, node };
   const home = nodeOfVolume(volume) ?? facts.requiredNode;
   const why =
     home === undefined ? 'no ready node can mount the volume' : `the volume's node ${home} is not ready`;
@@ -89,4 +99,11 @@ function nodeThatReads(
   );
   if (requiredNode !== undefined) return able.find((name) => name === requiredNode);
   return able.find((name) => users.some((task) => task.spec.nodeName === name)) ?? able[0];
+}
+
+/** Returns the backups that have data in the claim's own repository in a target, or may have. */
+export function repositoryBackups(targetName: string, { backups }: ClaimFacts): VolumeBackup[] {
+  return backups.filter(
+    ({ spec, status }) => !spec.source && spec.targetName === targetName && status.startTime !== undefined,
+  );
 }

@@ -1,5 +1,5 @@
 /** Chooses the nodes on which the data tasks of backups run. Pure functions. */
-import type { Node } from '../../api/kinds/resources.ts';
+import type { BackupTarget, Node } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 
 export function canRunDataTasks({ status }: Node): boolean {
@@ -16,4 +16,10 @@ export function dataNodes(nodes: readonly Node[]): string[] {
     .filter(canRunDataTasks)
     .sort((left, right) => rank(left) - rank(right) || left.metadata.name.localeCompare(right.metadata.name))
     .map(({ metadata }) => metadata.name);
+}
+
+/** Returns those of the nodes that are known to reach the target, or all of them if there is none. */
+export function nodesForTarget({ status }: BackupTarget, nodes: readonly string[]): readonly string[] {
+  const checked = nodes.filter((name) => status.checkedNodes?.includes(name));
+  return checked.length > 0 ? checked : nodes;
 }

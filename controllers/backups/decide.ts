@@ -5,21 +5,33 @@
  * and is cleared only after the after hook has run, so no restart can skip the after hook.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { hasEnded } from '../../api/kinds/backups/backup-names.ts';
+import { hasEnded, isRestorable } from '../../api/kinds/backups/backup-names.ts';
 import type { Task, VolumeBackup } from '../../api/kinds/resources.ts';
 import { claimAccessLabel, nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { type BackupStatus, completed, failed, inPhase, started, withoutHookTask } from './backup-status.ts';
-import { type BackupSource, type ClaimFacts, sourceOf } from './claim-facts.ts';
+import {
+  type BackupStatus,
+  completed,
+  failed,
+  inPhase,
+  missing,
+  started,
+  withoutHookTask,
+  wordsOf,
+} from './backup-status.ts';
+import { type BackupSource, type ClaimFacts, repositoryBackups, sourceOf } from './claim-facts.ts';
 import { decideDeletion, deletionResult } from './deletion.ts';
-import { backupTask, purposeOf, purposes, worksOn } from './restic-tasks.ts';
+import { backupTask, purposeOf, purposes, tagOf, worksOn } from './restic-tasks.ts';
 import type { BackupStep } from './step.ts';
+import { withRepositorySize } from './stored-size.ts';
 import { type Explanation, outcomeOf, pendingTaskPollMs } from './task-outcome.ts';
 
 export function decideBackups(facts: ClaimFacts): BackupStep {
   const { backups, writer } = facts;
   const [afterHook] = backups.flatMap((backup) => afterHookStep(backup, facts) ?? []);
   if (afterHook) return afterHook;
+  const notFound = backups.find((one) => isRestorable(one) && wasNotFound(one, facts));
+  if (notFound) return change(notFound, missing(notFound.status, facts.nowMs));
   if (writer) return writerStep(writer, facts) ?? queued(facts);
   const active = backups.find((one) => isWanted(one) && one.status.phase !== 'Pending');
   if (active)
@@ -39,7 +51,20 @@ const taskDeleted: Explanation = {
 };
 
 function isWanted(backup: VolumeBackup): boolean {
-  return !hasEnded(backup) && backup.metadata.deletionTimestamp === undefined;
+  return !hasEnded(backup) && !backup.spec.source && backup.metadata.deletionTimestamp === undefined;
+}
+
+/** Reports whether a restore has failed because the backup is not in its repository. */
+function wasNotFound(backup: VolumeBackup, { readers, nowMs }: ClaimFacts): boolean {
+  return readers.some((task) => {
+    const outcome = outcomeOf(task, nowMs);
+    return outcome.state === 'failed' && outcome.reason === 'BackupNotFound' && worksOn(task, backup);
+  });
+}
+
+/** Returns the completed backups that should be in the repository to which `backup` is written. */
+function siblingsOf({ spec }: VolumeBackup, facts: ClaimFacts): VolumeBackup[] {
+  return repositoryBackups(spec.targetName, facts).filter(isRestorable);
 }
 
 function afterHookStep(backup: VolumeBackup, facts: ClaimFacts): BackupStep | undefined {
@@ -78,7 +103,17 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   const status = isIntact
     ? completed(backup.status, outcome.output, nowMs)
     : failed(backup.status, { reason: 'VolumeChanged', message }, nowMs);
-  return { ...change(backup, status), remove: writer };
+  const absent = wordsOf(outcome.output['missing']);
+  const lost = siblingsOf(backup, facts)
+    .filter((one) => absent.includes(tagOf(one)))
+    .map((one) => ({ backup: one, status: missing(one.status, nowMs) }));
+  const stored = repositoryBackups(backup.spec.targetName, facts);
+  const changes = withRepositorySize(
+    [{ backup, status }, ...lost],
+    stored,
+    outcome.output['repositoryBytes'],
+  );
+  return { changes, remove: writer };
 }
 
 function queued({ backups, writer, nowMs }: ClaimFacts): BackupStep {
@@ -107,11 +142,11 @@ function start(backup: VolumeBackup, facts: ClaimFacts): BackupStep {
   );
   if (status.phase === 'Preparing') {
     const task = running.find(({ metadata }) => metadata.name === status.hookTask);
-    if (task) return { ...run(backup, source, nowMs), hook: { hook: 'before', backup, task } };
+    if (task) return { ...run(backup, source, facts), hook: { hook: 'before', backup, task } };
     return fail(backup, { reason: 'HookFailed', message: `task ${status.hookTask} no longer runs` }, facts);
   }
-  if (!spec.hooks) return run(backup, source, nowMs);
-  if (running.length === 0) return { ...run(backup, source, nowMs), skipsHooks: true };
+  if (!spec.hooks) return run(backup, source, facts);
+  if (running.length === 0) return { ...run(backup, source, facts), skipsHooks: true };
   const { container } = spec.hooks;
   const task =
     running.find((one) => one.spec.containers.some(({ name }) => name === container)) ?? running[0]!;
@@ -121,9 +156,11 @@ function start(backup: VolumeBackup, facts: ClaimFacts): BackupStep {
   return change(backup, inPhase({ ...status, hookTask }, preparing, nowMs));
 }
 
-function run(backup: VolumeBackup, source: BackupSource, nowMs: number): BackupStep {
-  const create = { task: backupTask(backup, source.volume.metadata.name, source), place: source };
-  return { ...change(backup, started(backup.status, source, nowMs)), create };
+function run(backup: VolumeBackup, source: BackupSource, facts: ClaimFacts): BackupStep {
+  const status = started(backup.status, source, facts.nowMs);
+  const input = { volume: source.volume.metadata.name, expected: siblingsOf(backup, facts) };
+  const task = backupTask({ ...backup, status }, input, source);
+  return { ...change(backup, status), create: { task, place: source } };
 }
 
 function fail(backup: VolumeBackup, why: Explanation, { nowMs }: ClaimFacts): BackupStep {

@@ -2,16 +2,18 @@
  * Decides how the data of deleted VolumeBackups is removed from their target. Pure functions.
  *
  * Invariant: deleting a namespace or a BackupTarget deletes no data, because those mistakes are what backups are for.
+ * Neither does deleting an imported backup, because its repository may belong to another cluster.
  */
-import { backupFinalizer } from '../../api/kinds/backups/backup-names.ts';
+import { backupFinalizer, repositoryDirectory } from '../../api/kinds/backups/backup-names.ts';
 import type { Task, VolumeBackup } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import type { ClaimFacts } from './claim-facts.ts';
-import { dataNodes } from './data-nodes.ts';
+import { type ClaimFacts, repositoryBackups } from './claim-facts.ts';
+import { dataNodes, nodesForTarget } from './data-nodes.ts';
 import { deletionTask, worksOn } from './restic-tasks.ts';
 import type { BackupStep } from './step.ts';
+import { withRepositorySize } from './stored-size.ts';
 import { outcomeOf } from './task-outcome.ts';
 
 export const deletedCondition = 'DataDeleted';
@@ -25,7 +27,7 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
   const targetOf = ({ spec }: VolumeBackup) =>
     targets.find(({ metadata }) => metadata.name === spec.targetName);
   const keepsData = !namespace || namespace.metadata.deletionTimestamp !== undefined;
-  const release = deleted.filter((one) => keepsData || !targetOf(one) || one.status.startTime === undefined);
+  const release = deleted.filter((one) => keepsData || !targetOf(one) || !ownsData(one));
   if (release.length > 0) return { release: release.slice(0, maxAtOnce) };
   // Pruning rewrites files that a restore may be reading. A cancelled restore can stay on an unreachable node.
   const isRead = readers.some(
@@ -34,20 +36,26 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
   if (deleted.length === 0 || isRead) return {};
   const due = deleted.find((one) => !(failedAtMs(one) + retryMs > nowMs));
   const target = due && targetOf(due);
-  const nodes = dataNodes(facts.nodes);
-  const node = nodes.find((name) => target?.status.checkedNodes?.includes(name)) ?? nodes[0];
+  const node = target && nodesForTarget(target, dataNodes(facts.nodes))[0];
   if (!target || !namespace || node === undefined) return { requeueAfterMs: retryMs / 5 };
   const batch = deleted.filter((one) => targetOf(one) === target).slice(0, maxAtOnce);
-  const place = { target, namespace, node };
+  const place = { target, directory: repositoryDirectory(namespace.metadata), node };
   return { create: { task: deletionTask(batch, place), place } };
 }
 
 /** Returns undefined while the task has more to do. */
-export function deletionResult(task: Task, { backups, nowMs }: ClaimFacts): BackupStep | undefined {
+export function deletionResult(task: Task, facts: ClaimFacts): BackupStep | undefined {
+  const { backups, nowMs } = facts;
   const outcome = outcomeOf(task, nowMs);
   if (outcome.state === 'active') return undefined;
   const batch = backups.filter((one) => isDeleted(one) && worksOn(task, one));
-  if (outcome.state === 'succeeded') return { release: batch, remove: task };
+  if (outcome.state === 'succeeded') {
+    const left = repositoryBackups(batch[0]?.spec.targetName ?? '', facts).filter(
+      (one) => !batch.includes(one),
+    );
+    const changes = withRepositorySize([], left, outcome.output['repositoryBytes']);
+    return { changes, release: batch, remove: task };
+  }
   const { reason, message } = outcome;
   const lastHeartbeatTime = timestamp(nowMs);
   const condition = { type: deletedCondition, status: 'False', reason, message, lastHeartbeatTime } as const;
@@ -56,6 +64,10 @@ export function deletionResult(task: Task, { backups, nowMs }: ClaimFacts): Back
     status: { ...backup.status, conditions: withCondition(backup.status.conditions, condition, nowMs) },
   }));
   return { changes, remove: task };
+}
+
+function ownsData({ spec, status }: VolumeBackup): boolean {
+  return !spec.source && status.startTime !== undefined && status.phase !== 'Missing';
 }
 
 function isDeleted({ metadata }: VolumeBackup): boolean {

@@ -4,11 +4,13 @@
  */
 import {
   backupFinalizer,
+  fitsCondition,
   hasEnded,
   isRestorable,
   lastBackupAnnotation,
   newestFirst,
 } from '../../api/kinds/backups/backup-names.ts';
+import { isOfClaim } from '../../api/kinds/backups/claim-history.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import {
   BackupTarget,
@@ -16,6 +18,7 @@ import {
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
+  ResourceQuota,
   Task,
   VolumeBackup,
 } from '../../api/kinds/resources.ts';
@@ -98,6 +101,9 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
     : undefined;
   return {
     backups: newestFirst(items).reverse(),
+    otherBackups: cache(VolumeBackup)
+      .list(namespace)
+      .filter(({ spec }) => spec.claimName !== name),
     writer,
     readers: cache(Task)
       .by(byClaim, key)
@@ -109,6 +115,7 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
       left.metadata.name.localeCompare(right.metadata.name),
     ),
     requiredNode: claim && requiredNode(claim, context),
+    quotas: items.every(hasEnded) || writer ? [] : (await client.list(ResourceQuota, { namespace })).items,
     targets: (await client.list(BackupTarget)).items,
     nodes: cache(Node).list(),
     nowMs: clock.now(),
@@ -118,9 +125,8 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
 /** Ignores the backups of an earlier claim with the same name. */
 async function noteLastBackup({ claim, backups }: ClaimFacts, { client }: ReconcileContext): Promise<void> {
   if (!claim) return;
-  const { creationTimestamp, annotations = {} } = claim.metadata;
-  const { startTime } = backups.findLast(isRestorable)?.status ?? {};
-  const time = startTime !== undefined && startTime >= (creationTimestamp ?? '') ? startTime : undefined;
+  const { annotations = {} } = claim.metadata;
+  const time = backups.findLast((one) => isRestorable(one) && isOfClaim(one, claim))?.status.startTime;
   if (annotations[lastBackupAnnotation] === time) return;
   const body = { metadata: { annotations: { [lastBackupAnnotation]: time ?? null } } };
   await ignoringChanges(() => client.patch(PersistentVolumeClaim, claim.metadata, { type: 'merge', body }));
@@ -185,9 +191,11 @@ async function write(step: BackupStep, context: ReconcileContext): Promise<void>
 
 function recordResult(backup: VolumeBackup, status: BackupStatus, { events }: ReconcileContext): void {
   const deletion = conditionOf(status.conditions, deletedCondition);
-  const hasJustEnded = !hasEnded(backup) && hasEnded({ ...backup, status });
-  const condition = deletion ?? (hasJustEnded ? conditionOf(status.conditions, 'Ready') : undefined);
-  if (!condition) return;
-  const { reason = '', message = '' } = condition;
-  events.record(backup, { type: condition.status === 'True' ? 'Normal' : 'Warning', reason, message });
+  const hasNewResult = status.phase !== backup.status.phase && hasEnded({ ...backup, status });
+  const resultTypes = status.phase === 'Completed' ? ['Ready', fitsCondition] : ['Ready'];
+  const results = hasNewResult
+    ? resultTypes.flatMap((type) => conditionOf(status.conditions, type) ?? [])
+    : [];
+  for (const { status: holds, reason = '', message = '' } of deletion ? [deletion] : results)
+    events.record(backup, { type: holds === 'True' ? 'Normal' : 'Warning', reason, message });
 }

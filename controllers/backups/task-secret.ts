@@ -12,26 +12,25 @@ import { Secret } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { found } from '../found.ts';
-import { directoryOf, type SecretScope, taskSecretName } from './restic-tasks.ts';
+import { type SecretScope, taskSecretName } from './restic-tasks.ts';
 
 /** Call this before creating a task. If the target's Secret is missing, the task reports that it cannot start. */
 export async function saveTaskSecret(client: Client, scope: SecretScope): Promise<void> {
-  const { target, namespace } = scope;
+  const { target, directory } = scope;
   const read = (name: string) => found(() => client.get(Secret, { namespace: systemNamespace, name }));
   const { data: source = {} } = (await read(target.spec.secretName)) ?? {};
   const { password, ...credentialKeys } = targetSecretKeys;
   if (!source[password]) return;
   const key = Buffer.from(source[password], 'base64').toString().trim();
   // The manual tells administrators to repeat this calculation with openssl.
-  const passwordOf = (directory: string): string =>
-    btoa(createHmac('sha256', key).update(directory).digest('hex'));
+  const passwordOf = (name: string): string => btoa(createHmac('sha256', key).update(name).digest('hex'));
   const credentials = Object.entries(source).filter(([name]) =>
     Object.values<string>(credentialKeys).includes(name),
   );
   const data = {
     ...Object.fromEntries(credentials),
     'marker-password': passwordOf('marker'),
-    ...(namespace ? { password: passwordOf(directoryOf(namespace)) } : {}),
+    ...(directory === undefined ? {} : { password: passwordOf(directory) }),
   };
   const name = taskSecretName(scope);
   const old = await read(name);

@@ -27,13 +27,15 @@ export interface DataTask {
   /** The task's volumes, by their path in the container. */
   mounts: Readonly<Record<string, Omit<VolumeDraft, 'name'>>>;
   labels?: Readonly<Record<string, string>>;
+  hostNetwork?: boolean;
 }
 
 /** What a program needs to read any file and to reproduce its owner, mode, type and attributes. */
 const fileCapabilities = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'MKNOD', 'SETFCAP'];
 
 /** Returns a task that is already bound to its node, so it also runs on a node that is cordoned or tainted. */
-export function dataTask({ name, purpose, node, script, env = {}, mounts, labels }: DataTask): Draft<Task> {
+export function dataTask(task: DataTask): Draft<Task> {
+  const { name, purpose, node, script, env = {}, mounts, labels, hostNetwork } = task;
   const volumes = Object.entries(mounts).map(([mountPath, source], index) => ({
     name: `volume-${index}`,
     mountPath,
@@ -43,6 +45,7 @@ export function dataTask({ name, purpose, node, script, env = {}, mounts, labels
     metadata: { name, namespace: systemNamespace, labels: { ...labels, [dataTaskLabel]: purpose } },
     spec: {
       nodeName: node,
+      ...(hostNetwork ? { hostNetwork } : {}),
       priorityClassName: 'system-cluster-critical',
       restartPolicy: 'Never',
       automountServiceAccountToken: false,

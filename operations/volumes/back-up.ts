@@ -3,11 +3,13 @@ import {
   defaultTargetName,
   hasEnded,
   isRestorable,
+  isUnconfirmed,
   newestFirst,
   selectsClaim,
 } from '../../api/kinds/backups/backup-names.ts';
+import { irreplaceableBackups, isOfClaim } from '../../api/kinds/backups/claim-history.ts';
 import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../api/kinds/resources.ts';
-import { controllerOf } from '../../api/meta/object-meta.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { untilEnded, type Waiting } from './backup-waits.ts';
 
@@ -78,16 +80,30 @@ export async function backUpAllClaims(client: Client, request: AllClaimsRequest)
   await Promise.all(Array.from({ length: backupsAtOnce }, work));
 }
 
-/** Deletes the backups of a series, except the newest `keep` completed ones and the last failure of each claim. */
+/**
+ * Deletes the backups of a series, except the newest `keep` completed ones, the irreplaceable ones and the last failure
+ * of each claim. The backups of a deleted claim stay, also if its name is used again.
+ */
 export async function expireSeries(client: Client, series: string, keep: number): Promise<void> {
   const { items } = await client.list(VolumeBackup, { labelSelector: `${seriesLabel}=${series}` });
-  const counts = new Map<string, number>();
+  const claims = new Map(
+    (await client.list(PersistentVolumeClaim)).items.map((claim) => [keyOf(claim), claim]),
+  );
+  const groups = new Map<string, VolumeBackup[]>();
   for (const backup of newestFirst(items)) {
     const { metadata, spec, status } = backup;
-    if (!hasEnded(backup) || metadata.deletionTimestamp !== undefined) continue;
-    const group = `${metadata.namespace}/${spec.claimName}/${status.phase}`;
-    const count = (counts.get(group) ?? 0) + 1;
-    counts.set(group, count);
-    if (count > (isRestorable(backup) ? keep : 1)) await client.delete(VolumeBackup, metadata);
+    if (!hasEnded(backup) || isUnconfirmed(backup) || spec.source || metadata.deletionTimestamp) continue;
+    const key = `${metadata.namespace}/${spec.claimName}`;
+    const claim = claims.get(key);
+    if (!claim || !isOfClaim(backup, claim)) continue;
+    const group = `${key}/${status.phase}`;
+    groups.set(group, [...(groups.get(group) ?? []), backup]);
+  }
+  for (const backups of groups.values()) {
+    const kept = isRestorable(backups[0]!)
+      ? [...backups.slice(0, keep), ...irreplaceableBackups(backups)]
+      : backups.slice(0, 1);
+    for (const backup of backups)
+      if (!kept.includes(backup)) await client.delete(VolumeBackup, backup.metadata);
   }
 }

@@ -1,4 +1,7 @@
 /** Waits for a backup, a restore or the check of a target, and reports the messages of its condition meanwhile. */
+import { isUnconfirmed } from '../../api/kinds/backups/backup-names.ts';
+import { unconfirmedReason } from '../../api/kinds/backups/unconfirmed-backup.ts';
+import { VolumeBackup } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -36,4 +39,17 @@ export async function untilEnded<T extends KubeObject & { status: { conditions?:
   };
   const waitingFor = `${name}, which continues in the cluster`;
   return (await waitForObject(client, target, hasEnded, { clock, signal, timeoutMs: Infinity, waitingFor }))!;
+}
+
+/** Returns the backup once its target has answered, or once its Ready condition says why it cannot. */
+export function untilConfirmed(
+  client: Client,
+  { metadata }: VolumeBackup,
+  { clock, signal }: Waiting,
+): Promise<VolumeBackup> {
+  const isDone = (backup: VolumeBackup): boolean => {
+    const { reason = unconfirmedReason } = conditionOf(backup.status.conditions, 'Ready') ?? {};
+    return !isUnconfirmed(backup) || reason !== unconfirmedReason;
+  };
+  return untilEnded(client, { resource: VolumeBackup, key: metadata, isDone }, { clock, signal });
 }

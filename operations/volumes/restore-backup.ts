@@ -1,43 +1,34 @@
 /** Restores a claim from one of its backups, in place or into a new claim. */
-import { backupTimeMs, hasEnded, isRestorable, newestFirst } from '../../api/kinds/backups/backup-names.ts';
-import { PersistentVolumeClaim, VolumeBackup, VolumeRestore } from '../../api/kinds/resources.ts';
+import { hasEnded } from '../../api/kinds/backups/backup-names.ts';
+import { newClaimBytes } from '../../api/kinds/backups/claim-history.ts';
+import {
+  PersistentVolumeClaim,
+  StorageClass,
+  type VolumeBackup,
+  VolumeRestore,
+} from '../../api/kinds/resources.ts';
 import {
   populatedCondition,
   populateNowAnnotation,
   progressReasons,
   waitsForConsumerReason,
 } from '../../api/kinds/storage/data-source.ts';
-import { selectedNodeAnnotation } from '../../api/kinds/storage/volume-names.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { isBuiltInProvisioner, selectedNodeAnnotation } from '../../api/kinds/storage/volume-names.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
-import type { Client, ObjectKey } from '../../client/client.ts';
+import { formatBytes, wholeUnits } from '../../api/meta/quantity.ts';
+import type { Client } from '../../client/client.ts';
 import { found } from '../../controllers/found.ts';
 import { untilEnded, type Waiting } from './backup-waits.ts';
-
-/** Returns the newest completed backup that started at or before `atMs`. Throws ApiError NotFound. */
-export async function backupAt(client: Client, claim: ObjectKey, atMs = Infinity): Promise<VolumeBackup> {
-  const { namespace, name } = claim;
-  const { items } = await client.list(VolumeBackup, { namespace });
-  const backups = newestFirst(
-    items.filter((backup) => backup.spec.claimName === name && isRestorable(backup)),
-  );
-  const backup = backups.find((one) => backupTimeMs(one) <= atMs);
-  if (backup) return backup;
-  const oldest = backups.at(-1);
-  const which = `claim "${name}" in namespace "${namespace}"`;
-  throw new ApiError(
-    'NotFound',
-    oldest
-      ? `${which} has no backup from ${timestamp(atMs)} or earlier; the oldest is from ${oldest.status.startTime}`
-      : `${which} has no completed backup`,
-  );
-}
 
 export interface RestoreRequest extends Waiting {
   /** The claim that receives the data, in the backup's namespace. */
   claimName: string;
   node?: string | undefined;
+  /** The size of the new volume. Defaults to that of the claim, or to what the backup's files need. */
+  size?: string | undefined;
+  /** The class of a new claim. */
+  storageClass?: string | undefined;
 }
 
 /** Replaces the data of the claim, or creates the claim again if it was deleted. */
@@ -48,16 +39,27 @@ export async function restoreUnderOwnName(
 ): Promise<void> {
   const key = { namespace: backup.metadata.namespace, name: request.claimName };
   const claim = await found(() => client.get(PersistentVolumeClaim, key));
+  if (claim && request.storageClass !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `claim "${key.name}" exists and keeps its class, so --storage-class requires --as`,
+    );
+  const { storage = '0' } = claim?.spec.resources.requests ?? {};
+  if (request.size !== undefined && wholeUnits(request.size) < wholeUnits(storage))
+    throw new ApiError(
+      'BadRequest',
+      `claim "${key.name}" cannot shrink from ${storage} to ${request.size}; restore it into a new claim with --as`,
+    );
   await (claim ? restoreInPlace : restoreAsNew)(client, backup, request);
 }
 
 /** Throws ApiError Conflict if the restore fails. */
 async function restoreInPlace(client: Client, backup: VolumeBackup, request: RestoreRequest): Promise<void> {
-  const { claimName, node: nodeName } = request;
+  const { claimName, node: nodeName, size: storage } = request;
   const { namespace, name: backupName } = backup.metadata;
   const { metadata } = await client.create(VolumeRestore, {
     metadata: { generateName: `${claimName.slice(0, 200).replace(/[.-]+$/, '')}-`, namespace },
-    spec: { claimName, backupName, nodeName },
+    spec: { claimName, backupName, nodeName, storage },
   });
   const awaited = { resource: VolumeRestore, key: metadata, isDone: hasEnded, condition: 'Complete' };
   const { status } = await untilEnded<VolumeRestore>(client, awaited, request);
@@ -70,15 +72,22 @@ async function restoreInPlace(client: Client, backup: VolumeBackup, request: Res
 export async function restoreAsNew(
   client: Client,
   backup: VolumeBackup,
-  request: RestoreRequest & { storageClass?: string | undefined },
+  request: RestoreRequest,
 ): Promise<void> {
   const { claimName: name, node, storageClass } = request;
   const { namespace, name: backupName } = backup.metadata;
-  const { storage = '0', accessModes, storageClassName } = backup.status.claim ?? {};
+  const { accessModes = ['ReadWriteOnce'], storageClassName, labels } = backup.status.claim ?? {};
+  const storage = request.size ?? formatBytes(newClaimBytes(backup));
+  if (!backup.status.claim)
+    request.onProgress?.(
+      `the backup does not record its claim's size and class; creating a claim of ${storage} in ${storageClass ?? 'the default class'}`,
+    );
+  await requireClass(client, storageClass ?? storageClassName);
   const annotations =
     node === undefined ? { [populateNowAnnotation]: 'true' } : { [selectedNodeAnnotation]: node };
   const { metadata } = await client.create(PersistentVolumeClaim, {
-    metadata: { name, namespace, annotations },
+    // With the labels, schedules select the claim as before. They must not select a copy.
+    metadata: { name, namespace, annotations, labels: name === backup.spec.claimName ? labels : undefined },
     spec: {
       accessModes,
       storageClassName: storageClass ?? storageClassName,
@@ -100,4 +109,18 @@ export async function restoreAsNew(
     'Conflict',
     `claim "${name}" is not restored yet: ${problem}; delete the claim to give up`,
   );
+}
+
+/** A claim of a class that Gantry does not provision would wait forever. Tenants may be unable to read classes. */
+async function requireClass(client: Client, name: string | undefined): Promise<void> {
+  if (name === undefined) return;
+  const problem = await client.get(StorageClass, { name: name || '-' }).then(
+    ({ provisioner }) => (isBuiltInProvisioner(provisioner) ? undefined : 'is not provisioned by Gantry'),
+    (error: unknown) => (hasReason(error, 'NotFound') ? 'does not exist' : undefined),
+  );
+  if (problem !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `StorageClass "${name}" ${problem}; choose another with --storage-class`,
+    );
 }

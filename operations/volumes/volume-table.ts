@@ -19,11 +19,12 @@ export async function claimArguments(
   args: readonly string[],
   discovery: Discovery,
 ): Promise<string[] | undefined> {
-  const type = /^volumes?(?=\/|$)/;
-  if (!type.test(args[0] ?? '')) return undefined;
+  const type = /(?<=^|,)volumes?(?=[/,]|$)/;
+  const namesType = (arg: string, at: number): boolean => (at === 0 || arg.includes('/')) && type.test(arg);
+  if (!args.some(namesType)) return undefined;
   if ((await discovery.all()).some(({ plural }) => plural === 'volumes')) return undefined;
   return args.map((arg, at) =>
-    at === 0 || arg.includes('/') ? arg.replace(type, names.PersistentVolumeClaim.plural) : arg,
+    namesType(arg, at) ? arg.replace(type, names.PersistentVolumeClaim.plural) : arg,
   );
 }
 

@@ -26,6 +26,7 @@ export interface RunOptions {
   /** The user who runs the command. Defaults to an administrator. */
   user?: Parameters<TestCluster['clientAs']>[0];
   stdin?: string;
+  env?: Record<string, string>;
   /** Whether standard input and output are terminals. */
   isInteractive?: boolean;
   /** Aborting this signal simulates Ctrl-C. */
@@ -67,7 +68,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
         },
       },
       clock: cluster.clock,
-      env: {},
+      env: options.env ?? {},
       signal: options.signal ?? new AbortController().signal,
       stdin: async () => Buffer.from(options.stdin ?? ''),
       terminal: {

@@ -3,6 +3,7 @@ import {
   CronJob,
   Event,
   Job,
+  Namespace,
   Node,
   PersistentVolumeClaim,
   Service,
@@ -235,6 +236,16 @@ describe('get', () => {
     expect((await line.gantry('get jobs -o custom-columns=N:.metadata.name,R:.spec.replicas')).out).toBe(
       'N     R\nweb   2\n',
     );
+  });
+
+  it('jobs,volumes prints the columns of volumes only for claims', async () => {
+    await line.cluster.client.create(Namespace, { metadata: { name: 'listed' } });
+    await line.cluster.client.create(PersistentVolumeClaim, {
+      metadata: { namespace: 'listed', name: 'data' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+    });
+    const tables = (await line.gantry('get jobs,volumes -A')).out.split('\n\n');
+    expect(tables.map((table) => table.includes('LAST BACKUP'))).toEqual([false, true]);
   });
 
   it('volumes -w prints the columns of volumes for each change of a claim', async () => {

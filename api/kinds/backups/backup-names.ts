@@ -9,7 +9,11 @@ export const targetSecretKeys = {
   password: 'password',
   accessKeyId: 'accessKeyId',
   secretAccessKey: 'secretAccessKey',
+  sessionToken: 'sessionToken',
   ca: 'ca.crt',
+  httpsProxy: 'httpsProxy',
+  httpProxy: 'httpProxy',
+  noProxy: 'noProxy',
 } as const;
 
 /** The finalizer that keeps a VolumeBackup until its data has been deleted from the target. */
@@ -21,14 +25,31 @@ export const scheduleLabel = 'gantry.dev/backup-schedule';
 /** The annotation on a claim with the start time of its newest completed backup, in RFC 3339 format. */
 export const lastBackupAnnotation = 'gantry.dev/last-backup';
 
+/** The condition that is False on a backup whose files need a larger volume than the claim had. */
+export const fitsCondition = 'FitsClaim';
+
+/** Returns the directory of a namespace's repositories in a target. */
+export function repositoryDirectory({ name, uid }: Pick<ObjectMeta, 'name' | 'uid'>): string {
+  return `${name}.${uid}`;
+}
+
+/** Matches a result of `repositoryDirectory`. */
+export const directoryPattern = '^[a-z0-9][-a-z0-9]{0,62}\\.[-a-z0-9]{1,36}$';
+
 interface Operation {
   metadata: ObjectMeta;
   status: { phase: string; startTime?: string };
 }
 
-/** Reports whether a backup or a restore has completed or failed. */
+/** Reports whether a backup or a restore has stopped running for good. */
 export function hasEnded({ status }: Operation): boolean {
-  return status.phase === 'Completed' || status.phase === 'Failed';
+  return ['Completed', 'Failed', 'Unknown', 'Missing'].includes(status.phase);
+}
+
+/** Reports whether a backup waits for its target to confirm that it exists. */
+export function isUnconfirmed(backup: Operation & { spec: { source?: object } }): boolean {
+  const isNewImport = backup.spec.source !== undefined && !hasEnded(backup);
+  return (isNewImport || backup.status.phase === 'Unknown') && !backup.metadata.deletionTimestamp;
 }
 
 export function isRestorable({ metadata, status }: Operation): boolean {

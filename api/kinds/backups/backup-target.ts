@@ -7,7 +7,16 @@ import { bucketFields, bucketUrlProblem } from '../bucket.ts';
 import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, conditionsShape, list, objectShape, optional, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  conditionsShape,
+  flag,
+  list,
+  objectShape,
+  optional,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import { conditionColumn, nameCauses } from './backup-fields.ts';
 
 const specShape = closedObject(
@@ -18,9 +27,21 @@ const specShape = closedObject(
         { description: 'A directory that all nodes share at the same path, such as a mounted NFS export.' },
       ),
     ),
-    s3: optional(closedObject(bucketFields, { description: 'A bucket of an S3-compatible service.' })),
+    s3: optional(
+      closedObject(
+        {
+          ...bucketFields,
+          instanceRole: optional(
+            flag(
+              "If true, restic gets its credentials from the instance metadata service of its node, and the Secret needs no keys. Data tasks then use the node's network.",
+            ),
+          ),
+        },
+        { description: 'A bucket of an S3-compatible service.' },
+      ),
+    ),
     secretName: text(
-      'The Secret in kube-system with the key `password`, which encrypts the backups. For S3, it also has the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
+      'The Secret in kube-system with the key `password`, which encrypts the backups. For S3, it also has the keys `accessKeyId` and `secretAccessKey`, and can have `sessionToken`, `ca.crt`, `httpsProxy`, `httpProxy` and `noProxy`.',
     ),
   },
   { description: 'Where backups are stored. Set either directory or s3. The spec is immutable.' },

@@ -2,8 +2,10 @@
  * VolumeBackup: one backup of one PersistentVolumeClaim.
  *
  *   Pending ──▶ Preparing (the before hook runs) ──▶ Running ──▶ Completed; or Failed, from any of these
+ *   Unknown (restored or imported) ──▶ Completed; or Missing, if the target does not hold it
  */
 import type { Static } from 'typebox';
+import { causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { formatMebibytes } from '../../meta/quantity.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
@@ -12,10 +14,12 @@ import {
   closedObject,
   conditionsShape,
   count,
+  flag,
   objectShape,
   oneOf,
   optional,
   quantity,
+  stringMap,
   text,
   time,
   withDefault,
@@ -28,12 +32,53 @@ import {
   nameCauses,
   settingsCauses,
 } from './backup-fields.ts';
-import { backupFinalizer } from './backup-names.ts';
+import { backupFinalizer, directoryPattern } from './backup-names.ts';
 
 const bytes = (description: string) => optional(count(description, { maximum: Number.MAX_SAFE_INTEGER }));
 
+const claimShape = closedObject(
+  {
+    storage: quantity('The size that the claim requested.'),
+    accessModes: accessModesShape,
+    storageClassName: optional(text('The StorageClass of the claim.')),
+    labels: optional(stringMap('The labels of the claim, unless they exceed 8 kB.')),
+    uid: optional(text('The UID of the claim, which tells it from other claims that had the same name.')),
+    volumeName: optional(text('The PersistentVolume that was read.')),
+    startedEmpty: optional(flag('Whether that volume was created for the claim without a data source.')),
+  },
+  { description: 'The claim at the time of the backup. A restore uses its settings as defaults.' },
+);
+
+const restoreBytes = bytes(
+  'The space that the files take when they are restored. It includes the holes of sparse files if restic is older than 0.15.',
+);
+
+const sourceShape = closedObject(
+  {
+    directory: text("The directory in the target that has the claim's repository.", {
+      pattern: directoryPattern,
+      expected: 'the name and the UID of a namespace, separated by a dot',
+    }),
+    tag: text('The tag of the restic snapshot, which is the UID of the original VolumeBackup.', {
+      pattern: '^[-a-z0-9]{1,36}$',
+      expected: 'a UID',
+    }),
+    startTime: time('When the original backup started to read the volume.'),
+    restoreBytes,
+    claim: optional(claimShape),
+  },
+  {
+    description:
+      "An existing backup to import instead of making a new one. Gantry never deletes its data. Setting this field requires permission to update the BackupTarget; 'gantry volume backup-target --import' sets it.",
+  },
+);
+
 const specShape = closedObject(
-  { claimName: text('The PersistentVolumeClaim to back up, in the same namespace.'), ...backupSettings },
+  {
+    claimName: text('The PersistentVolumeClaim to back up, in the same namespace.'),
+    ...backupSettings,
+    source: optional(sourceShape),
+  },
   { description: 'What to back up, and where. The spec is immutable.' },
 );
 
@@ -41,29 +86,24 @@ const statusShape = closedObject(
   {
     phase: withDefault(
       oneOf(
-        ['Pending', 'Preparing', 'Running', 'Completed', 'Failed'],
-        'The progress of the backup. Only a Completed backup can be restored. The Ready condition explains the phase.',
+        ['Pending', 'Preparing', 'Running', 'Completed', 'Failed', 'Unknown', 'Missing'],
+        'The progress of the backup. Only a Completed backup can be restored. A restored or imported backup is Unknown until its target confirms it, and Missing if the target does not hold it. The Ready condition explains the phase.',
       ),
       'Pending',
     ),
     startTime: optional(time('When the backup started to read the volume.')),
     completionTime: optional(time('When the backup completed or failed.')),
     sizeBytes: bytes('The total size of the files in the backup.'),
+    restoreBytes,
     addedBytes: bytes('The amount of new data that the backup sent to the target, before compression.'),
+    repositoryBytes: bytes(
+      'The space that all backups of the claim take in the target, which counts against the quota gantry.dev/backup-storage. Only the newest of them has this field.',
+    ),
     verifiedPercent: optional(
       count("The share of the claim's stored data that was read back and found intact after the backup."),
     ),
     snapshotId: optional(text('The ID of the restic snapshot, for use with restic itself.')),
-    claim: optional(
-      closedObject(
-        {
-          storage: quantity('The size that the claim requested.'),
-          accessModes: accessModesShape,
-          storageClassName: optional(text('The StorageClass of the claim.')),
-        },
-        { description: 'The settings of the claim at the time of the backup, as defaults for a restore.' },
-      ),
-    ),
+    claim: optional(claimShape),
     hookTask: optional(text('The task in which the hooks run. It is cleared once the after hook has run.')),
     conditions: optional(conditionsShape),
   },
@@ -71,7 +111,7 @@ const statusShape = closedObject(
 );
 
 const description =
-  'An incremental, encrypted backup of one PersistentVolumeClaim. Deleting it deletes its data from the target.';
+  'An incremental, encrypted backup of one PersistentVolumeClaim. Deleting it deletes its data from the target, unless it was imported.';
 
 const backupShape = objectShape(
   names.VolumeBackup,
@@ -114,6 +154,10 @@ export const volumeBackupKind = defineKind<VolumeBackup>({
     validate: (backup, old) => [
       ...nameCauses(backup.spec.claimName, 'spec.claimName'),
       ...settingsCauses(backup.spec),
+      ...causeIf(
+        'spec.hooks',
+        !!backup.spec.source && !!backup.spec.hooks && 'cannot be used with spec.source',
+      ),
       ...fixedSpecCauses(backup, old),
     ],
   },

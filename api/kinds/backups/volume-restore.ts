@@ -12,6 +12,7 @@ import {
   objectShape,
   oneOf,
   optional,
+  quantity,
   text,
   time,
   withDefault,
@@ -25,6 +26,11 @@ const specShape = closedObject(
     nodeName: optional(
       text(
         "The node on which the new volume is created. Defaults to the node of the present volume or, if that is unavailable or full, to another node that suits the claim's tasks.",
+      ),
+    ),
+    storage: optional(
+      quantity(
+        "The size of the new volume, if it must be larger than the claim's request. Defaults to that request or, if the backup's files need more, to a size that holds them.",
       ),
     ),
   },

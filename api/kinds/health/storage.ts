@@ -77,7 +77,11 @@ export function operationHealth({ status }: VolumeOperation): Health {
     conditions.find(({ type }) => ['Ready', 'Complete', 'Completed'].includes(type)) ?? {};
   const isComplete = phase === 'Completed' || phase === 'Succeeded';
   return withSince(
-    health(phase === 'Failed' ? phase : isComplete ? 'Complete' : 'Progressing', reason, message),
+    health(
+      phase === 'Failed' || phase === 'Missing' ? 'Failed' : isComplete ? 'Complete' : 'Progressing',
+      reason,
+      message,
+    ),
     completionTime,
   );
 }

@@ -52,6 +52,9 @@ export function countNames({ group, plural }: Kind): string[] {
 /** The quota resource for the bytes of a namespace's images in the cluster's registry. */
 export const imageStorageResource = 'gantry.dev/image-storage';
 
+/** The quota resource for the bytes that a namespace's backups take in their targets. */
+export const backupStorageResource = 'gantry.dev/backup-storage';
+
 interface MeteredKind {
   kind: Kind;
   amounts(object: AnyObject): ResourceAmounts;
@@ -67,6 +70,10 @@ const meteredKinds: readonly MeteredKind[] = [
   {
     kind: names.VolumeSnapshot,
     amounts: (snapshot) => resourceAmounts((snapshot as VolumeSnapshot).status?.quotaUsage),
+  },
+  {
+    kind: names.VolumeBackup,
+    amounts: ({ status }) => ({ [backupStorageResource]: Number(status?.['repositoryBytes'] ?? 0) }),
   },
   { kind: names.Service, amounts: (service) => serviceUsage(service as Service) },
   {

@@ -1,6 +1,6 @@
 /**
- * The backup controllers run hooks in tasks, and replace the data of claims, with their own permissions. This
- * check requires that the author of such a request may do the same directly.
+ * The backup controllers run hooks in tasks, replace the data of claims, and read any directory of a target, with
+ * their own permissions. This check requires that the author of such a request may do the same directly.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -19,18 +19,34 @@ export function admitBackupUse({ user, served, backend }: Call, object: AnyObjec
   const { metadata, spec = {} } = object;
   const hasHooks = kindsWithHooks.includes(kind) && spec['hooks'] !== undefined;
   const isRestore = kind === kindId(names.VolumeRestore);
-  if ((!hasHooks && !isRestore) || isDeepStrictEqual(spec, old?.spec)) return;
+  const isImport = kind === kindId(names.VolumeBackup) && spec['source'] !== undefined;
+  if ((!hasHooks && !isRestore && !isImport) || isDeepStrictEqual(spec, old?.spec)) return;
   const { namespace = '', name } = metadata;
   const may = ({ group, plural: resource }: KindNames, request: { verb: string; [key: string]: string }) =>
     authorize({ user, group, resource, namespace, ...request }, backend.grants).allowed;
-  const refusal = (field: string, action: string, purpose: string): ApiError =>
+  const refusal = (
+    field: string,
+    action: string,
+    purpose: string,
+    scope = `in namespace ${JSON.stringify(namespace)}`,
+  ): ApiError =>
     new ApiError(
       'Forbidden',
-      `${qualified(served.kind)} ${JSON.stringify(name)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot ${action} in namespace ${JSON.stringify(namespace)}, which is required to ${purpose}`,
+      `${qualified(served.kind)} ${JSON.stringify(name)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot ${action} ${scope}, which is required to ${purpose}`,
       { group: served.kind.group, kind: served.kind.plural, name },
     );
   if (hasHooks && ![names.Task, names.Pod].some((one) => may(one, { verb: 'create', subresource: 'exec' })))
     throw refusal('spec.hooks', 'create tasks/exec or pods/exec', 'run hooks');
+  // A RoleBinding must not grant this permission, so it is checked outside the namespace.
+  const target = String(spec['targetName']);
+  const { group, plural: resource } = names.BackupTarget;
+  if (isImport && !authorize({ user, group, resource, verb: 'update', name: target }, backend.grants).allowed)
+    throw refusal(
+      'spec.source',
+      `update the BackupTarget ${JSON.stringify(target)}`,
+      'import a backup',
+      'at the cluster scope',
+    );
   const claim = String(spec['claimName']);
   if (isRestore && !may(names.PersistentVolumeClaim, { verb: 'delete', name: claim }))
     throw refusal('spec.claimName', `delete the claim ${JSON.stringify(claim)}`, 'replace its data');

@@ -4,7 +4,7 @@ import { conditionOf } from '../../../api/meta/conditions.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { DataSource } from '../../volumes/populate/source.ts';
 import { targetNotFound } from '../claim-facts.ts';
-import { restoreWork } from '../restic-tasks.ts';
+import { directoryOf, restoreWork } from '../restic-tasks.ts';
 import { saveTaskSecret } from '../task-secret.ts';
 
 export const backupSource: DataSource<VolumeBackup> = {
@@ -23,11 +23,12 @@ export const backupSource: DataSource<VolumeBackup> = {
     const { storage: claimBytes = 0 } = resourceAmounts({ storage: status.claim?.storage ?? '0' });
     return {
       // Sparse files and hard links can make the files' total size exceed that of their volume.
-      bytes: Math.min(status.sizeBytes ?? 0, claimBytes),
+      bytes: Math.min(status.restoreBytes ?? status.sizeBytes ?? 0, claimBytes),
       async work({ node, volume }, { client }) {
         const namespace = await client.get(Namespace, { name: metadata.namespace ?? '' });
-        await saveTaskSecret(client, { target, namespace });
-        return restoreWork(backup, volume, { target, namespace, node });
+        const place = { target, directory: directoryOf(backup, namespace), node };
+        await saveTaskSecret(client, place);
+        return restoreWork(backup, volume, place);
       },
     };
   },

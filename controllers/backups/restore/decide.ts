@@ -4,7 +4,8 @@
  *
  * Invariant: the user's claim and its tasks are not touched until the staging claim holds all the data.
  */
-import { hasEnded, isRestorable } from '../../../api/kinds/backups/backup-names.ts';
+import { hasEnded, isRestorable, isUnconfirmed } from '../../../api/kinds/backups/backup-names.ts';
+import { restoredVolumeBytes } from '../../../api/kinds/backups/claim-history.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -28,8 +29,10 @@ import {
   nodeOfVolume,
   selectedNodeAnnotation,
 } from '../../../api/kinds/storage/volume-names.ts';
+import { storageBytes } from '../../../api/kinds/storage/volume-size.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
+import { formatBytes, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Draft } from '../../../client/client.ts';
 import type { ClaimSwitch } from '../../volumes/claim-switch.ts';
 import type { Explanation } from '../task-outcome.ts';
@@ -53,6 +56,7 @@ export type RestoreState = Explanation & Pick<VolumeRestore['status'], 'phase'>;
 export type RestoreStep = { state: RestoreState } & (
   | { do: 'report' }
   | { do: 'stage'; staging: Draft<PersistentVolumeClaim> }
+  | { do: 'charge'; claim: PersistentVolumeClaim; capacity: Record<string, string> }
   | { do: 'hold'; claim: PersistentVolumeClaim }
   | { do: 'stop'; tasks: readonly Task[] }
   | { do: 'switch'; change: ClaimSwitch; staging: PersistentVolumeClaim }
@@ -96,6 +100,8 @@ export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): Rest
 function stage(restore: VolumeRestore, claim: PersistentVolumeClaim, facts: RestoreFacts): RestoreStep {
   const { backup, storageClass } = facts;
   const { backupName, nodeName } = restore.spec;
+  if (backup && isUnconfirmed(backup))
+    return report('Pending', 'Waiting', `waiting for the target to confirm backup ${backupName}`);
   if (!backup || !isRestorable(backup))
     return fail('BackupNotFound', `there is no completed VolumeBackup ${JSON.stringify(backupName)}`);
   if (!storageClass || !isBuiltInProvisioner(storageClass.provisioner))
@@ -105,14 +111,16 @@ function stage(restore: VolumeRestore, claim: PersistentVolumeClaim, facts: Rest
     );
   if (claim.spec.volumeName === undefined && dataSourceOf(claim))
     return fail('ClaimNotBound', 'the claim is still being filled from its data source');
+  const resources = stagedResources(restore, claim, backup);
   const isLocal = storageClass.provisioner === localProvisioner;
-  const node = nodeName ?? (isLocal ? facts.chooseNode(claim) : undefined);
+  const node =
+    nodeName ?? (isLocal ? facts.chooseNode({ ...claim, spec: { ...claim.spec, resources } }) : undefined);
   if (isLocal && node === undefined) {
     const message = "no ready node suits the claim's tasks and has room for a second copy of the volume";
     return report('Pending', 'NoNode', message);
   }
   const place = node === undefined ? { [populateNowAnnotation]: 'true' } : { [selectedNodeAnnotation]: node };
-  const { accessModes, resources, storageClassName } = claim.spec;
+  const { accessModes, storageClassName } = claim.spec;
   const dataSourceRef = { apiGroup: 'gantry.dev', kind: backup.kind, name: backupName };
   const metadata = {
     name: stagingName(restore),
@@ -125,6 +133,16 @@ function stage(restore: VolumeRestore, claim: PersistentVolumeClaim, facts: Rest
     staging: { metadata, spec: { accessModes, resources, storageClassName, dataSourceRef } },
     state: { phase: 'Restoring', reason: 'Staging', message: 'creating a new volume' },
   };
+}
+
+function stagedResources(
+  { spec: { storage } }: VolumeRestore,
+  { spec: { resources } }: PersistentVolumeClaim,
+  backup: VolumeBackup,
+): PersistentVolumeClaim['spec']['resources'] {
+  const claimBytes = storageBytes(resources.requests);
+  const bytes = storage === undefined ? restoredVolumeBytes(backup, claimBytes) : wholeUnits(storage);
+  return bytes > claimBytes ? { requests: { storage: formatBytes(bytes) } } : resources;
 }
 
 /** The populate controller retries forever. A restore ends at the first failure, so that its user learns of it. */
@@ -156,6 +174,11 @@ function replace(
     reason: 'Stopping',
     message: "stopping the claim's tasks",
   };
+  // The claim keeps its request, so a quota would not count a larger volume unless the status names it.
+  const isLarger =
+    storageBytes(staging.spec.resources.requests) > storageBytes(claim.spec.resources.requests);
+  if (isLarger && !claim.status.allocatedResources)
+    return { do: 'charge', claim, capacity: to.spec.capacity, state: stopping };
   if (holder === undefined) return { do: 'hold', claim, state: stopping };
   if (holder !== holderFor(restore)) return report('Switching', 'Waiting', `the claim is held by ${holder}`);
   const tasks = users.filter(({ metadata }) => metadata.deletionTimestamp === undefined);

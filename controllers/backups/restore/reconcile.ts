@@ -46,6 +46,7 @@ export const restoreController = controller(VolumeRestore)
     ...activeBeside(claim, caches),
   ])
   .watches(Task, activeBeside, ({ object }) => claimKeysOf(object).length > 0)
+  .watches(VolumeBackup, activeBeside)
   .reads(PersistentVolume)
   .reads(StorageClass)
   .reads(Node)
@@ -161,6 +162,10 @@ async function act(step: RestoreStep, restore: VolumeRestore, context: Reconcile
     ? []
     : [statusWrite(VolumeRestore, restore, status)];
   const holder = holderFor(restore);
+  if (step.do === 'charge') {
+    const { claim, capacity: allocatedResources } = step;
+    writes.push(statusWrite(PersistentVolumeClaim, claim, { ...claim.status, allocatedResources }));
+  }
   if (step.do === 'hold') await holdClaim(client, step.claim, holder);
   if (step.do === 'stop')
     for (const task of step.tasks) await ignoringChanges(() => client.transact([deletionOf(task)]));

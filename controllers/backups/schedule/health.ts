@@ -1,5 +1,6 @@
 /** Evaluates the health of a VolumeBackupSchedule from its claims and their backups. Pure functions. */
 import { backupTimeMs, hasEnded, isRestorable } from '../../../api/kinds/backups/backup-names.ts';
+import { unconfirmedReason } from '../../../api/kinds/backups/unconfirmed-backup.ts';
 import { nextTime } from '../../../api/kinds/jobs/cron-schedule.ts';
 import type { VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -52,10 +53,14 @@ function protectedAtMs({ claim, backups }: ScheduledClaim): number {
 
 function lastFailure({ backups }: ScheduledClaim): ActiveAlert[] {
   const last = backups.find(hasEnded);
-  if (last?.status.phase !== 'Failed') return [];
+  if (!last || isRestorable(last)) return [];
+  const { phase } = last.status;
+  if (phase === 'Unknown' && conditionOf(last.status.conditions, 'Ready')?.reason === unconfirmedReason)
+    return [];
+  const what = { Unknown: 'is not confirmed', Missing: 'is missing' }[phase as string] ?? 'failed';
   const { reason = 'Failed', message } = conditionOf(last.status.conditions, 'Ready') ?? {};
   const since = last.status.completionTime ?? '';
-  return [{ on: 'Failed', reason, message: `backup ${last.metadata.name} failed: ${message}`, since }];
+  return [{ on: 'Failed', reason, message: `backup ${last.metadata.name} ${what}: ${message}`, since }];
 }
 
 function summarized([first, ...others]: readonly ActiveAlert[]): ActiveAlert[] {

@@ -1,8 +1,9 @@
 /** Decides which backups of one claim a schedule deletes. Pure functions. */
 import { backupTimeMs, isRestorable, newestFirst } from '../../../api/kinds/backups/backup-names.ts';
+import { irreplaceableBackups } from '../../../api/kinds/backups/claim-history.ts';
 import type { VolumeBackup, VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 
-/** The number of failed backups that are kept, so that users can read why they failed. */
+/** The number of failed and missing backups that are kept, so that users can read why they failed. */
 const keptFailures = 3;
 const dayMs = 86_400_000;
 
@@ -27,11 +28,12 @@ export function expiredBackups(
   };
   const kept = new Set([
     ...complete.slice(0, last),
+    ...irreplaceableBackups(complete),
     ...lastOfEach(daily, (date) => date),
     ...lastOfEach(weekly, weekOf),
     ...lastOfEach(monthly, (date) => date.slice(0, 7)),
   ]);
-  const failures = present.filter(({ status }) => status.phase === 'Failed');
+  const failures = present.filter(({ status }) => status.phase === 'Failed' || status.phase === 'Missing');
   return [...complete.filter((backup) => !kept.has(backup)), ...failures.slice(keptFailures)];
 }
 

@@ -1,5 +1,6 @@
 /** Finds the claims of a VolumeBackupSchedule, with the backups that the schedule has made of each. */
 import { newestFirst, scheduleLabel, selectsClaim } from '../../../api/kinds/backups/backup-names.ts';
+import { isOfClaim } from '../../../api/kinds/backups/claim-history.ts';
 import type { Schedule } from '../../../api/kinds/jobs/cron-schedule.ts';
 import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
@@ -7,7 +8,7 @@ import { type Caches, type ControllerBuilder, controller } from '../../../client
 
 export interface ScheduledClaim {
   claim: PersistentVolumeClaim;
-  /** Newest first. */
+  /** Newest first. Those of an earlier claim with the same name are left out, and so never expire. */
   backups: VolumeBackup[];
 }
 
@@ -26,7 +27,8 @@ export function scheduledClaims(schedule: VolumeBackupSchedule, { cache }: Cache
   const backups = newestFirst(
     cache(VolumeBackup)
       .list(namespace)
-      .filter(({ metadata }) => metadata.labels?.[scheduleLabel] === name && !metadata.deletionTimestamp),
+      .filter(({ metadata }) => metadata.labels?.[scheduleLabel] === name)
+      .filter(({ metadata, spec }) => !metadata.deletionTimestamp && !spec.source),
   );
   return cache(PersistentVolumeClaim)
     .list(namespace)
@@ -34,7 +36,7 @@ export function scheduledClaims(schedule: VolumeBackupSchedule, { cache }: Cache
     .filter((claim) => !claim.metadata.deletionTimestamp && controllerOf(claim)?.kind !== 'VolumeRestore')
     .map((claim) => ({
       claim,
-      backups: backups.filter(({ spec }) => spec.claimName === claim.metadata.name),
+      backups: backups.filter((one) => one.spec.claimName === claim.metadata.name && isOfClaim(one, claim)),
     }));
 }
 

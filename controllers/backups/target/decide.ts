@@ -90,7 +90,7 @@ function secretProblem({ spec }: BackupTarget, secret: Secret | undefined): Expl
   const name = `Secret ${systemNamespace}/${spec.secretName}`;
   if (!secret) return { reason: 'SecretNotFound', message: `${name} not found` };
   const { password, accessKeyId, secretAccessKey } = targetSecretKeys;
-  const required = spec.s3 ? [password, accessKeyId, secretAccessKey] : [password];
+  const required = spec.s3 && !spec.s3.instanceRole ? [password, accessKeyId, secretAccessKey] : [password];
   const missing = required.find((key) => !secret.data?.[key]);
   return missing === undefined
     ? undefined

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { lastBackupAnnotation } from '../../../api/kinds/backups/backup-names.ts';
-import { Namespace, Node, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { Namespace, Node, ResourceQuota, Secret, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
 import { BackupWorld, hooks, namespace, variableOf } from './world.ts';
@@ -36,7 +36,48 @@ describe('a target', () => {
     expect((await world.gantry('volume backup-target /mnt/backups')).code).toBe(0);
   });
 
+  it('shows a generated password once, and only after that password has opened it', async () => {
+    const add = () => world.gantry('volume backup-target /mnt/more --target more');
+    world.faults.set(
+      'backup-target',
+      "WrongPassword: the password in the target's Secret does not open the target",
+    );
+    expect(await add()).toMatchObject({ code: 1, out: '', err: expect.stringContaining('--password-file') });
+    world.faults.clear();
+    const { out } = await add();
+    const { data } = await world.client.get(Secret, { namespace: 'kube-system', name: 'backup-target-more' });
+    expect(out).toContain(`  ${atob(data?.['password'] ?? '')}\n`);
+    expect((await add()).out).not.toContain('password');
+  });
+
+  it('gives data tasks its session token and its proxy, and forgets the token with its keys', async () => {
+    const add = 'volume backup-target https://s3.example/bucket --target b';
+    const mounted = async () => {
+      const name = world.started.at(-1)?.spec.volumes?.[0]?.secret?.secretName ?? '';
+      return Object.keys((await world.client.get(Secret, { namespace: 'kube-system', name })).data ?? {});
+    };
+    const env = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'key' };
+    await world.line.gantry(`${add} --proxy http://proxy.example:3128`, {
+      env: { ...env, AWS_SESSION_TOKEN: 'token' },
+    });
+    expect(await mounted()).toEqual(expect.arrayContaining(['sessionToken', 'httpsProxy', 'httpProxy']));
+    await world.line.gantry(add, { env });
+    expect(await mounted()).toContain('httpsProxy');
+    expect(await mounted()).not.toContain('sessionToken');
+  });
+
+  it("needs no keys with an instance role, which tasks get through their node's network", async () => {
+    const { code } = await world.gantry(
+      'volume backup-target https://s3.example/bucket --target b --instance-role',
+    );
+    expect([code, world.started.at(-1)?.spec.hostNetwork]).toEqual([0, true]);
+  });
+
   it.each([
+    ['--list --import', 'either --list or --import'],
+    ['--import --from ../shop', 'expected NAMESPACE.UID'],
+    ['/mnt/backups --proxy http://proxy.example', 'only to an S3 target'],
+    ['https://s3.example/bucket --target b --proxy socks5://proxy.example', '--proxy'],
     ['backups', 'expected the absolute path'],
     ['/mnt/other', 'is at /mnt/backups'],
     ['/mnt/../etc --target b', 'spec.directory.path'],
@@ -60,6 +101,24 @@ describe('a backup', () => {
     expect(variableOf(world.started.at(-1), 'TAGS')).toBe(metadata.uid);
     expect([world.steps, await names()]).toEqual([['backup', 'backup-deletion'], []]);
     expect((await world.claim()).metadata.annotations).not.toHaveProperty([lastBackupAnnotation]);
+  });
+
+  it("fails once its namespace's backups have used up their quota, until one is deleted", async () => {
+    const resource = 'gantry.dev/backup-storage';
+    const metadata = { namespace, name: 'storage' };
+    await world.client.create(ResourceQuota, { metadata, spec: { hard: { [resource]: '2Mi' } } });
+    const used = async () => {
+      await world.pass(1000);
+      return (await world.client.get(ResourceQuota, metadata)).status?.used?.[resource];
+    };
+    const backUp = (name: string) => world.createBackup(name).then(() => world.resultOf(name));
+    for (const name of ['one', 'two']) await backUp(name);
+    expect(await backUp('three')).toMatchObject({ reason: 'QuotaExceeded' });
+    expect(await used()).toBe('2Mi');
+    await remove('two');
+    await world.pass();
+    expect(await used()).toBe('1Mi');
+    expect(await backUp('four')).toMatchObject({ reason: 'Verified' });
   });
 
   it.each([

@@ -122,6 +122,20 @@ describe('a restore in place', () => {
     expect([await nodeOf('data'), await nodeOf('wal')]).toEqual(['n4', 'n4']);
   });
 
+  it('gets a volume that holds sparse files without their holes, which counts against the quota', async () => {
+    await world.pass(60_000);
+    world.sizes = { files: 2000 * 2 ** 20, restored: 2000 * 2 ** 20 };
+    expect((await world.gantry('volume backup data')).out).toContain('a restore needs a volume of 2264Mi');
+    await world.client.delete(Node, { name: 'n1' });
+    await world.pass();
+    expect(await world.gantry('volume restore --lost')).toMatchObject({ code: 0 });
+    await settledVolume();
+    const size = { storage: '2264Mi' };
+    expect((await world.claim()).status).toMatchObject({ capacity: size, allocatedResources: size });
+    expect(await world.gantry('volume restore data --as copy')).toMatchObject({ code: 0 });
+    expect((await world.claim('copy')).spec.resources.requests).toEqual(size);
+  });
+
   it('delays the pruning of its repository', async () => {
     await world.createBackup('two');
     await world.resultOf('two');
@@ -170,6 +184,11 @@ describe('gantry volume restore', () => {
   it.each([
     ['other', 'has no completed backup'],
     ['data --at 48h', 'the oldest is from'],
+    ['data --size big', 'expected a size'],
+    ['data --size 1Mi', 'cannot shrink'],
+    ['other --backup one', 'is of claim "data"'],
+    ['data --storage-class local', 'requires --as'],
+    ['data --as copy --storage-class nfs', 'does not exist'],
     ['data --at soon', 'invalid time'],
     ['data --as data', 'already exists'],
     ['data --lost', 'either a claim or --lost'],

@@ -1,6 +1,10 @@
 /** Scheduled backups, their retention and their alerts. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type VolumeBackup, VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
+import {
+  PersistentVolumeClaim,
+  type VolumeBackup,
+  VolumeBackupSchedule,
+} from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
@@ -52,6 +56,47 @@ describe('a schedule', () => {
       expect.stringContaining('shop/often late'),
       expect.stringContaining('shop/often recovered'),
     ]);
+  });
+
+  const sizes = async () => (await world.backups()).map(({ status }) => status.sizeBytes! >> 20).sort();
+
+  it('keeps the backups of a deleted claim, and a restore does not choose the new, empty claim', async () => {
+    await create({ retention: { last: 2 } });
+    await passPeriods(1);
+    const [good] = await world.backups();
+    await world.client.delete(PersistentVolumeClaim, { namespace, name: 'data' });
+    await world.pass();
+    await world.addClaim('data');
+    world.sizes.files = 2 << 20;
+    await passPeriods(4);
+    expect(await sizes()).toEqual([2, 2, 3]);
+    const refused = await world.gantry('volume restore data');
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('deleted and created again') });
+    expect(refused.err).toContain(good?.metadata.name);
+    expect((await world.gantry(`volume restore data --backup ${good?.metadata.name}`)).code).toBe(0);
+    await passPeriods(1);
+    expect((await world.gantry('volume restore data')).code).toBe(0);
+  });
+
+  it('keeps the last backup from before a volume was emptied', async () => {
+    await create({ retention: { last: 1 } });
+    await passPeriods(2);
+    world.sizes.files = 0;
+    await passPeriods(3);
+    expect(await sizes()).toEqual([0, 3]);
+    expect(await world.gantry('volume restore data')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('has lost most of its data'),
+    });
+  });
+
+  it('keeps the last backup of the volume that a restore has replaced', async () => {
+    await create({ retention: { last: 1 } });
+    await passPeriods(1);
+    await world.gantry('volume restore data');
+    world.sizes.files = 2 << 20;
+    await passPeriods(3);
+    expect(await sizes()).toEqual([2, 3]);
   });
 
   it('alerts about a backup that hangs, and starts no second one', async () => {

@@ -21,9 +21,11 @@ import { type ControllerDefinition, controller } from '../../../client/controlle
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import type { AlertMessage } from '../../../controllers/alerts/delivery/message.ts';
 import { alertDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
+import { backupConfirmationController } from '../../../controllers/backups/confirmation/reconcile.ts';
 import type { OpenStream } from '../../../controllers/backups/hooks.ts';
 import { backupController } from '../../../controllers/backups/reconcile.ts';
-import { purposeOf } from '../../../controllers/backups/restic-tasks.ts';
+import { listingBounds } from '../../../controllers/backups/restic-scripts.ts';
+import { purposeOf, purposes } from '../../../controllers/backups/restic-tasks.ts';
 import { restoreController } from '../../../controllers/backups/restore/reconcile.ts';
 import { backupAlertController } from '../../../controllers/backups/schedule/alerts.ts';
 import { backupScheduleController } from '../../../controllers/backups/schedule/reconcile.ts';
@@ -36,11 +38,12 @@ import { silentLogger } from '../../../lib/logger.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
-const output = {
-  id: 'marker-id',
-  verifiedPercent: 5,
-  summary: { snapshot_id: 'abc', total_bytes_processed: 3 << 20, data_added: 1 << 20 },
-};
+
+export interface Snapshot {
+  time: string;
+  hostname: string;
+  tags: string[];
+}
 
 export const namespace = 'shop';
 export const hooks = { before: ['freeze'], after: ['thaw'] };
@@ -52,6 +55,10 @@ export class BackupWorld {
   readonly steps: string[] = [];
   /** By purpose or program: `hang`, or the message with which it fails. The others succeed. */
   readonly faults = new Map<string, string>();
+  /** What the target holds, by `DIRECTORY/CLAIM`. Each snapshot takes 1Mi. */
+  readonly repositories = new Map<string, Snapshot[]>();
+  /** The sizes that the next backup finds. */
+  sizes = { files: 3 << 20, restored: 3 << 20 };
   /** The alerts that a receiver has got. */
   readonly messages: AlertMessage[] = [];
   readonly line: CommandLine;
@@ -83,6 +90,7 @@ export class BackupWorld {
     this.#runtime = await this.#run(wrap(this.line.cluster.clientAs(controllers)), [
       backupTargetController,
       backupController(this.#openStream),
+      backupConfirmationController,
       backupScheduleController,
       backupAlertController,
       alertDeliveryController({ send: async (_receiver, message) => void this.messages.push(message) }),
@@ -219,8 +227,54 @@ export class BackupWorld {
     }
     const fault = this.faults.get(purpose ?? '');
     if (purpose === undefined || isTerminal(status.phase) || fault === 'hang') return;
-    const terminated = { exitCode: fault ? 1 : 0, message: fault ?? JSON.stringify(output) };
+    const terminated = { exitCode: fault ? 1 : 0, message: fault ?? JSON.stringify(this.#runScript(task)) };
     await report(fault ? 'Failed' : 'Succeeded', { terminated }, { finishTime: now });
+  }
+
+  #runScript(task: Task): object {
+    const words = (name: string): string[] => variableOf(task, name)?.split(' ').filter(Boolean) ?? [];
+    const [path = ''] = words('RESTIC_REPOSITORY').map((one) => one.split('/').slice(-2).join('/'));
+    const snapshots = this.repositories.get(path) ?? [];
+    const has = (tag: string): boolean => snapshots.some(({ tags }) => tags.includes(tag));
+    const save = (next: Snapshot[]): number => this.repositories.set(path, next).get(path)!.length << 20;
+    const { files, restored } = this.sizes;
+    switch (purposeOf(task)) {
+      case purposes.backup: {
+        const tags = [...words('TAGS'), ...words('DESCRIPTION_TAG'), `gantry.dev/restore-bytes=${restored}`];
+        const time = timestamp(this.line.cluster.clock.now());
+        return {
+          verifiedPercent: 5,
+          restoreBytes: restored,
+          repositoryBytes: save([...snapshots, { time, hostname: 'gantry', tags }]),
+          missing: words('EXPECTED_TAGS')
+            .filter((tag) => !has(tag))
+            .join(' '),
+          summary: { snapshot_id: 'abc', total_bytes_processed: files, data_added: 1 << 20 },
+        };
+      }
+      case purposes.deletion:
+        return { repositoryBytes: save(snapshots.filter(({ tags }) => !words('TAGS').includes(tags[0]!))) };
+      case purposes.confirmation: {
+        const sized = (tag: string): string =>
+          words('UNMEASURED_TAGS').includes(tag) ? `${tag}=${files}` : tag;
+        return { found: words('TAGS').filter(has).map(sized).join(' ') };
+      }
+      case purposes.listing: {
+        const [directory] = words('DIRECTORY');
+        const rows = directory
+          ? words('CLAIMS').map(
+              (claim) => `${claim} ${JSON.stringify(this.repositories.get(`${directory}/${claim}`))}`,
+            )
+          : [...this.repositories.keys()].map((one) => `${one}/`);
+        this.line.logs.set(
+          `${task.metadata.name}/main`,
+          [listingBounds[0], ...rows, listingBounds[1], ''].join('\n'),
+        );
+        return {};
+      }
+      default:
+        return { id: 'marker-id' };
+    }
   }
 }
 

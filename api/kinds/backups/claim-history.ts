@@ -1,0 +1,56 @@
+/**
+ * Interprets the backups that share a claim's name. A newer backup does not always supersede an older one: the claim
+ * may have been created again, or have lost its data. Pure functions.
+ */
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+import { wholeUnits } from '../../meta/quantity.ts';
+import { backupTimeMs } from './backup-names.ts';
+import type { VolumeBackup } from './volume-backup.ts';
+
+/** Backups that have not started, and those of earlier versions, have no claim UID. Their time decides. */
+export function isOfClaim(backup: VolumeBackup, { metadata }: { metadata: ObjectMeta }): boolean {
+  const { uid } = backup.status.claim ?? {};
+  return uid === undefined
+    ? backupTimeMs(backup) >= (Date.parse(metadata.creationTimestamp ?? '') || 0)
+    : uid === metadata.uid;
+}
+
+/** A volume that keeps less than this share of its data may have been wiped. */
+const wipedShare = 0.1;
+
+/** Returns the last backup before the data last shrank as if it was wiped. `backups` are ordered newest first. */
+export function lastBeforeShrinking(backups: readonly VolumeBackup[]): VolumeBackup | undefined {
+  const sizeOf = ({ status }: VolumeBackup): number => status.sizeBytes ?? 0;
+  return backups.find((one, index) => index > 0 && sizeOf(backups[index - 1]!) < sizeOf(one) * wipedShare);
+}
+
+/**
+ * Returns the backups of one claim that no retention may delete, because they can hold data that the newer ones
+ * lack. `backups` are ordered newest first.
+ */
+export function irreplaceableBackups(backups: readonly VolumeBackup[]): VolumeBackup[] {
+  const volumeOf = (backup?: VolumeBackup): string | undefined => backup?.status.claim?.volumeName;
+  const ofFormerVolume = backups.find((one) => volumeOf(one) && volumeOf(one) !== volumeOf(backups[0]));
+  return [ofFormerVolume, lastBeforeShrinking(backups)].filter((one) => one !== undefined);
+}
+
+const mebibyte = 1024 ** 2;
+
+/** Returns the size of a volume for the backup's files: `claimBytes` if they fit, or else with room to spare. */
+export function restoredVolumeBytes({ status }: Pick<VolumeBackup, 'status'>, claimBytes: number): number {
+  const { restoreBytes = 0 } = status;
+  return restoreBytes <= claimBytes ? claimBytes : withRoomToSpare(restoreBytes);
+}
+
+/** Returns the size for a new claim. If the original's size is not known, the data may double. */
+export function newClaimBytes(backup: VolumeBackup): number {
+  const { claim, sizeBytes = 0 } = backup.status;
+  if (claim) return restoredVolumeBytes(backup, wholeUnits(claim.storage));
+  const gibibyte = 1024 * mebibyte;
+  return Math.max(1, Math.ceil((2 * sizeBytes) / gibibyte)) * gibibyte;
+}
+
+/** The file system needs room for its own structures. */
+function withRoomToSpare(bytes: number): number {
+  return (Math.ceil((bytes * 1.1) / mebibyte) + 64) * mebibyte;
+}

@@ -1,0 +1,34 @@
+/** Marks a VolumeBackup whose data its target has yet to confirm (controllers/backups/confirmation). Pure functions. */
+import { withCondition } from '../../meta/conditions.ts';
+import { repositoryDirectory } from './backup-names.ts';
+import type { VolumeBackup } from './volume-backup.ts';
+
+type Status = VolumeBackup['status'];
+
+/** The reason of the Ready condition while nothing prevents the confirmation. */
+export const unconfirmedReason = 'Unconfirmed';
+
+export function unconfirmedStatus(old: Status, nowMs: number): Status {
+  const { verifiedPercent: _percent, repositoryBytes: _bytes, ...status } = old;
+  const message = 'waiting for the target to confirm that it holds the backup';
+  const ready = { type: 'Ready', status: 'Unknown', reason: unconfirmedReason, message } as const;
+  return { ...status, phase: 'Unknown', conditions: withCondition(status.conditions, ready, nowMs) };
+}
+
+/**
+ * Returns a backup from an earlier state of the cluster as it may be stored again: its data may have been pruned
+ * since. `formerNamespaceUid` is needed if the namespace now has another UID, and thus another directory.
+ */
+export function unconfirmedBackup(
+  backup: VolumeBackup,
+  nowMs: number,
+  formerNamespaceUid?: string,
+): VolumeBackup {
+  const { metadata, spec, status } = backup;
+  if (status.startTime === undefined || status.phase === 'Failed') return backup;
+  const unconfirmed = { ...backup, status: unconfirmedStatus(status, nowMs) };
+  if (formerNamespaceUid === undefined || spec.source) return unconfirmed;
+  const directory = repositoryDirectory({ name: metadata.namespace ?? '', uid: formerNamespaceUid });
+  const source = { directory, tag: metadata.uid ?? '', startTime: status.startTime };
+  return { ...unconfirmed, spec: { ...spec, source } };
+}
