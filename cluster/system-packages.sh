@@ -72,7 +72,6 @@ for set in "$@"; do
       prefer rsync rsync
       prefer mkfs.xfs xfsprogs
       prefer restic restic
-      if [ "$set" = node ]; then prefer rclone rclone; fi
       if [ "$set" = node ]; then prefer docker-registry docker-registry docker-registry; fi
       ;;
     build)

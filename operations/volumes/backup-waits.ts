@@ -41,15 +41,24 @@ export async function untilEnded<T extends KubeObject & { status: { conditions?:
   return (await waitForObject(client, target, hasEnded, { clock, signal, timeoutMs: Infinity, waitingFor }))!;
 }
 
-/** Returns the backup once its target has answered, or once its Ready condition says why it cannot. */
+/**
+ * Returns the backup once its target has answered, or once its Ready condition says why it cannot. Returns undefined
+ * if the backup is deleted meanwhile, as retention may do as soon as it is confirmed.
+ */
 export function untilConfirmed(
   client: Client,
   { metadata }: VolumeBackup,
   { clock, signal }: Waiting,
-): Promise<VolumeBackup> {
-  const isDone = (backup: VolumeBackup): boolean => {
-    const { reason = unconfirmedReason } = conditionOf(backup.status.conditions, 'Ready') ?? {};
-    return !isUnconfirmed(backup) || reason !== unconfirmedReason;
+): Promise<VolumeBackup | undefined> {
+  const isDone = (backup: VolumeBackup | undefined): boolean => {
+    const { reason = unconfirmedReason } = conditionOf(backup?.status.conditions, 'Ready') ?? {};
+    return !backup || !isUnconfirmed(backup) || reason !== unconfirmedReason;
   };
-  return untilEnded(client, { resource: VolumeBackup, key: metadata, isDone }, { clock, signal });
+  const options = {
+    clock,
+    signal,
+    timeoutMs: Infinity,
+    waitingFor: `the confirmation of backup ${metadata.name}`,
+  };
+  return waitForObject(client, { resource: VolumeBackup, key: metadata }, isDone, options);
 }

@@ -29,8 +29,10 @@ export async function backupAt(
   const { namespace, name } = key;
   const { items } = await client.list(VolumeBackup, { namespace });
   const all: VolumeBackup[] = [];
-  for (const one of items.filter(({ spec }) => spec.claimName === name))
-    all.push(waiting && isUnconfirmed(one) ? await untilConfirmed(client, one, waiting) : one);
+  for (const one of items.filter(({ spec }) => spec.claimName === name)) {
+    const settled = waiting && isUnconfirmed(one) ? await untilConfirmed(client, one, waiting) : one;
+    if (settled) all.push(settled);
+  }
   const backups = newestFirst(all.filter((one) => isRestorable(one) || isUnconfirmed(one)));
   const [backup, ...older] = backups.filter((one) => backupTimeMs(one) <= atMs);
   const which = `claim "${name}" in namespace "${namespace}"`;
@@ -66,7 +68,9 @@ export async function backupNamed(
       'BadRequest',
       `backup ${name} is of claim "${backup.spec.claimName}", not of "${claim.name}"`,
     );
-  return requireRestorable(isUnconfirmed(backup) ? await untilConfirmed(client, backup, waiting) : backup);
+  return requireRestorable(
+    (await untilConfirmed(client, backup, waiting)) ?? (await client.get(VolumeBackup, backup.metadata)),
+  );
 }
 
 function requireRestorable(backup: VolumeBackup): VolumeBackup {

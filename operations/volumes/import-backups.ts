@@ -66,9 +66,10 @@ export async function importBackups(
     changed.push(await importDirectory(client, request, result));
   }
   for (const { created, rechecked } of changed) {
-    for (const backup of rechecked) await found(() => untilConfirmed(client, backup, waiting));
+    for (const backup of rechecked) await untilConfirmed(client, backup, waiting);
     for (const backup of created) {
       const settled = await untilConfirmed(client, backup, waiting);
+      if (!settled) continue;
       const { message } = conditionOf(settled.status.conditions, 'Ready') ?? {};
       if (settled.status.phase === 'Completed') result.imported.push(settled);
       else result.problems.push(`volumebackup ${keyOf(settled)} is ${settled.status.phase}: ${message}`);

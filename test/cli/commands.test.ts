@@ -238,13 +238,13 @@ describe('get', () => {
     );
   });
 
-  it('jobs,volumes prints the columns of volumes only for claims', async () => {
+  it('namespaces,volumes prints the columns of volumes only for claims', async () => {
     await line.cluster.client.create(Namespace, { metadata: { name: 'listed' } });
     await line.cluster.client.create(PersistentVolumeClaim, {
       metadata: { namespace: 'listed', name: 'data' },
       spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
     });
-    const tables = (await line.gantry('get jobs,volumes -A')).out.split('\n\n');
+    const tables = (await line.gantry('get namespaces,volumes -A')).out.split('\n\n');
     expect(tables.map((table) => table.includes('LAST BACKUP'))).toEqual([false, true]);
   });
 

@@ -6,6 +6,7 @@ import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { nodeFit } from '../../../api/kinds/jobs/node-fit.ts';
 import type { Node, PersistentVolume, PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
 import { bytesOf, nodeThatHolds } from '../../../api/kinds/storage/local-volume.ts';
+import { isDataMissing } from '../../../api/kinds/storage/volume-names.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
@@ -62,6 +63,6 @@ function hasRoom(
 ): boolean {
   const { 'ephemeral-storage': diskBytes = Number.POSITIVE_INFINITY } = resourceAmounts(status.allocatable);
   const { storage: wantedBytes = 0 } = resourceAmounts(claim.spec.resources.requests);
-  const held = volumes.filter((volume) => nodeThatHolds(volume) === metadata.name);
+  const held = volumes.filter((volume) => nodeThatHolds(volume) === metadata.name && !isDataMissing(volume));
   return held.reduce((sum, volume) => sum + bytesOf(volume), wantedBytes) <= diskBytes;
 }

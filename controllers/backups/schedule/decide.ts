@@ -42,7 +42,7 @@ export function decideSchedule(
     status: {
       ...status,
       ...(dueMs === undefined ? {} : { lastScheduleTime: timestamp(dueMs) }),
-      conditions: withCondition(status.conditions, healthCondition(claims.length, activeAlerts[0]), nowMs),
+      conditions: withCondition(status.conditions, healthCondition(claims, activeAlerts[0]), nowMs),
     },
     nextMs: Math.min(nextTime(times, nowMs) ?? never, changesAtMs ?? never),
   };
@@ -64,9 +64,9 @@ function backupAt(
   };
 }
 
-function healthCondition(claimCount: number, alert: ActiveAlert | undefined): NewCondition {
+function healthCondition(claims: readonly ScheduledClaim[], alert: ActiveAlert | undefined): NewCondition {
   const type = 'Healthy';
-  if (claimCount === 0)
+  if (claims.length === 0)
     return {
       type,
       status: 'False',
@@ -74,5 +74,9 @@ function healthCondition(claimCount: number, alert: ActiveAlert | undefined): Ne
       message: 'the schedule selects no claim that has a volume',
     };
   if (alert) return { type, status: 'False', reason: alert.reason, message: alert.message };
-  return { type, status: 'True', reason: 'OnSchedule', message: 'no backup has failed or is overdue' };
+  const recreated = claims.find(({ formerCount }) => formerCount > 0)?.claim.metadata.name;
+  const note = recreated
+    ? `; claim ${recreated} was created again, and the backups of the earlier claim do not expire`
+    : '';
+  return { type, status: 'True', reason: 'OnSchedule', message: `no backup has failed or is overdue${note}` };
 }

@@ -10,6 +10,8 @@ export interface ScheduledClaim {
   claim: PersistentVolumeClaim;
   /** Newest first. Those of an earlier claim with the same name are left out, and so never expire. */
   backups: VolumeBackup[];
+  /** The number of backups that were left out. */
+  formerCount: number;
 }
 
 /** Returns a controller of schedules that reconciles when their claims or backups change. */
@@ -34,10 +36,11 @@ export function scheduledClaims(schedule: VolumeBackupSchedule, { cache }: Cache
     .list(namespace)
     .filter((claim) => selectsClaim(schedule, claim) && claim.status.phase !== 'Pending')
     .filter((claim) => !claim.metadata.deletionTimestamp && controllerOf(claim)?.kind !== 'VolumeRestore')
-    .map((claim) => ({
-      claim,
-      backups: backups.filter((one) => one.spec.claimName === claim.metadata.name && isOfClaim(one, claim)),
-    }));
+    .map((claim) => {
+      const named = backups.filter(({ spec }) => spec.claimName === claim.metadata.name);
+      const own = named.filter((one) => isOfClaim(one, claim));
+      return { claim, backups: own, formerCount: named.length - own.length };
+    });
 }
 
 export function timesOf({

@@ -70,6 +70,7 @@ describe('a schedule', () => {
     world.sizes.files = 2 << 20;
     await passPeriods(4);
     expect(await sizes()).toEqual([2, 2, 3]);
+    expect(conditionOf((await status()).conditions, 'Healthy')?.message).toContain('data was created again');
     const refused = await world.gantry('volume restore data');
     expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('deleted and created again') });
     expect(refused.err).toContain(good?.metadata.name);
