@@ -2,15 +2,21 @@
  * Sets the container's command line. The task's command and args override the image's, with `$(VAR)`
  * references expanded. Must run after the environment hook.
  */
+import { messageOf } from '../../lib/errors.ts';
 import { commandLine } from '../images/image-config.ts';
 import type { StartHook } from './hook.ts';
-import { variablesOf, withVariables } from './variable-references.ts';
+import { TextBudget, variablesOf, withVariables } from './variable-references.ts';
 
 export const argumentsHook: StartHook = async ({ container, imageConfig, spec }) => {
   const variables = variablesOf(spec.env ?? []);
-  const written = (words?: string[]) => words?.map((word) => withVariables(word, variables));
+  const budget = new TextBudget();
+  const written = (words?: string[]) => words?.map((word) => withVariables(word, variables, budget));
   const { command, args } = container;
-  spec.args = commandLine({ command: written(command), args: written(args) }, imageConfig);
+  try {
+    spec.args = commandLine({ command: written(command), args: written(args) }, imageConfig);
+  } catch (error) {
+    return { reason: 'CreateContainerConfigError', message: messageOf(error) };
+  }
   return spec.args.length > 0
     ? undefined
     : {

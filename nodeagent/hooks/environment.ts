@@ -18,7 +18,7 @@ import { fieldValue, resourceValue } from './downward-values.ts';
 import type { Start, StartHook } from './hook.ts';
 import { outputVariables } from './outputs.ts';
 import { serviceVariables, variableName } from './service-variables.ts';
-import { withVariables } from './variable-references.ts';
+import { TextBudget, withVariables } from './variable-references.ts';
 
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
@@ -42,12 +42,13 @@ export const environmentHook: StartHook = async (start) => {
     variables.set(name, value);
   if (hasApiAccess(node, record.task.spec))
     for (const [name, value] of Object.entries(node.apiAccess?.variables ?? {})) variables.set(name, value);
+  const budget = new TextBudget();
   try {
-    for (const [name, value] of await variablesFrom(container, volumes)) variables.set(name, value);
+    for (const [name, value] of await variablesFrom(container, volumes, budget)) variables.set(name, value);
     for (const variable of container.env ?? []) {
       const value = isReference(variable)
-        ? await referredValue(variable, volumes)
-        : textOf(variable, start, variables);
+        ? await referredValue(variable, volumes, budget)
+        : textOf(variable, start, { variables, budget });
       if (value !== undefined) variables.set(variable.name, value);
     }
   } catch (error) {
@@ -84,9 +85,10 @@ function variablesOfServices({ node, record }: Start): Record<string, string> {
  */
 export function plainVariables(start: ContainerContext): ReadonlyMap<string, string> {
   const variables = new Map(Object.entries(ownVariables(start.record, start.container, start.node)));
+  const budget = new TextBudget();
   for (const variable of start.container.env ?? [])
     if (isReference(variable)) variables.delete(variable.name);
-    else variables.set(variable.name, textOf(variable, start, variables));
+    else variables.set(variable.name, textOf(variable, start, { variables, budget }));
   return variables;
 }
 
@@ -97,13 +99,17 @@ function isReference({ valueFrom }: EnvVariable): boolean {
 }
 
 function textOf(
-  { value, valueFrom }: EnvVariable,
+  { name, value, valueFrom }: EnvVariable,
   { record, node, container }: ContainerContext,
-  variables: ReadonlyMap<string, string>,
+  { variables, budget }: { variables: ReadonlyMap<string, string>; budget: TextBudget },
 ): string {
   const { fieldRef, resourceFieldRef } = valueFrom ?? {};
-  if (fieldRef) return fieldValue(fieldRef, record, node);
-  if (!resourceFieldRef) return withVariables(value, variables);
+  if (fieldRef) {
+    const text = fieldValue(fieldRef, record, node);
+    budget.spend(text.length, `variable ${name}`);
+    return text;
+  }
+  if (!resourceFieldRef) return withVariables(value, variables, budget);
   return resourceValue(resourceFieldRef, record, { node, ownContainer: container.name });
 }
 

@@ -12,7 +12,7 @@ import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
 import { terminatingClaimUser } from '../volumes/claim-users.ts';
 import { needsMounter } from '../volumes/volume-mounts.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';
-import { unknownVariable, variablesOf, withVariables } from './variable-references.ts';
+import { TextBudget, unknownVariable, variablesOf, withVariables } from './variable-references.ts';
 
 const retryMs = 500;
 /** The end of a mount wakes the task, so this interval is only a fallback. */
@@ -33,7 +33,7 @@ export const volumesHook: StartHook = async (start) => {
     const message = `PersistentVolumeClaim ${JSON.stringify(user.claim)} is still in use by task ${user.task}, which is terminating`;
     return { reason: 'ClaimInUse', message, retryAtMs: start.nowMs() + retryMs };
   }
-  const wrong = volumeMounts.map((mount) => subPathProblem(mount, variables)).find(Boolean);
+  const wrong = subPathsProblem(volumeMounts, variables);
   if (wrong) return { reason: 'CreateContainerConfigError', message: wrong };
   try {
     const waiting = awaitMounters(start, volumeMounts);
@@ -111,6 +111,18 @@ function withSubPath(mount: VolumeMount, variables: ReadonlyMap<string, string>)
   return subPathExpr === undefined ? mount : { ...rest, subPath: withVariables(subPathExpr, variables) };
 }
 
+function subPathsProblem(
+  mounts: readonly VolumeMount[],
+  variables: ReadonlyMap<string, string>,
+): string | undefined {
+  const budget = new TextBudget();
+  try {
+    return mounts.map((mount) => subPathProblem(mount, variables, budget)).find(Boolean);
+  } catch (error) {
+    return `subPathExpr: ${messageOf(error)}`;
+  }
+}
+
 /**
  * Returns an error message if `subPathExpr` references an undefined variable or expands to a path outside the
  * volume.
@@ -118,12 +130,13 @@ function withSubPath(mount: VolumeMount, variables: ReadonlyMap<string, string>)
 function subPathProblem(
   { subPathExpr }: VolumeMount,
   variables: ReadonlyMap<string, string>,
+  budget: TextBudget,
 ): string | undefined {
   if (subPathExpr === undefined) return undefined;
   const unknown = unknownVariable(subPathExpr, variables);
   if (unknown !== undefined)
     return `subPathExpr ${subPathExpr}: the container has no environment variable ${unknown}`;
-  const subPath = withVariables(subPathExpr, variables);
+  const subPath = withVariables(subPathExpr, variables, budget);
   if (isRelativePath(subPath)) return undefined;
   return `subPathExpr ${subPathExpr} expands to ${subPath}, but must be a relative path without ..`;
 }

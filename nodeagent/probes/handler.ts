@@ -11,7 +11,7 @@ import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { type Clock, sleep as pause } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { withKnownVariables } from '../hooks/variable-references.ts';
+import { TextBudget, withKnownVariables } from '../hooks/variable-references.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { dial, type Peer } from './dial.ts';
 
@@ -86,8 +86,9 @@ async function attempt(handler: Handler, target: HandlerTarget, signal: AbortSig
   const { exec, httpGet, tcpSocket, grpc } = handler;
   if (exec) {
     const words = target.variablesOf(target.container);
+    const budget = new TextBudget();
     return runCommandInside(
-      exec.command.map((word) => withKnownVariables(word, words)),
+      exec.command.map((word) => withKnownVariables(word, words, budget)),
       target,
       signal,
     );

@@ -8,7 +8,7 @@
  * `directories`, which are the node agent's internal directories.
  */
 export function startErrorMessage(rawMessage: string, directories: readonly string[]): string {
-  const message = rawMessage
+  const message = shortened(rawMessage)
     // Each runtime and shim adds a prefix to the error. Keep only the innermost message.
     .replace(/^.*unable to start container process: (?:error during container init: )?/s, '')
     .replace(/^(?:runc|crun) create failed: /, '')
@@ -23,6 +23,14 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
       text.replaceAll(new RegExp(`${escaped(directory)}[^\\s"':,]*`, 'g'), '<internal node agent path>'),
     message,
   );
+}
+
+const maxMessageLength = 4096;
+
+/** A runtime's error can repeat a command of any length. Its cause is at the end. */
+function shortened(message: string): string {
+  const half = maxMessageLength / 2;
+  return message.length > maxMessageLength ? `${message.slice(0, half)}…${message.slice(-half)}` : message;
 }
 
 const tooLittleMemory = 'the memory limit is too low for the container to start';

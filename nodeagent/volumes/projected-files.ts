@@ -99,13 +99,14 @@ async function linkNames(volume: string, path = ''): Promise<void> {
     throw error;
   });
   const present = await readdir(directory, { withFileTypes: true });
+  const [wantedNames, presentNames] = [new Set(wanted), new Set(present.map(({ name }) => name))];
   for (const entry of present.filter(({ name }) => path !== '' || !name.startsWith('..'))) {
     const file = join(directory, entry.name);
     if (entry.isDirectory()) await linkNames(volume, join(path, entry.name));
-    else if (!wanted.includes(entry.name) && (await readlink(file).catch(() => '')) === targetOf(entry.name))
+    else if (!wantedNames.has(entry.name) && (await readlink(file).catch(() => '')) === targetOf(entry.name))
       await rm(file, { force: true });
   }
-  for (const name of wanted.filter((each) => !present.some((entry) => entry.name === each)))
+  for (const name of wanted.filter((each) => !presentNames.has(each)))
     await symlink(targetOf(name), join(directory, name)).catch((error: unknown) => {
       if (!hasCode(error, 'EEXIST')) throw error;
     });

@@ -45,8 +45,27 @@ export function missingFile({ name, configMap, secret }: Volume, path: string): 
   return `volume ${JSON.stringify(name)} has no file ${file}`;
 }
 
-/** Returns a volume's files. Throws if a required object or key is missing. */
+/** A volume can list the same large value or ConfigMap a thousand times. The agent hashes and writes all of it. */
+const maxMebibytes = 32;
+const maxFiles = 50_000;
+
+/** Returns a volume's files. Throws if a required object or key is missing, or if the files exceed the limits. */
 export async function volumeFiles(volume: Volume, from: FileSources): Promise<ProjectedFile[]> {
+  const files: ProjectedFile[] = [];
+  let bytes = 0;
+  for await (const part of partsOf(volume, from)) {
+    for (const file of part) {
+      bytes += file.content.length;
+      if (files.push(file) > maxFiles || bytes > maxMebibytes * 1024 ** 2)
+        throw new Error(
+          `volume ${JSON.stringify(volume.name)} has more than ${maxFiles} files or ${maxMebibytes} MiB; list fewer items or sources`,
+        );
+    }
+  }
+  return volume.projected ? lastOfEach(files) : files;
+}
+
+async function* partsOf(volume: Volume, from: FileSources): AsyncGenerator<Iterable<ProjectedFile>> {
   const { configMap, secret, downwardAPI, projected } = volume;
   const filesOf = async (
     kind: ConfigKind,
@@ -56,22 +75,19 @@ export async function volumeFiles(volume: Volume, from: FileSources): Promise<Pr
     const data = await from.config(kind, name, projection.optional);
     return projectedFiles(data, projection, formatConfigRef(kind, name));
   };
-  if (secret) return filesOf('secret', secret.secretName, secret);
-  if (configMap) return filesOf('configMap', configMap.name, configMap);
-  if (downwardAPI) return downwardFiles(downwardAPI.items ?? [], downwardAPI.defaultMode, from);
+  if (secret) return yield await filesOf('secret', secret.secretName, secret);
+  if (configMap) return yield await filesOf('configMap', configMap.name, configMap);
+  if (downwardAPI) return yield downwardFiles(downwardAPI.items ?? [], downwardAPI.defaultMode, from);
   const { sources, defaultMode } = projected ?? { sources: [], defaultMode: 0 };
-  const files: ProjectedFile[] = [];
   for (const source of sources) {
     for (const kind of ['configMap', 'secret'] as const) {
       const projection = source[kind];
-      if (projection) files.push(...(await filesOf(kind, projection.name, { ...projection, defaultMode })));
+      if (projection) yield await filesOf(kind, projection.name, { ...projection, defaultMode });
     }
-    files.push(...downwardFiles(source.downwardAPI?.items ?? [], defaultMode, from));
-    if (source.serviceAccountToken)
-      files.push(await tokenFile(source.serviceAccountToken, defaultMode, from));
-    files.push(...(await certificateFiles(source, defaultMode, from)));
+    yield downwardFiles(source.downwardAPI?.items ?? [], defaultMode, from);
+    if (source.serviceAccountToken) yield [await tokenFile(source.serviceAccountToken, defaultMode, from)];
+    yield await certificateFiles(source, defaultMode, from);
   }
-  return lastOfEach(files);
 }
 
 async function tokenFile(
@@ -109,17 +125,17 @@ async function certificateFiles(
   return texts.flatMap(([path, text]) => (path ? [{ path, mode, content: Buffer.from(text) }] : []));
 }
 
-function downwardFiles(
+function* downwardFiles(
   items: readonly DownwardItem[],
   defaultMode: number,
   { node, record }: FileSources,
-): ProjectedFile[] {
-  return items.map(({ path, fieldRef, resourceFieldRef, mode = defaultMode }) => {
+): Generator<ProjectedFile> {
+  for (const { path, fieldRef, resourceFieldRef, mode = defaultMode } of items) {
     const text = fieldRef
       ? fieldValue(fieldRef, record, node)
       : resourceValue(resourceFieldRef ?? { resource: '' }, record, { node });
-    return { path, mode, content: Buffer.from(text) };
-  });
+    yield { path, mode, content: Buffer.from(text) };
+  }
 }
 
 /** Deduplicates files by path. The last source wins. */

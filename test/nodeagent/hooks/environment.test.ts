@@ -156,3 +156,43 @@ function configs(objects: Record<string, Record<string, string>>) {
     },
   };
 }
+
+describe('an environment or command that no program could start with', () => {
+  const megabyte = 'x'.repeat(1024 * 1024);
+  const times = <T>(make: (index: number) => T): T[] => Array.from({ length: 60 }, (_, index) => make(index));
+  const startWith = (fields: object) =>
+    ({
+      container: container(fields),
+      imageConfig: {},
+      record: record(task({ metadata: { annotations: { a: megabyte } } })),
+      node,
+      spec: { env: [`A=${megabyte}`] },
+      volumes: { config: async () => new Map([['key', Buffer.from(megabyte)]]) },
+    }) as unknown as Start;
+  const from = (valueFrom: object) => ({
+    env: times((index) => ({ name: `V${index}`, value: '', valueFrom })),
+  });
+
+  it.each<[string, object]>([
+    [
+      'the reference $(V21)',
+      { env: times((at) => ({ name: `V${at}`, value: at ? `$(V${at - 1})$(V${at - 1})` : 'x' })) },
+    ],
+    ['envFrom[5]', { envFrom: times((index) => ({ prefix: `P${index}`, configMapRef: { name: 'a' } })) }],
+    ['variable V6', from({ configMapKeyRef: { name: 'a', key: 'key' } })],
+    ['variable V6', from({ fieldRef: { fieldPath: "metadata.annotations['a']" } })],
+  ])('fails at %s', async (place, fields) => {
+    expect(await environmentHook(startWith(fields))).toEqual({
+      reason: 'CreateContainerConfigError',
+      message: expect.stringContaining(
+        `${place} makes the container's environment or command larger than 6 MiB`,
+      ),
+    });
+  });
+
+  it('fails in the arguments', async () => {
+    expect(await argumentsHook(startWith({ args: times(() => '$(A)') }))).toMatchObject({
+      reason: 'CreateContainerConfigError',
+    });
+  });
+});

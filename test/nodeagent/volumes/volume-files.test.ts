@@ -156,3 +156,14 @@ describe('a projected volume', () => {
     expect(causes.map((cause) => cause.field)).toEqual([expect.stringContaining(field)]);
   });
 });
+
+it('a volume that repeats a large source is refused before all of it is read', async () => {
+  let reads = 0;
+  const config = async () => new Map([[`key-${reads++}`, Buffer.alloc(1024 * 1024)]]);
+  const sources = Array.from({ length: 1000 }, () => ({ configMap: { name: 'large' } }));
+  const volume = { name: 'v', projected: { sources, defaultMode: 0o644 } } as Volume;
+  await expect(volumeFiles(volume, { node, record: of, config })).rejects.toThrow(
+    'volume "v" has more than 50000 files or 32 MiB',
+  );
+  expect(reads).toBe(33);
+});
