@@ -78,6 +78,39 @@ export function attachmentsOf(
     });
 }
 
+/** The entries that the routes of one namespace may add to the tables of one Gateway. */
+const maxEntries = 20_000;
+
+/**
+ * Returns a function to call with each route's attachments to one Gateway, oldest route first. It detaches the
+ * routes that take their namespace over the limit. A route has an entry for each listener, host and match.
+ */
+export function entryLimiter(): (attachments: Attachment[]) => Attachment[] {
+  const used = new Map<string, number>();
+  return (attachments) => {
+    const [first] = attachments;
+    if (!first) return attachments;
+    const { metadata, spec } = first.route.object;
+    const { namespace = '' } = metadata;
+    const rules: readonly object[] = spec.rules ?? [];
+    const matches = rules.reduce(
+      (sum, rule) => sum + ((rule as { matches?: unknown[] }).matches?.length || 1),
+      0,
+    );
+    const hosts = attachments
+      .flatMap(({ listeners }) => listeners)
+      .reduce((sum, each) => sum + each.hosts.length, 0);
+    const count = (used.get(namespace) ?? 0) + hosts * Math.max(1, matches);
+    if (count <= maxEntries) {
+      used.set(namespace, count);
+      return attachments;
+    }
+    const message = `with this route, namespace ${namespace} would have ${count} entries (listeners × host names × matches) on the Gateway; the limit is ${maxEntries}. Set sectionName in parentRefs, or use fewer host names or matches`;
+    const problem = { reason: 'UnsupportedValue', message };
+    return attachments.map((each) => (each.problem ? each : { ...each, listeners: [], problem }));
+  };
+}
+
 function isAllowed(
   { allowed }: ValidatedListener,
   namespace: string,

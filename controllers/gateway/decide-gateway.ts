@@ -23,10 +23,10 @@ import {
   unavailable,
 } from '../ingress/routes.ts';
 import { emptySummary, type Summary } from '../ingress/summary.ts';
-import { type Attachment, attachmentsOf } from './attachments.ts';
+import { type Attachment, attachmentsOf, entryLimiter } from './attachments.ts';
 import { type ResolvedBackendRef, resolveBackendRef, resolveMirror } from './backends.ts';
 import { type GatewayClusterState, type Route, routesIn } from './cluster-state.ts';
-import { commonHosts, mostSpecific, overlap } from './hostnames.ts';
+import { commonHosts, mostSpecific, patternsOver } from './hostnames.ts';
 import { isServed, type ValidatedListener, validateListeners } from './listeners.ts';
 import { addPathEntries, type MatchCandidate } from './path-precedence.ts';
 import { retryOf } from './retry.ts';
@@ -65,9 +65,10 @@ export interface GatewayDecision {
 export function decideGateway(gateway: Gateway, world: GatewayClusterState): GatewayDecision {
   const listeners = validateListeners(gateway, world);
   const builder = new GatewayRoutesBuilder(listeners, world);
+  const withinLimit = entryLimiter();
   const attachments = routesIn(world)
     .sort((left, right) => byAge(left.object, right.object))
-    .flatMap((route) => attachmentsOf(route, { gateway, listeners, labels: world.labels }));
+    .flatMap((route) => withinLimit(attachmentsOf(route, { gateway, listeners, labels: world.labels })));
   builder.findKindConflicts(attachments);
   for (const attachment of attachments) builder.add(attachment);
   builder.finish();
@@ -178,21 +179,29 @@ class GatewayRoutesBuilder {
       .filter(({ route }) => hasRules(route) && this.#read(route).served.some(Boolean))
       .flatMap((attachment) => this.#claimsOf(attachment))
       .sort((left, right) => left.claimedMs - right.claimedMs);
-    const held = { HTTPRoute: [] as VirtualHostClaim[], GRPCRoute: [] as VirtualHostClaim[] };
+    // Two hosts overlap if one covers the other. A claim is therefore filed as being `at` its host and `under`
+    // each pattern that covers the host. Each list is in the order of the claims.
+    const held = new Map<string, VirtualHostClaim[]>();
+    const firstIn = (key: string): VirtualHostClaim[] => {
+      const list = held.get(key) ?? [];
+      while (list[0] && this.#conflicts.has(list[0].attachment)) list.shift();
+      return list.slice(0, 1);
+    };
+    const order = new Map(claims.map((claim, index) => [claim, index]));
     for (const claim of claims) {
       const { site, attachment } = claim;
-      const [own, others] =
-        attachment.route.kind === 'GRPCRoute'
-          ? [held.GRPCRoute, held.HTTPRoute]
-          : [held.HTTPRoute, held.GRPCRoute];
-      const first = others.find(
-        (other) =>
-          other.site.listener === site.listener &&
-          overlap(other.site.host, site.host) &&
-          !this.#conflicts.has(other.attachment),
-      );
+      const { kind } = attachment.route;
+      const keysOf = (of: string, own: string, above: string): string[] => [
+        `${of} ${site.listener.name} ${own} ${site.host}`,
+        ...patternsOver(site.host).map((pattern) => `${of} ${site.listener.name} ${above} ${pattern}`),
+      ];
+      const [first] = keysOf(kind === 'GRPCRoute' ? 'HTTPRoute' : 'GRPCRoute', 'under', 'at')
+        .flatMap(firstIn)
+        .sort((left, right) => order.get(left)! - order.get(right)!);
       if (first) this.#conflicts.set(attachment, first.attachment.route);
-      else own.push(claim);
+      else
+        for (const key of keysOf(kind, 'at', 'under'))
+          if (!held.get(key)?.push(claim)) held.set(key, [claim]);
     }
   }
 
@@ -250,23 +259,26 @@ class GatewayRoutesBuilder {
   #claimsOf(attachment: Attachment): VirtualHostClaim[] {
     const { listeners, parent } = attachment;
     const { object } = attachment.route;
+    if (listeners.length === 0) return [];
     const recorded = recordedClaims(object);
     const written =
       'hostnames' in object.spec && object.spec.hostnames?.length ? object.spec.hostnames : [''];
-    const claimedMsOf = (listener: ValidatedListener, host: string): number =>
-      Math.min(
-        ...written
-          .filter((hostname) => commonHosts(listener.hostname, [hostname]).includes(host))
-          .map((hostname) => recorded.get(routeClaim(object, parent, hostname)) ?? creationMs(object)),
-      );
+    const times = written.map((hostname) => ({
+      hostname,
+      sinceMs: recorded.get(routeClaim(object, parent, hostname)) ?? creationMs(object),
+    }));
     return listeners.flatMap(({ listener, hosts }) => {
+      const claimedMs = new Map<string, number>();
+      for (const { hostname, sinceMs } of times)
+        for (const host of commonHosts(listener.hostname, [hostname]))
+          claimedMs.set(host, Math.min(sinceMs, claimedMs.get(host) ?? sinceMs));
       const samePort = this.#listeners.filter(({ port }) => port === listener.port);
       return hosts
         .filter((host) => mostSpecific(samePort, ({ hostname }) => hostname, host) === listener)
         .map((host) => ({
           site: this.#siteOf(listener, host),
           attachment,
-          claimedMs: claimedMsOf(listener, host),
+          claimedMs: claimedMs.get(host)!,
         }));
     });
   }

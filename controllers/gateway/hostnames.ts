@@ -26,6 +26,12 @@ export function overlap(left: string, right: string): boolean {
   return covers(left, right) || covers(right, left);
 }
 
+/** Returns every pattern that covers `host`: the host itself, the wildcards above it and the empty string. */
+export function patternsOver(host: string): string[] {
+  const wildcards = [...host.matchAll(/\./g)].map(({ index }) => `*${host.slice(index)}`);
+  return [...new Set([host, ...wildcards, ''])];
+}
+
 /**
  * Returns the candidate whose hostname pattern is the most specific match for the host. An exact name beats a
  * wildcard, and a longer wildcard beats a shorter one.

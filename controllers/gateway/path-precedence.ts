@@ -65,11 +65,13 @@ export function addPathEntries(site: string, candidates: readonly MatchCandidate
   for (const candidate of candidates) {
     const { path, isExact } = candidate.match;
     const [group, place] = isExact ? [exactMatches, path] : [prefixMatches, asPrefix(path)];
-    group.set(place, [...(group.get(place) ?? []), candidate]);
+    const same = group.get(place);
+    if (same) same.push(candidate);
+    else group.set(place, [candidate]);
   }
   const targets = new Map<string, Target>();
   const beyond = (path: string): Target | undefined => {
-    for (let rest = path; rest !== ''; rest = rest.replace(/[^/]*\/$/, '')) {
+    for (let rest = path; rest !== ''; rest = parentOf(rest)) {
       const target = targets.get(rest);
       if (target !== undefined) return target;
     }
@@ -86,6 +88,11 @@ export function addPathEntries(site: string, candidates: readonly MatchCandidate
     places.exact.set(`${site}${path}`, target.name);
     if (target.rule) places.rules.set(`=${site}${path}`, target.rule);
   }
+}
+
+/** Returns `/a/` for `/a/b/`, and an empty string for `/`. */
+function parentOf(prefix: string): string {
+  return prefix.length > 1 ? prefix.slice(0, prefix.lastIndexOf('/', prefix.length - 2) + 1) : '';
 }
 
 /**

@@ -3,6 +3,7 @@
  * Gateway's proxies and its address, and updates the status of the Gateway and its routes. Each proxy
  * computes its own routing configuration (see ../ingress/proxy).
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { gatewayController as controllerName } from '../../api/kinds/gateways/gateway-names.ts';
 import { jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -34,6 +35,7 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { forEachInTurns } from '../../lib/in-turns.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { changesListeningPorts, closedPortProblem } from '../ingress/closed-ports.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
@@ -104,7 +106,8 @@ async function reconcileAll(context: Context): Promise<Result | undefined> {
   for (const each of world.classes)
     if (each.spec.controllerName === controllerName)
       await writeStatus(GatewayClass, each, { status: classStatus(each, clock.now()), context });
-  const decisions = servedGateways(world).map((gateway) => decideGateway(gateway, world));
+  const decisions: GatewayDecision[] = [];
+  await forEachInTurns(servedGateways(world), (gateway) => decisions.push(decideGateway(gateway, world)), 1);
   if (decisions.length > 0) await ensureMetricsToken(context);
   let isRefused = false;
   for (const decision of decisions) {

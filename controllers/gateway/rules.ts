@@ -134,7 +134,7 @@ function orWider(pattern: string, read: () => Match[]): Match[] {
   } catch (error) {
     if (!(error instanceof Unsupported)) throw error;
     const [prefix = '/'] = patternPrefixes(pattern, { isPathPrefix: false });
-    return [{ path: prefix.replace(/[^/]*$/, ''), isExact: false, when: {} }];
+    return [{ path: prefix.slice(0, prefix.lastIndexOf('/') + 1), isExact: false, when: {} }];
   }
 }
 

@@ -9,6 +9,8 @@ import type { Secret } from '../../api/kinds/resources.ts';
 export type ReadCertificate = { pem: string; certificate: X509Certificate } | { problem: string };
 
 const known = new WeakMap<Secret, ReadCertificate>();
+/** OpenSSL clients accept a chain of at most 100 KiB, which is 136 KiB as PEM. */
+const maxKibibytes = 160;
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /**
@@ -26,6 +28,8 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
     Buffer.from(data[name] ?? '', 'base64').toString(),
   );
   if (!chain || !key) return { problem: `has no ${chain ? 'tls.key' : 'tls.crt'}` };
+  if (chain.length + key.length > maxKibibytes * 1024)
+    return { problem: `has a certificate chain and key of more than ${maxKibibytes} KiB` };
   try {
     const certificates = (chain.match(block) ?? []).map((text) => new X509Certificate(text));
     const [certificate] = certificates;
@@ -59,7 +63,27 @@ function isStrong(pem: string): boolean {
   }
 }
 
+const knownNames = new WeakMap<X509Certificate, ReadonlySet<string>>();
+
+function nameSetOf(certificate: X509Certificate): ReadonlySet<string> {
+  const names =
+    knownNames.get(certificate) ??
+    new Set([...(certificate.subjectAltName ?? '').matchAll(/DNS:([^,\s"]+)/g)].map(([, name = '']) => name));
+  knownNames.set(certificate, names);
+  return names;
+}
+
 /** Returns the DNS names that the certificate is valid for. */
-export function namesOf({ subjectAltName = '' }: X509Certificate): string[] {
-  return [...subjectAltName.matchAll(/DNS:([^,\s"]+)/g)].map(([, name = '']) => name);
+export function namesOf(certificate: X509Certificate): string[] {
+  return [...nameSetOf(certificate)];
+}
+
+/** `host` may be a wildcard. OpenSSL decodes all names for each check, so it gets only the unclear cases. */
+export function isValidFor(certificate: X509Certificate, host: string): boolean {
+  const names = nameSetOf(certificate);
+  // A wildcard needs two more labels.
+  const wildcard = /^[^.]+\.[^.]+\./.test(host) ? host.replace(/^[^.]+/, '*') : undefined;
+  if ((!host.startsWith('*') && names.has(host)) || (wildcard !== undefined && names.has(wildcard)))
+    return true;
+  return certificate.checkHost(host.replace(/^\*/, 'any')) !== undefined;
 }

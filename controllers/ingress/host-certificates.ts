@@ -1,11 +1,16 @@
 /** Chooses the TLS certificate and the ACME challenge of each host, for decide-routes.ts. */
+
 import { challengeAnnotation, isThumbprint } from '../../api/kinds/certificates/certificate-names.ts';
 import type { Ingress } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { certificateIn, namesOf } from './certificate.ts';
+import { groupBy } from '../../lib/group-by.ts';
+import { certificateIn, isValidFor, namesOf } from './certificate.ts';
 import { wildcardOver } from './host-owners.ts';
 import { type RouteDraft, takenMessage } from './route-draft.ts';
 import { usesAutomaticCertificate } from './served-ingresses.ts';
+
+/** Limits the names that a namespace's certificates add without being listed in `spec.tls[].hosts`. */
+const maxUnlistedNames = 20_000;
 
 export class HostCertificates {
   readonly #draft: RouteDraft;
@@ -17,12 +22,20 @@ export class HostCertificates {
   readonly #certificateHosts = new Map<string, Ingress>();
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
+  /** By namespace. */
+  readonly #unlistedNames = new Map<string, number>();
+  /** The Secrets whose names have all been assigned, so that further entries without hosts add nothing. */
+  readonly #exhausted = new Set<string>();
 
   constructor(draft: RouteDraft) {
     this.#draft = draft;
   }
 
   addCertificates(ingress: Ingress): void {
+    const ruleHosts = groupBy(
+      (ingress.spec?.rules ?? []).map(({ host = '' }) => host.toLowerCase()),
+      wildcardOver,
+    );
     for (const { hosts = [], secretName } of ingress.spec?.tls ?? []) {
       if (!secretName) continue;
       const key = `${ingress.metadata.namespace}/${secretName}`;
@@ -40,9 +53,14 @@ export class HostCertificates {
         continue;
       }
       this.#draft.summaries.get(keyOf(ingress))?.certificates.push(read.certificate);
-      const wanted = (hosts.length > 0 ? hosts : namesOf(read.certificate)).map((host) => host.toLowerCase());
-      const allowed = wanted.flatMap((host) => this.#certifiableHosts(ingress, host));
-      const other = allowed.find((host) => !read.certificate.checkHost(host.replace(/^\*/, 'any')));
+      if (hosts.length === 0 && this.#exhausted.has(key)) continue;
+      const listed =
+        hosts.length > 0 ? hosts : this.#withinLimit(ingress, secretName, namesOf(read.certificate));
+      const wanted = listed.map((host) => host.toLowerCase());
+      const allowed = wanted.flatMap((host) => this.#certifiableHosts(ingress, host, ruleHosts));
+      const other = allowed.find((host) => !isValidFor(read.certificate, host));
+      const isWhole = allowed.length === wanted.length && allowed.every((host, at) => host === wanted[at]);
+      if (hosts.length === 0 && wanted.length > 0 && isWhole && !other) this.#exhausted.add(key);
       if (other)
         this.#draft.report(
           ingress,
@@ -52,9 +70,20 @@ export class HostCertificates {
       const { hosts: known = [] } = this.#draft.routes.certificates.get(key) ?? {};
       const free = [...new Set(allowed)].filter((host) => !this.#certified.has(host));
       for (const host of free) this.#certified.add(host);
-      if (known.length + free.length > 0)
+      if (free.length > 0)
         this.#draft.routes.certificates.set(key, { pem: read.pem, hosts: [...known, ...free] });
     }
+  }
+
+  /** Returns the names of a certificate, or none if the namespace has too many. */
+  #withinLimit(ingress: Ingress, secretName: string, names: string[]): string[] {
+    const { namespace = '' } = ingress.metadata;
+    const count = (this.#unlistedNames.get(namespace) ?? 0) + names.length;
+    this.#unlistedNames.set(namespace, count);
+    if (count <= maxUnlistedNames) return names;
+    const message = `Secret ${secretName} is not used, because the certificates of this namespace have more than ${maxUnlistedNames} names; list the hosts in spec.tls`;
+    this.#draft.report(ingress, 'BadCertificate', message);
+    return [];
   }
 
   /**
@@ -86,7 +115,7 @@ export class HostCertificates {
    *   teams share a wildcard certificate. For example, `*.example.com` gives `['a.example.com']` if the
    *   Ingress has a rule for that name and is allowed to use it.
    */
-  #certifiableHosts(ingress: Ingress, host: string): string[] {
+  #certifiableHosts(ingress: Ingress, host: string, ruleHosts: ReadonlyMap<string, string[]>): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;
     if (first.metadata.namespace !== ingress.metadata.namespace)
       this.#draft.report(ingress, 'HostTaken', takenMessage(host, { ingress: first, host }));
@@ -94,11 +123,8 @@ export class HostCertificates {
       if (!this.#draft.owners.ownerOf(host)) this.#certificateHosts.set(host, first);
       return [host];
     }
-    return (ingress.spec?.rules ?? [])
-      .map((rule) => rule.host?.toLowerCase() ?? '')
-      .filter(
-        (own) =>
-          own !== host && wildcardOver(own) === host && !this.#draft.owners.conflictingOwner(ingress, own),
-      );
+    return (ruleHosts.get(host) ?? []).filter(
+      (own) => own !== host && !this.#draft.owners.conflictingOwner(ingress, own),
+    );
   }
 }

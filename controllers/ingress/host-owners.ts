@@ -37,13 +37,16 @@ export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
    * Keeps other namespaces from taking `a.example.com` once one namespace routes `*.example.com`. Maps each
-   * wildcard host to the Ingresses that have it in `spec.rules`. Only Ingresses from the namespace that
+   * wildcard host to the namespaces of the Ingresses that have it in `spec.rules`, and to those that they share it with. Only Ingresses from the namespace that
    * listed the wildcard first are included.
    *
    * A wildcard that appears only in `spec.tls` reserves no hosts, because teams often share a wildcard
    * certificate.
    */
-  readonly #wildcardRules = new Map<string, HostClaim[]>();
+  readonly #wildcardRules = new Map<
+    string,
+    { first: HostClaim; openTo: Set<string>; shared: ReadonlySet<string>[] }
+  >();
 
   /**
    * Determines which namespace owns each host name. `ingresses` must contain all Ingresses that Gantry
@@ -62,8 +65,11 @@ export class HostOwners {
     const owner = this.#owners.get(host);
     if (owner) return owner.ingress.metadata.namespace === namespace ? undefined : owner;
     if (!host.includes('.')) return undefined;
-    const rules = this.#wildcardRules.get(wildcardOver(host)) ?? [];
-    return rules.some(({ ingress }) => isOpenTo(ingress, namespace)) ? undefined : rules[0];
+    const wildcard = this.#wildcardRules.get(wildcardOver(host));
+    if (!wildcard || wildcard.openTo.has(namespace)) return undefined;
+    return wildcard.shared.some((names) => names.has(namespace) || names.has('*'))
+      ? undefined
+      : wildcard.first;
   }
 
   /**
@@ -95,8 +101,12 @@ export class HostOwners {
     const keepsHost = isLegacy && isRule && !this.#owners.has(host);
     if (!keepsHost && this.conflictingOwner(ingress, host)) return;
     if (!this.#owners.has(host)) this.#owners.set(host, claim);
-    if (isRule && host.startsWith('*.'))
-      this.#wildcardRules.set(host, [...(this.#wildcardRules.get(host) ?? []), claim]);
+    if (!isRule || !host.startsWith('*.')) return;
+    const wildcard = this.#wildcardRules.get(host) ?? { first: claim, openTo: new Set<string>(), shared: [] };
+    this.#wildcardRules.set(host, wildcard);
+    wildcard.openTo.add(ingress.metadata.namespace ?? '');
+    const shared = sharedWith(ingress);
+    if (shared.size > 0) wildcard.shared.push(shared);
   }
 }
 
@@ -134,7 +144,11 @@ function byPrecedence(left: HostClaim, right: HostClaim): number {
  */
 export const wildcardOver = (host: string): string => host.replace(/^[^.]*/, '*');
 
-function isOpenTo({ metadata }: Ingress, namespace: string): boolean {
-  const shared = metadata.annotations?.[shareWildcardAnnotation]?.split(',') ?? [];
-  return metadata.namespace === namespace || shared.some((name) => [namespace, '*'].includes(name.trim()));
+const sharedNames = new WeakMap<Ingress, ReadonlySet<string>>();
+
+function sharedWith(ingress: Ingress): ReadonlySet<string> {
+  const written = ingress.metadata.annotations?.[shareWildcardAnnotation];
+  const names = sharedNames.get(ingress) ?? new Set(written?.split(',').map((name) => name.trim()));
+  sharedNames.set(ingress, names);
+  return names;
 }

@@ -46,6 +46,9 @@ export function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'i
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
+/** Each problem of an Ingress is compared with the others, and becomes an event. */
+const maxProblems = 50;
+
 export class RouteDraft {
   readonly problems = new Map<string, Problem[]>();
   readonly summaries = new Map<string, Summary>();
@@ -90,6 +93,7 @@ export class RouteDraft {
 
   report(ingress: Ingress, reason: string, message: string): undefined {
     const problems = this.problems.get(keyOf(ingress))!;
+    if (problems.length >= maxProblems) return;
     if (!problems.some((problem) => problem.message === message)) problems.push({ reason, message });
   }
 }

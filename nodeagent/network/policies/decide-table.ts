@@ -11,6 +11,7 @@ import {
   type Allowance,
   type Direction,
   type Isolation,
+  isolationKey,
   isolationOf,
   type Peer,
   type PortRange,
@@ -63,13 +64,12 @@ export function decideTable(
   const table = emptyTable(words);
   const isOfFamily = (element: string): boolean =>
     ofFamily([element.split(' ')[0] ?? ''], words.family).length > 0;
-  const isolate = (direction: Direction, { address, task }: LocalTask): void => {
+  const addChain = (direction: Direction, task: Task): string | undefined => {
     const isolation = isolationOf(task, direction, policiesIn(task.metadata.namespace ?? ''));
-    if (!isolation) return;
+    if (!isolation) return undefined;
     const rules = rulesOf(isolation, direction, words);
     const chain = `may_${createHash('sha256').update(rules.join('\n')).digest('hex').slice(0, 16)}`;
     table.chains.set(chain, rules);
-    table[direction === 'Ingress' ? 'ingress' : 'egress'].set(address, chain);
     for (const { peers = [] } of isolation.allowances)
       for (const peer of peers)
         if ('group' in peer && !table.sets.has(setName(peer.group)))
@@ -77,6 +77,14 @@ export function decideTable(
             hasPorts: peer.group.port !== undefined,
             elements: new Set([...elementsOf(peer.group)].filter(isOfFamily)),
           });
+    return chain;
+  };
+  const chains = new Map<string, string | undefined>();
+  const isolate = (direction: Direction, { address, task }: LocalTask): void => {
+    const key = isolationKey(task, direction, policiesIn(task.metadata.namespace ?? ''));
+    if (!chains.has(key)) chains.set(key, addChain(direction, task));
+    const chain = chains.get(key);
+    if (chain !== undefined) table[direction === 'Ingress' ? 'ingress' : 'egress'].set(address, chain);
   };
   for (const task of tasks.filter(({ address }) => isOfFamily(address))) {
     isolate('Ingress', task);
@@ -100,11 +108,12 @@ const setName = ({ id }: PeerGroup): string => `peers_${id}`;
  */
 function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilySyntax): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;
-  const allowing = allowances.flatMap(({ peers, ports }: Allowance) =>
-    peerMatches(peers, other, words).flatMap((peer) =>
-      portMatches(ports).map((port) => [peer, port, 'return'].filter(Boolean).join(' ')),
-    ),
-  );
+  const allowing = allowances.flatMap(({ peers, ports }: Allowance) => {
+    const ofPorts = portMatches(ports);
+    return peerMatches(peers, other, words).flatMap((peer) =>
+      ofPorts.map((port) => [peer, port, 'return'].filter(Boolean).join(' ')),
+    );
+  });
   return [...new Set(allowing).values(), 'drop'];
 }
 

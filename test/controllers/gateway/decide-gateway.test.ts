@@ -412,3 +412,15 @@ it('a backend whose tasks do not listen on its port does not count as ready', ()
     'default/api:80': false,
   });
 });
+
+it('a route that takes its namespace over the entries of a Gateway is refused, and the others are served', () => {
+  const listeners = Array.from({ length: 64 }, (_, index) => http({ name: `l${index}`, port: 8000 + index }));
+  const hostnames = Array.from({ length: 400 }, (_, index) => `h${index}.example`);
+  const rules = [{ backendRefs: [ref('web')] }];
+  const httpRoutes = [httpRoute('a', rules), httpRoute('b', rules, { hostnames }), httpRoute('c', rules)];
+  expect(verdictsOf(worldOf({ httpRoutes }), gateway(listeners))).toEqual([
+    'a Accepted ResolvedRefs',
+    'b UnsupportedValue ResolvedRefs',
+    'c Accepted ResolvedRefs',
+  ]);
+});

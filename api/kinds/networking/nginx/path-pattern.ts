@@ -3,8 +3,10 @@
  * the length of the path (design 0062). As in ingress-nginx, an expression has RE2 syntax, ignores case, and
  * matches from the start of the decoded path. Pure functions.
  */
+
 import { RE2JS } from '@bufbuild/re2';
 import { messageOf } from '../../../../lib/errors.ts';
+import { Memo } from '../../../../lib/memo.ts';
 import type { Ingress } from '../ingress.ts';
 import { quoted } from './annotation-reader.ts';
 
@@ -89,7 +91,15 @@ function instructionText(instruction: Instruction): string {
   return op < operations.length ? `${operations[op]}.${out}.${arg}` : `r.${out}.${byteRanges(instruction)}`;
 }
 
+/** A repeat count produces the same instruction up to 1,000 times. */
+const knownRanges = new Memo<string, string>(1000);
+
 function byteRanges(instruction: Instruction): string {
+  const { op, arg, runes } = instruction;
+  return knownRanges.get(`${op} ${arg} ${runes.join()}`, () => matchedBytes(instruction));
+}
+
+function matchedBytes(instruction: Instruction): string {
   const bounds: number[] = [];
   for (let byte = 0; byte < 256; byte++) {
     if (!instruction.matchRune(byte)) continue;

@@ -60,6 +60,22 @@ export function isolationOf(
   };
 }
 
+/** Returns a key that is the same for tasks to which `isolationOf` gives the same allow list. */
+export function isolationKey(
+  task: Selected,
+  direction: Direction,
+  policies: readonly NetworkPolicy[],
+): string {
+  const selecting = policies.filter((policy) => isAbout(policy, direction) && selects(policy, task));
+  const { containers, initContainers = [] } = task.spec;
+  const named = [...containers, ...initContainers].flatMap(({ ports = [] }) =>
+    ports.flatMap(({ name, protocol, containerPort }) =>
+      name ? [`${name}/${protocol}/${containerPort}`] : [],
+    ),
+  );
+  return JSON.stringify([direction, selecting.map(keyOf), direction === 'Ingress' ? named : []]);
+}
+
 export function selects({ metadata, spec }: NetworkPolicy, task: Pick<Task, 'metadata'>): boolean {
   return (
     metadata.namespace === task.metadata.namespace &&
@@ -96,7 +112,7 @@ function allowancesOf(policy: NetworkPolicy, direction: Direction, task?: Select
       : egress.map(({ ports, to }) => ({ ports, peers: to }));
   return rules.flatMap(({ ports = [], peers = [] }, index): Allowance[] => {
     const place = { policy: keyOf(policy), rule: `${direction.toLowerCase()}[${index}]` };
-    const all = peers.length === 0 ? {} : { peers: peers.map((peer) => peerOf(peer, namespace)) };
+    const all = peers.length === 0 ? {} : { peers: peersOf(peers, namespace) };
     if (ports.length === 0) return [{ ...place, ...all }];
     const ranges = ports.flatMap((port) => rangeOf(port, direction === 'Ingress' ? task : undefined));
     const named = direction === 'Egress' ? ports.flatMap((port) => namedPeers(port, peers, namespace)) : [];
@@ -107,6 +123,17 @@ function allowancesOf(policy: NetworkPolicy, direction: Direction, task?: Select
       ...(named.length > 0 ? [{ ...place, peers: named }] : []),
     ];
   });
+}
+
+/** A node agent asks for the same rule once for each of its tasks, and each peer costs a hash. */
+const knownPeers = new WeakMap<readonly PolicyPeer[], { namespace: string; peers: Peer[] }>();
+
+function peersOf(written: readonly PolicyPeer[], namespace: string): Peer[] {
+  const known = knownPeers.get(written);
+  if (known?.namespace === namespace) return known.peers;
+  const peers = written.map((peer) => peerOf(peer, namespace));
+  knownPeers.set(written, { namespace, peers });
+  return peers;
 }
 
 function peerOf(peer: PolicyPeer, namespace: string): Peer {
