@@ -88,6 +88,8 @@ export interface DeciderOptions {
  * tasks wait for the next batch.
  */
 const maxSearches = 8;
+/** A batch also ends after this many tasks with very many selector requirements. */
+const maxComplexTasks = 4;
 
 export class Decider {
   readonly hash = new DecisionHash();
@@ -131,12 +133,15 @@ export class Decider {
     const batch: Batch = { placed: [], refused: [], displacements: [], failed: [] };
     const decided = new Set<QueuedTask>();
     const lastSearch = this.#searches + maxSearches;
+    let complexTasks = 0;
+    this.#state.snapshot.dropUnusedTopologies();
     for (const queued of this.#queue.take(max)) {
       if (decided.has(queued)) continue;
-      if (this.#searches >= lastSearch) {
+      if (this.#searches >= lastSearch || complexTasks >= maxComplexTasks) {
         this.#queue.giveBack(queued);
         continue;
       }
+      if (queued.task.isComplex) complexTasks++;
       const together = this.#together(queued);
       for (const member of together ?? []) decided.add(member);
       try {

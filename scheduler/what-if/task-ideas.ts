@@ -9,6 +9,9 @@ import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 
 type Spec = Task['spec'];
 
+/** Each relaxation is tried on all nodes, and a task can have a thousand labels in its nodeSelector. */
+const maxRelaxations = 32;
+
 /**
  * Asks the scheduler plugins which of the task's scheduling constraints could be removed, and returns one
  * suggestion for each such constraint.
@@ -16,6 +19,7 @@ type Spec = Task['spec'];
 export function demandIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
   return cluster
     .relaxationsOf(task)
+    .slice(0, maxRelaxations)
     .map(({ kind, text, change }) => ({ kind, text, assumption: withSpec(change) }));
 }
 

@@ -346,3 +346,21 @@ describe('a gang', () => {
     expect(play.core.decide(9).displacements.map(({ queued }) => queued.task.key.slice(8))).toEqual(['late']);
   });
 });
+
+it('tasks with very many selector requirements wait for the others, and a batch has only a few', () => {
+  const play = new Play('n1');
+  const nodeSelector = Object.fromEntries(Array.from({ length: 65 }, (_, index) => [`k${index}`, 'a']));
+  for (let at = 0; at < 20; at++) play.add(`complex-${at}`, { ...cpu('1'), nodeSelector });
+  play.add('young', { ...cpu('1'), created: '2030-06-01T00:00:00Z' });
+  expect(play.decide()).toEqual({ young: 'n1' });
+  expect(play.core.queue.depths()).toMatchObject({ active: 16, parked: 4 });
+});
+
+it('topologies that no node is in do not accumulate', () => {
+  const play = new Play('n1');
+  const { snapshot } = play.core.state;
+  const first = snapshot.topology('absent');
+  for (let at = 0; at < 1000; at++) snapshot.topology(`absent-${at}`);
+  play.decide();
+  expect(snapshot.topology('absent')).not.toBe(first);
+});

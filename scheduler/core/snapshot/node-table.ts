@@ -48,6 +48,8 @@ const firstCapacity = 64;
  */
 const changesKept = (capacity: number): number => 2 * Math.max(1024, capacity);
 
+const maxTopologies = 1000;
+
 export class NodeTable implements Snapshot {
   size = 0;
   nodeCount = 0;
@@ -155,6 +157,17 @@ export class NodeTable implements Snapshot {
         if (this.present[slot] === 1) topology.set(slot, this.labels[slot]);
     }
     return topology;
+  }
+
+  /** Tasks can name any label as a topology key, and each topology takes memory and time for every node. */
+  dropUnusedTopologies(): void {
+    if (this.#topologies.size <= maxTopologies) return;
+    for (const [key, { members }] of this.#topologies) {
+      if (members.length > 0) continue;
+      this.#topologies.delete(key);
+      // Cached results refer to the topology, which no longer follows the nodes' labels.
+      this.layout++;
+    }
   }
 
   deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {

@@ -25,6 +25,7 @@ import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
+import { shortKey } from '../../../lib/short-key.ts';
 import { attemptKeyOf } from './crash-record.ts';
 import type { GpuDemand } from './gpu-demand.ts';
 import type { UnitUse } from './reservation-unit-table.ts';
@@ -107,6 +108,11 @@ export interface SchedulingTask extends Footprint {
   reservation?: string;
   /** Whether the task never preempts, regardless of its priority class. */
   isPatient?: boolean;
+  /**
+   * Whether the task has so many selector requirements that evaluating it for all nodes takes long. It then
+   * waits for the other tasks of its priority, and a batch has few such tasks.
+   */
+  isComplex?: boolean;
   /** The names of the task's scheduling gates. */
   gates?: readonly string[];
   /**
@@ -196,8 +202,39 @@ function commonPartOf(task: Task): CommonPart {
     ...(job === undefined ? {} : { job }),
     ...(gpuDemand ? { gpuDemand } : {}),
     ...(lastsMs === undefined ? {} : { lastsMs }),
-    signature: JSON.stringify(isRelated(relations) ? [signedFields, metadata.namespace] : signedFields),
+    ...(requirementCount(signedFields) > maxSimpleRequirements ? { isComplex: true } : {}),
+    signature: shortKey(
+      JSON.stringify(isRelated(relations) ? [signedFields, metadata.namespace] : signedFields),
+    ),
   };
+}
+
+const maxSimpleRequirements = 64;
+
+/** Counts what the scheduler evaluates for each node or placed task. An empty term counts too. */
+function requirementCount({
+  nodeSelector,
+  nodeAffinity,
+  tolerations,
+  relations: { near, far, preferred, spread },
+}: Pick<SchedulingTask, 'nodeSelector' | 'nodeAffinity' | 'tolerations' | 'relations'>): number {
+  const nodeTerms = [
+    ...(nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []),
+    ...(nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution ?? []).map(
+      ({ preference }) => preference,
+    ),
+  ];
+  const counts = [
+    Object.keys(nodeSelector).length + tolerations.length,
+    ...nodeTerms.map(
+      ({ matchExpressions = [], matchFields = [] }) => matchExpressions.length + matchFields.length,
+    ),
+    ...[...near, ...far, ...preferred, ...spread].map(
+      ({ selector: { requirements = [], namespaceSelector = [] } }) =>
+        requirements.length + namespaceSelector.length,
+    ),
+  ];
+  return counts.reduce((sum, count) => sum + Math.max(1, count), 0);
 }
 
 /**

@@ -180,6 +180,8 @@ export interface Snapshot {
    * such change invalidates results that were computed per domain.
    */
   readonly topologyChanges: number;
+  /** Forgets topologies that no node is in, once there are many. Call this only between scheduling decisions. */
+  dropUnusedTopologies(): void;
   /** The labels of each known namespace. */
   readonly namespaces: ReadonlyMap<string, Labels>;
 }

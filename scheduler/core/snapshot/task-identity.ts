@@ -3,6 +3,7 @@
  * which selectors match it. Its own affinity terms attract or repel other tasks for as long as it runs.
  * The attributes are computed once per task. Tasks with the same `key` have the same effect on other tasks.
  */
+
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../../api/kinds/tasks/task-spec.ts';
 import {
@@ -12,6 +13,7 @@ import {
   type Requirement,
   requirementsOf,
 } from '../../../api/meta/label-selector.ts';
+import { shortKey } from '../../../lib/short-key.ts';
 
 export interface TaskIdentity {
   readonly key: string;
@@ -205,11 +207,11 @@ export function taskIdentity({ metadata }: Task, { near, far, preferred }: TaskR
     ...near.map((term) => heldTerm({ ...term, weight: weightOfRequired }, false)),
     ...preferred.map((term) => heldTerm(term, false)),
   ];
-  return { key: JSON.stringify([namespace, labels, terms]), namespace, labels, terms };
+  return { key: shortKey(JSON.stringify([namespace, labels, terms])), namespace, labels, terms };
 }
 
 function heldTerm(term: WeightedTerm, refuses: boolean): PlacedTaskTerm {
   const { selector, topologyKey, weight } = term;
   const { matchesOwnLabels: _own, ...of } = selector;
-  return { ...term, refuses, key: JSON.stringify([of, topologyKey, weight, refuses]) };
+  return { ...term, refuses, key: shortKey(JSON.stringify([of, topologyKey, weight, refuses])) };
 }
