@@ -19,6 +19,7 @@ import { type Events, taskEvents } from '../workloads/owner-events.ts';
 import { statusWrite } from '../writes.ts';
 import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
+import { type BulkWrites, fittingBatch } from './bulk-writes.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
 import { deletionCause } from './deletion-cause.ts';
@@ -38,6 +39,7 @@ import { taskDraft } from './task-template.ts';
 export interface ActContext {
   client: Client;
   events: Events;
+  bulk?: BulkWrites | undefined;
 }
 
 const deletesAtOnce = 16;
@@ -46,13 +48,21 @@ const deletesAtOnce = 16;
  * exceeded quota or an invalid template fails after one request instead of thousands.
  */
 const createsAtOnce = 100;
+/** Runs one batch of the writes for `tasks` tasks. A job that changes few tasks never waits. */
+function inBulk<T>(
+  { job, tasks }: { job: Job; tasks: number },
+  { bulk }: ActContext,
+  write: () => Promise<T>,
+): Promise<T> {
+  return bulk && tasks > deletesAtOnce ? bulk.run(job.metadata.namespace ?? '', write) : write();
+}
 
 /**
  * Performs all deletions, then all creations. Returns the latest version of the job, because creating
  * AtMostOnce tasks also writes its status. Throws the first error after in-flight requests have finished.
  */
 export async function act(job: Job, { actions, status }: JobDecision, context: ActContext): Promise<Job> {
-  const ofJob = { client: context.client, events: taskEvents(context.events, job) };
+  const ofJob = { client: context.client, bulk: context.bulk, events: taskEvents(context.events, job) };
   const written = job.spec.update.replicaSets
     ? await changeReplicaSets(job, { actions, status }, context)
     : await changeTasks(job, { actions, status }, ofJob);
@@ -100,7 +110,7 @@ async function changeTasks(
 async function changeReplicaSets(
   job: Job,
   { actions, status }: JobDecision,
-  { client, events }: ActContext,
+  { client, events, bulk }: ActContext,
 ): Promise<undefined> {
   const groups = new Map<string | undefined, { actions: Action[]; events: Events }>();
   for (const action of actions) {
@@ -124,7 +134,7 @@ async function changeReplicaSets(
       await changeTasks(
         set ? jobOfReplicaSet(job, set) : job,
         { actions: group.actions, status },
-        { client, events: group.events },
+        { client, bulk, events: group.events },
       );
     }),
   );
@@ -141,18 +151,17 @@ async function deleteTasks(
 ): Promise<Set<number | undefined>> {
   const done: string[] = [];
   const changed = new Set<number | undefined>();
+  const deleteOne = async (deletion: DeleteTask): Promise<void> => {
+    const { task, reason } = deletion;
+    if (reason === 'ScaledDown') await markClaimsForDeletion(job, task, context.client);
+    const outcome = await deleteTask(job, deletion, context.client);
+    if (outcome === 'deleted') done.push(`${task.metadata.name} (${reason})`);
+    if (outcome === 'changed') changed.add(task.spec.index);
+  };
   try {
     for (let from = 0; from < deletions.length; from += deletesAtOnce) {
       const batch = deletions.slice(from, from + deletesAtOnce);
-      await allDone(
-        batch.map(async (deletion) => {
-          const { task, reason } = deletion;
-          if (reason === 'ScaledDown') await markClaimsForDeletion(job, task, context.client);
-          const outcome = await deleteTask(job, deletion, context.client);
-          if (outcome === 'deleted') done.push(`${task.metadata.name} (${reason})`);
-          if (outcome === 'changed') changed.add(task.spec.index);
-        }),
-      );
+      await inBulk({ job, tasks: deletions.length }, context, () => allDone(batch.map(deleteOne)));
     }
     return changed;
   } finally {
@@ -227,12 +236,12 @@ async function createTasks(
       done.push(...created);
       return written;
     }
-    for (
-      let from = 0, size = 1;
-      from < creations.length;
-      from += size, size = Math.min(createsAtOnce, size * 2)
-    )
-      done.push(...(await createBatch(job, creations.slice(from, from + size), context.client)));
+    for (let from = 0, size = 1; from < creations.length; size = Math.min(createsAtOnce, size * 2)) {
+      const batch = fittingBatch(job, creations.slice(from, from + size));
+      const create = () => createBatch(job, batch, context.client);
+      done.push(...(await inBulk({ job, tasks: creations.length }, context, create)));
+      from += batch.length;
+    }
     return undefined;
   } catch (error) {
     // Do not record a Warning event for a conflict. A conflict means that the job has changed, so it will be
@@ -260,7 +269,7 @@ async function createReserved(
   { creations, status }: Creations,
   client: Client,
 ): Promise<{ created: readonly CreateTask[]; written: Job }> {
-  const created = creations.slice(0, createsAtOnce - 1);
+  const created = fittingBatch(job, creations.slice(0, createsAtOnce - 1));
   await createClaims(job, created, client);
   const highestAttempt = Math.max(...created.map(({ attempt }) => attempt));
   try {

@@ -2,11 +2,13 @@
  * The two cases in which the job controller changes tasks without first reading the job and its tasks from the
  * API server. Both apply only to the jobs of Kubernetes workloads (design 0089).
  */
+
 import { createHash } from 'node:crypto';
 import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { workloadOf } from '../workloads/owner-events.ts';
+import { fittingBatch } from './bulk-writes.ts';
 import { type Action, taskName } from './plan.ts';
 
 /** More tasks than this are created in growing batches, so that a refused template fails cheaply. */
@@ -39,7 +41,10 @@ export function isFirstStep({ job, tasks }: JobAndTasks, actions: readonly Actio
     tasks.length === 0 &&
     (job.spec.update.replicaSets?.length ?? 0) <= 1 &&
     actions.length <= maxFirstTasks &&
-    actions.every(({ type }) => type === 'create')
+    fittingBatch(
+      job,
+      actions.filter((action) => action.type === 'create'),
+    ).length === actions.length
   );
 }
 

@@ -8,6 +8,7 @@
  * exceptions that need no read. No essential state is held between reconciles, so a crash between two writes
  * only causes a delay.
  */
+
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, Job, Node, PersistentVolumeClaim, Secret, Task } from '../../api/kinds/resources.ts';
@@ -32,6 +33,7 @@ import { awaitedIndex, awaitedKeysOf, syncRelease, waitingJobsOf } from './after
 import { withIndexVariables } from './batch/index-env.ts';
 import { saveOutputs } from './batch/job-outputs.ts';
 import { requirePreviousRunEnded } from './batch/previous-run.ts';
+import { BulkWrites } from './bulk-writes.ts';
 import { ExpectedTasks, isFirstStep, isPlainWorkload, type JobAndTasks } from './cached-actions.ts';
 import { expandClaims, syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
@@ -50,12 +52,15 @@ import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
 
 const followAgainMs = 30_000;
+/** The controllers do nothing else while they parse a page. */
+const tasksPerPage = 5000;
 
 /** What the controller remembers between reconciles, only to save requests. */
 export class JobMemory {
   readonly pacer = new ReconcilePacer();
   readonly limiter = new ProgressLimiter();
   readonly expectedTasks = new ExpectedTasks();
+  readonly bulk = new BulkWrites();
 }
 
 export function jobController(): ControllerDefinition {
@@ -229,12 +234,17 @@ async function actOnLive(
 async function execute(
   { job, tasks, decision }: JobAndTasks & Decided,
   context: ReconcileContext,
-  { expectedTasks }: JobMemory,
+  { expectedTasks, bulk }: JobMemory,
 ): Promise<Decided> {
   try {
     requirePreviousRunEnded({ job, tasks }, decision.actions);
     expectedTasks.forget(job);
-    const written = await act(job, await withIndexVariables(job, decision, context), context);
+    const { client, events } = context;
+    const written = await act(job, await withIndexVariables(job, decision, context), {
+      client,
+      events,
+      bulk,
+    });
     if (job.spec.update.replicaSets)
       expectedTasks.expect({ job, tasks }, decision.actions, context.clock.monotonicMs());
     return { job: written, decision: written === job ? decision : { ...decision, status: written.status } };
@@ -253,11 +263,18 @@ async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; 
   try {
     const job = await client.get(Job, metadata);
     if (job.metadata.uid !== metadata.uid) return undefined;
-    const { items } = await client.list(Task, {
+    const selection = {
       ...(metadata.namespace === undefined ? {} : { namespace: metadata.namespace }),
       labelSelector: `${jobNameLabel}=${metadata.name}`,
-    });
-    return { job, tasks: items };
+      limit: tasksPerPage,
+    };
+    let page = await client.list(Task, selection);
+    const pages = [page.items];
+    while (page.metadata.continue) {
+      page = await client.list(Task, { ...selection, continue: page.metadata.continue });
+      pages.push(page.items);
+    }
+    return { job, tasks: pages.flat() };
   } catch (error) {
     if (hasReason(error, 'NotFound')) return undefined;
     throw error;
