@@ -10,11 +10,13 @@
  *   runtime.add(jobController).add(nodeController);
  *   await runtime.run(abortSignal);
  */
+
 import { setMaxListeners } from 'node:events';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import { type Clock, sleep, systemClock } from '../lib/clock.ts';
+import type { FairTurns } from '../lib/fair-turns.ts';
 import { aborted } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
@@ -39,6 +41,11 @@ export interface RuntimeOptions {
    * default, the runtime creates its own informers.
    */
   shared?: SharedInformers;
+  /**
+   * Set this if namespaces do not trust each other. They then share the process's time, and each controller
+   * with several workers gets a quarter more, which a namespace that occupies all others cannot use.
+   */
+  turns?: FairTurns | undefined;
   clock?: Clock;
   random?: Random;
   /** The logger to use. By default, warnings and errors are written to stderr. */
@@ -98,11 +105,17 @@ export class ControllerRuntime {
   }
 
   /** Registers a controller. Must be called before `start`. */
-  add(definition: ControllerDefinition): this {
+  add(given: ControllerDefinition): this {
+    const { turns } = this.#options;
+    const definition = turns ? withSpareWorkers(given) : given;
     const queue = new WorkQueue({
       clock: this.#clock,
       random: this.#random,
       backoff: definition.options.backoff,
+      ...(turns && {
+        maxPerNamespace: given.options.concurrency,
+        awaitTurn: (namespace) => turns.take(namespace || `controller ${given.name}`),
+      }),
     });
     for (const resource of definition.resources) this.informer(resource);
     const caches = this.#cachesOf(definition);
@@ -199,4 +212,11 @@ export class ControllerRuntime {
       },
     };
   }
+}
+
+/** A controller with one worker relies on never running twice at once, so it gets no spare worker. */
+function withSpareWorkers(definition: ControllerDefinition): ControllerDefinition {
+  const { concurrency } = definition.options;
+  const spare = concurrency > 1 ? Math.ceil(concurrency / 4) : 0;
+  return { ...definition, options: { ...definition.options, concurrency: concurrency + spare } };
 }

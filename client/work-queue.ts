@@ -3,7 +3,8 @@
  * state, so a burst of changes results in one reconcile.
  *
  * The contract follows client-go's workqueue:
- * - Fair: keys are processed in the order in which they were added.
+ * - Fair: the keys of a namespace are processed in the order in which they were added, and namespaces take
+ *   turns. The namespace is the part of a key before the first slash; keys without one count as one namespace.
  * - Deduplicating: a key added several times before it is taken is processed once.
  * - Exclusive: a key is never processed concurrently. If it is added during processing, it is requeued after
  *   `done`.
@@ -21,6 +22,10 @@ export interface WorkQueueOptions {
   random?: Random;
   /** The per-key backoff for `retry`. Defaults to 5 ms, doubling up to 5 minutes. */
   backoff?: Backoff;
+  /** The number of keys of one namespace that may be in flight. Further keys wait. Unlimited by default. */
+  maxPerNamespace?: number;
+  /** If set, `take` returns a key of a namespace only when this has resolved. */
+  awaitTurn?: (namespace: string) => Promise<void>;
 }
 
 /** The number of keys that `take` returns before it yields to the event loop. */
@@ -29,6 +34,13 @@ const takesPerYield = 32;
 interface Delayed {
   dueMs: number;
   timer: Timer;
+}
+
+/** The keys of one namespace that are queued or in flight. */
+interface Share {
+  namespace: string;
+  queued: Fifo<string>;
+  inFlight: number;
 }
 
 export class WorkQueue {
@@ -41,13 +53,13 @@ export class WorkQueue {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #backoff: Backoff;
-  /** The keys that are ready for a worker, oldest first. Never contains a key that is in flight. */
+  readonly #maxPerNamespace: number;
+  readonly #awaitTurn: WorkQueueOptions['awaitTurn'];
+  /** The keys that are ready for a worker. Never contains a key that is in flight. */
   readonly #queued = new Set<string>();
-  /**
-   * An iterator over `#queued` that is reused across calls of `take`. A new iterator would be slow, because
-   * it would first have to skip the set's already deleted entries.
-   */
-  #order = this.#queued.values();
+  readonly #shares = new Map<string, Share>();
+  /** The namespaces from which a worker may take a key, in the order of their turns. */
+  readonly #rotation = new Fifo<Share>();
   /** The keys that have been taken but not yet marked `done`. */
   readonly #inFlight = new Set<string>();
   /**
@@ -67,7 +79,10 @@ export class WorkQueue {
   #taken = 0;
   #isShutDown = false;
 
-  constructor({ clock = systemClock, random = systemRandom, backoff }: WorkQueueOptions = {}) {
+  constructor(options: WorkQueueOptions = {}) {
+    const { clock = systemClock, random = systemRandom, backoff } = options;
+    this.#maxPerNamespace = options.maxPerNamespace ?? Number.POSITIVE_INFINITY;
+    this.#awaitTurn = options.awaitTurn;
     this.#clock = clock;
     this.#random = random;
     this.#backoff = backoff ?? { baseMs: 5, maxMs: 300_000 };
@@ -99,9 +114,8 @@ export class WorkQueue {
       this.#dirty.add(key);
       return;
     }
-    this.#queued.add(key);
-    const taker = this.#waiters.shift();
-    taker?.(this.#next());
+    this.#enqueue(key);
+    this.#wakeWorkers();
   }
 
   /** Adds the key after `delayMs`. If the key is already delayed, the earlier time wins. */
@@ -148,10 +162,19 @@ export class WorkQueue {
    * Waits for the next key. Returns undefined once the queue is shut down and empty. The caller must call
    * `done` for every key.
    */
-  async take(): Promise<string | undefined> {
+  take(): Promise<string | undefined> {
+    const awaitTurn = this.#awaitTurn;
+    if (!awaitTurn) return this.#takeKey();
+    return this.#takeKey().then(async (key) => {
+      if (key !== undefined) await awaitTurn(namespaceOf(key));
+      return key;
+    });
+  }
+
+  async #takeKey(): Promise<string | undefined> {
     if (++this.#taken % takesPerYield === 0) await new Promise((resolve) => setImmediate(resolve));
     const key = this.#next();
-    if (key !== undefined || this.#isShutDown) return key;
+    if (key !== undefined || this.#isExhausted) return key;
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
@@ -167,11 +190,12 @@ export class WorkQueue {
   }
 
   done(key: string): void {
-    this.#inFlight.delete(key);
-    if (this.#dirty.delete(key)) {
-      this.#queued.add(key);
-      this.#waiters.shift()?.(this.#next());
-    }
+    const share = this.#shares.get(namespaceOf(key));
+    if (!share || !this.#inFlight.delete(key)) return;
+    share.inFlight--;
+    if (this.#dirty.delete(key)) this.#enqueue(key);
+    else this.#offer(share);
+    this.#wakeWorkers();
     this.#reportDrained();
   }
 
@@ -180,7 +204,7 @@ export class WorkQueue {
     this.#isShutDown = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
     this.#delayed.clear();
-    for (const taker of this.#waiters.splice(0)) taker(undefined);
+    this.#wakeWorkers();
     return new Promise((resolve) => {
       this.#drained.push(resolve);
       this.#reportDrained();
@@ -191,23 +215,83 @@ export class WorkQueue {
   clear(): void {
     this.#queued.clear();
     this.#dirty.clear();
+    this.#rotation.clear();
+    for (const share of this.#shares.values()) {
+      share.queued.clear();
+      this.#offer(share);
+    }
+    this.#wakeWorkers();
     this.#reportDrained();
   }
 
+  #enqueue(key: string): void {
+    const namespace = namespaceOf(key);
+    const share = this.#shares.get(namespace) ?? { namespace, queued: new Fifo(), inFlight: 0 };
+    this.#shares.set(namespace, share);
+    this.#queued.add(key);
+    share.queued.add(key);
+    this.#offer(share);
+  }
+
+  /** Gives the namespace a turn if a worker may take one of its keys, and forgets it if it has no keys. */
+  #offer(share: Share): void {
+    if (share.queued.size > 0 && share.inFlight < this.#maxPerNamespace) this.#rotation.add(share);
+    else if (share.queued.size + share.inFlight === 0) this.#shares.delete(share.namespace);
+  }
+
+  #wakeWorkers(): void {
+    while (this.#waiters.length > 0 && (this.#rotation.size > 0 || this.#isExhausted))
+      this.#waiters.shift()?.(this.#next());
+  }
+
+  get #isExhausted(): boolean {
+    return this.#isShutDown && this.#queued.size === 0;
+  }
+
   #next(): string | undefined {
-    let step = this.#order.next();
-    if (step.done) {
-      this.#order = this.#queued.values();
-      step = this.#order.next();
-    }
-    if (step.done) return undefined;
-    this.#queued.delete(step.value);
-    this.#inFlight.add(step.value);
-    return step.value;
+    const share = this.#rotation.shift();
+    const key = share?.queued.shift();
+    if (!share || key === undefined) return undefined;
+    this.#queued.delete(key);
+    this.#inFlight.add(key);
+    share.inFlight++;
+    this.#offer(share);
+    return key;
   }
 
   #reportDrained(): void {
     if (!this.#isShutDown || !this.idle) return;
     for (const resolve of this.#drained.splice(0)) resolve();
+  }
+}
+
+function namespaceOf(key: string): string {
+  return key.slice(0, Math.max(0, key.indexOf('/')));
+}
+
+/** A first-in, first-out queue that holds each item once. */
+class Fifo<T> {
+  readonly #items = new Set<T>();
+  /** Reused, because a new iterator would first have to skip the set's deleted entries. */
+  readonly #order = this.#items.values();
+
+  get size(): number {
+    return this.#items.size;
+  }
+
+  add(item: T): void {
+    this.#items.add(item);
+  }
+
+  shift(): T | undefined {
+    // An iterator that has reached the end would never return items that are added later.
+    if (this.#items.size === 0) return undefined;
+    const item = this.#order.next().value as T;
+    this.#items.delete(item);
+    return item;
+  }
+
+  clear(): void {
+    this.#items.clear();
   }
 }

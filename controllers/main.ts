@@ -2,6 +2,7 @@
  * The `gantry-controllers` process. It runs all controllers while it is the elected leader. Its leader
  * election Lease is also named `gantry-controllers`.
  */
+
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -15,7 +16,9 @@ import { SharedInformers } from '../client/shared-informers.ts';
 import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { openStream } from '../client/transport/open-stream.ts';
 import { addressRanges } from '../lib/address-guard.ts';
+import { systemClock } from '../lib/clock.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
+import { FairTurns } from '../lib/fair-turns.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import type { CaFiles, SignerConfig } from './certificate-signer/signing.ts';
@@ -82,6 +85,7 @@ async function main(): Promise<void> {
         logger,
         signal,
         isChosen,
+        turns: new FairTurns(systemClock),
         certificateAuthority: caFile === undefined ? config.ca : () => readFile(caFile, 'utf8'),
         signing,
         clusterRanges,

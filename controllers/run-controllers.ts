@@ -9,6 +9,7 @@ import type { ControllerDefinition } from '../client/controller.ts';
 import { ControllerRuntime } from '../client/runtime.ts';
 import type { SharedInformers } from '../client/shared-informers.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
+import type { FairTurns } from '../lib/fair-turns.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { addControllers } from './add-controllers.ts';
@@ -224,6 +225,8 @@ export interface RunOptions {
   signal: AbortSignal;
   clock?: Clock;
   random?: Random;
+  /** Shares the process's time and each controller's workers between namespaces. */
+  turns?: FairTurns;
   evictionRates?: EvictionRates;
   /**
    * The CA certificate (PEM) that signed the API server's certificate. It is published in every namespace.
@@ -264,7 +267,12 @@ export async function runControllers(options: RunOptions): Promise<void> {
   if (signal.aborted) return;
   const { isChosen = () => true, machineProviders: directory } = options;
   const common = { client, logger, clock, random };
-  const runtime = new ControllerRuntime({ ...common, component, ...(shared ? { shared } : {}) });
+  const runtime = new ControllerRuntime({
+    ...common,
+    component,
+    turns: options.turns,
+    ...(shared ? { shared } : {}),
+  });
   const kinds = new CollectedKinds();
   const customKinds = new CustomKindCollector(kinds, common);
   const collectors = [...garbageCollectors(builtinResources, kinds), customKinds.controller()];

@@ -50,7 +50,8 @@ const unitMs: Readonly<Record<string, number>> = {
   h: hour * 1000,
   d: day * 1000,
 };
-const term = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
+/** A term never starts after a digit. Otherwise, a long number without a unit would take quadratic time. */
+const term = /(?<!\d)(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
 
 /**
  * Returns the total milliseconds of a duration such as `1h30m`. Ignores any text that is not a number with a

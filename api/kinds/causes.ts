@@ -26,7 +26,7 @@ export const unsupported = (field: string, value: string, words: readonly string
 
 /** Checks that a CA bundle (PEM certificates) is base64-encoded. */
 export function caBundleCauses(caBundle: string | undefined, path: string): Cause[] {
-  const isBase64 = /^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(caBundle ?? '');
+  const isBase64 = /^[A-Za-z0-9+/\s]*(?:={1,2}\s*)?$/.test(caBundle ?? '');
   return causeIf(path, !isBase64 && 'Invalid value: must be base64');
 }
 

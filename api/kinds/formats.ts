@@ -26,7 +26,7 @@ export const formats = {
   quantity: isQuantity,
   'date-time': isTime,
   date: isDate,
-  duration: /^[+-]?(?:0|(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|ms|s|m|h))+)$/,
+  duration: /^[+-]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|ms|s|m|h))+)$/,
   int32: between(-2147483648, 2147483647),
   ipv4: isIPv4,
   ipv6: isIPv6,

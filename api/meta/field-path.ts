@@ -35,6 +35,8 @@ export function valueAt(object: unknown, path: string): unknown {
  * typos, and they are more expensive to compare.
  */
 const maxWordLength = 64;
+/** The candidates can be all objects of a namespace. */
+const maxCompared = 1000;
 
 /** Formats a result of `didYouMean` for the end of a message. Returns an empty string if there is none. */
 export function suggestionText(guess: string | undefined): string {
@@ -48,9 +50,12 @@ export function suggestionText(guess: string | undefined): string {
 export function didYouMean(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length > maxWordLength) return undefined;
   let best: string | undefined;
+  let compared = 0;
   let bestDistance = Math.max(1, Math.floor(word.length / 3)) + 1;
   for (const candidate of candidates) {
     if (candidate.toLowerCase() === word.toLowerCase()) return candidate;
+    if (Math.abs(candidate.length - word.length) >= bestDistance) continue;
+    if (++compared > maxCompared) break;
     const distance = editDistance(word, candidate);
     if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
   }

@@ -25,7 +25,7 @@ export function parseFieldSelector(text: string, supported: ReadonlySet<string>)
 
 /** Splits a field selector at unescaped commas, dropping empty terms. */
 export function fieldTerms(text: string): string[] {
-  const terms = text.split(/(?<=(?:^|[^\\])(?:\\\\)*),/);
+  const terms = text.split(/(?=,)(?<=(?:^|[^\\])(?:\\\\)*),/);
   return terms.map((term) => term.trim()).filter((term) => term !== '');
 }
 

@@ -27,9 +27,9 @@ function matchesRequirement({ key, operator, values = [] }: Requirement, labels:
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
   switch (operator) {
     case 'In':
-      return value !== undefined && values.includes(value);
+      return value !== undefined && hasValue(values, value);
     case 'NotIn':
-      return value === undefined || !values.includes(value);
+      return value === undefined || !hasValue(values, value);
     case 'Exists':
       return value !== undefined;
     case 'DoesNotExist':
@@ -39,6 +39,16 @@ function matchesRequirement({ key, operator, values = [] }: Requirement, labels:
     case 'Lt':
       return compareIntegers(value, values[0], (left, right) => left < right);
   }
+}
+
+const valueSets = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+/** Takes constant time, because a requirement can list thousands of values and is checked for every object. */
+export function hasValue(values: readonly string[], value: string): boolean {
+  if (values.length <= 16) return values.includes(value);
+  const set = valueSets.get(values) ?? new Set(values);
+  valueSets.set(values, set);
+  return set.has(value);
 }
 
 const integer = /^-?\d{1,18}$/;

@@ -53,7 +53,9 @@ function isText(value: unknown): value is string {
  * bytes.
  */
 function normalAuth(auth: string): string {
-  const login = Buffer.from(auth, 'base64').toString('utf8').replace(/\0+$/, '');
+  const login = Buffer.from(auth, 'base64')
+    .toString('utf8')
+    .replace(/(?<!\0)\0+$/, '');
   if (!login.includes(':')) throw new Error('has an invalid "auth" value: expected base64 of user:password');
   return Buffer.from(login).toString('base64');
 }
@@ -66,7 +68,7 @@ function scopeOf(server: string): string {
   const [host = '', ...path] = server.replace(/^https?:\/\//, '').split('/');
   if (/^v[12]$/.test(path[0] ?? '')) path.shift();
   const isHub = [`index.${defaultRegistry}`, `registry-1.${defaultRegistry}`].includes(host);
-  return [isHub ? defaultRegistry : host, ...path].join('/').replace(/\/+$/, '');
+  return [isHub ? defaultRegistry : host, ...path].join('/').replace(/(?<!\/)\/+$/, '');
 }
 
 /** Returns the credentials that apply to this image, most specific first. */

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../lib/clock.ts';
+import type { FairTurns } from '../../lib/fair-turns.ts';
 import type { AddressRange } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -33,6 +34,7 @@ import type { WatchCache } from './watch/watch-cache.ts';
 import type { WatchHubs } from './watch/watch-hubs.ts';
 import type { AllocationRecords } from './writes/allocation-records.ts';
 import type { DisruptionGuard } from './writes/disruption-guard.ts';
+import type { NamespaceTotals } from './writes/namespace-totals.ts';
 import type { ObjectStore } from './writes/object-store.ts';
 import type { QuotaGuard } from './writes/quota-guard.ts';
 import type { QuotaUsage } from './writes/quota-usage.ts';
@@ -53,12 +55,15 @@ export interface Backend {
   quotas: QuotaGuard;
   quotaUsage: QuotaUsage;
   storage: StorageLimits;
+  totals: NamespaceTotals;
   objects: ObjectStore;
   /** A background loop that prunes old object versions from the history. */
   history: { start(): void; stop(): Promise<void> };
   /** A background loop that writes the cluster journal, which is a long-term record of changes and events. */
   journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;
+  /** Shares the server's time between tenants. If unset, each request is handled as soon as it arrives. */
+  turns: FairTurns | undefined;
   kinds: KindTable;
   clock: Clock;
   random: Random;

@@ -16,6 +16,7 @@ import { requireAuthorized, type Verb } from './access/authorize.ts';
 import { actingUser } from './access/impersonate.ts';
 import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
+import { turnFor } from './access/request-turns.ts';
 import { evaluateReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
 import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
 import { proxyToAggregatedServer, remoteServiceOf } from './aggregation/proxy.ts';
@@ -143,6 +144,8 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (isLongRunning(verb, path)) return limits.run({ request, path, user, type: 'long-running' }, handle);
   const receiveAndHandle = async (): Promise<ApiResponse> => {
     await request.receiveBody?.();
+    const turn = turnFor(backend.turns, { user, namespace: path.namespace, bytes: request.body.length });
+    if (turn) await turn;
     if (request.headers['content-type']?.startsWith(yamlMediaType) && request.body.length > 0)
       request.body = Buffer.from(JSON.stringify(await decodeYaml(request.body)));
     return handle();

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
+import { FairTurns } from '../../lib/fair-turns.ts';
 import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { familyOf, parseRanges, rangeFamily } from '../../lib/ip-address.ts';
 import type { Loop } from '../../lib/loop.ts';
@@ -82,6 +83,7 @@ async function main(): Promise<void> {
     ...auditLog(limits),
     auditPolicy,
     capacities: limits.capacities,
+    turns: new FairTurns(systemClock),
     storage: limits.storage,
   });
   await server.start();

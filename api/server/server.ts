@@ -7,6 +7,7 @@
  */
 
 import { backgroundClock, type Clock, systemClock } from '../../lib/clock.ts';
+import type { FairTurns } from '../../lib/fair-turns.ts';
 import { parseRanges } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
@@ -73,6 +74,7 @@ import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
 import { DisruptionGuard } from './writes/disruption-guard.ts';
+import { NamespaceTotals } from './writes/namespace-totals.ts';
 import { ObjectStore } from './writes/object-store.ts';
 import { QuotaGuard } from './writes/quota-guard.ts';
 import { QuotaUsage } from './writes/quota-usage.ts';
@@ -96,6 +98,8 @@ export interface ApiServerOptions {
   auditPolicy?: () => AuditPolicy;
   /** The limits on the number of requests that clients may have in flight. */
   capacities?: Capacities;
+  /** Shares the server's time between tenants. If unset, each request is handled as soon as it arrives. */
+  turns?: FairTurns;
   /** The per-namespace limits on stored bytes and write rate. */
   storage?: StorageSettings;
   /** The keys that sign service account tokens. */
@@ -310,6 +314,7 @@ function createBackend(options: ApiServerOptions): Backend {
     writes,
     cache,
     hubs,
+    turns: options.turns,
     metrics,
     certificates,
     tokens: new ServiceAccountTokens({ cache, clock, keys: options.tokenKeys }),
@@ -321,8 +326,10 @@ function createBackend(options: ApiServerOptions): Backend {
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
     storage,
+    totals: new NamespaceTotals(cache, clock),
     history,
     objects: new ObjectStore({
+      turns: options.turns,
       store: writes,
       cache,
       converter,

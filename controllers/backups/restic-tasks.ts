@@ -196,7 +196,7 @@ function targetAccess(scope: SecretScope, node: string): Access {
     hostNetwork: s3?.instanceRole ?? false,
     env: {
       NODE: node,
-      TARGET: s3 ? `s3:${s3.url.replace(/\/+$/, '')}` : paths.target,
+      TARGET: s3 ? `s3:${s3.url.replace(/(?<!\/)\/+$/, '')}` : paths.target,
       TARGET_ID: status.repositoryId ?? '',
       ...(s3?.instanceRole ? { INSTANCE_ROLE: 'true' } : {}),
       ...(s3?.region ? { AWS_DEFAULT_REGION: s3.region } : {}),

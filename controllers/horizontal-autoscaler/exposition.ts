@@ -18,7 +18,7 @@ const typeLine = /^#\s*TYPE\s+(\S+)\s+(\S+)/;
  * Matches a sample line: name, optional labels and value. Quoted label values may contain any character,
  * including `}`.
  */
-const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)\s*(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?\s+(\S+)/;
+const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\s*(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\}))?\s+(\S+)/;
 const partOfDistribution = /_(?:count|sum|bucket)$/;
 
 export function parseExposition(text: string): Map<string, ScrapedMetric> {

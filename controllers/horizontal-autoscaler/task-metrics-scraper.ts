@@ -140,7 +140,7 @@ async function scrapeAll({ metrics, tasks }: Round, context: Context): Promise<S
  * instead of metrics.
  */
 function firstLine(text: string): string {
-  const lines = text.replace(/<[^>]*>/g, '').split('\n');
+  const lines = text.replace(/<[^<>]*>/g, '').split('\n');
   return (lines.find((line) => line.trim() !== '') ?? '').trim().slice(0, 200);
 }
 

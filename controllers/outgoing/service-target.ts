@@ -33,7 +33,7 @@ export function serviceTarget(
   { namespace, cache, preferredTasks = [] }: Caches & { namespace: string; preferredTasks?: readonly Task[] },
 ): Target | undefined {
   const [, name = '', other = namespace] =
-    /^([a-z0-9-]*[a-z][a-z0-9-]*)(?:\.([a-z0-9-]+)\.svc(?:\.cluster\.local)?)?\.?$/.exec(host) ?? [];
+    /^([0-9-]*[a-z][a-z0-9-]*)(?:\.([a-z0-9-]+)\.svc(?:\.cluster\.local)?)?\.?$/.exec(host) ?? [];
   if (name === '' || /^localhost\.?$/.test(host)) return undefined;
   const service = cache(Service).get({ namespace: other, name });
   const wanted = service?.spec.ports?.find((each) => each.port === port);

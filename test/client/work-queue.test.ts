@@ -16,6 +16,35 @@ describe('a work queue', () => {
     expect([await queue.take(), await queue.take(), await queue.take()]).toEqual(['b', 'a', 'c']);
   });
 
+  test('lets namespaces take turns', () => {
+    const queue = queueOn();
+    for (const key of ['a/1', 'a/2', 'a/3', 'node', 'b/1', 'b/2']) queue.add(key);
+    expect(queue.takeMore(10)).toEqual(['a/1', 'node', 'b/1', 'a/2', 'b/2', 'a/3']);
+  });
+
+  test('keeps workers free for other namespaces, and still delivers all keys after a shutdown', async () => {
+    const queue = new WorkQueue({ maxPerNamespace: 2 });
+    for (const key of ['a/1', 'a/2', 'a/3']) queue.add(key);
+    expect(queue.takeMore(10)).toEqual(['a/1', 'a/2']);
+    const waiting = [queue.take(), queue.take(), queue.take()];
+    queue.add('b/1');
+    void queue.shutdown();
+    queue.done('a/1');
+    expect(await Promise.all(waiting)).toEqual(['b/1', 'a/3', undefined]);
+  });
+
+  test("returns a key only in its namespace's turn", async () => {
+    const turns = new Map<string, () => void>();
+    const queue = new WorkQueue({
+      awaitTurn: (namespace) => new Promise((start) => turns.set(namespace, start)),
+    });
+    for (const key of ['a/1', 'b/1']) queue.add(key);
+    const taken = [queue.take(), queue.take()];
+    await new Promise(setImmediate);
+    turns.get('b')?.();
+    expect(await Promise.race(taken)).toBe('b/1');
+  });
+
   test('yields to the event loop while it processes thousands of keys', async () => {
     const queue = queueOn();
     for (let at = 0; at < 10_000; at++) queue.add(String(at));

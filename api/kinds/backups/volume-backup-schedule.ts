@@ -97,9 +97,9 @@ export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
   strategy: { nameError: (name) => dnsLabelError(name), validate: scheduleCauses },
 });
 
-function scheduleCauses({ spec }: VolumeBackupSchedule): Cause[] {
+function scheduleCauses({ spec }: VolumeBackupSchedule, old?: VolumeBackupSchedule): Cause[] {
   return [
-    ...causeIf('spec.schedule', scheduleProblem(spec.schedule)),
+    ...causeIf('spec.schedule', scheduleProblem(spec.schedule, old?.spec.schedule)),
     ...causeIf('spec.timeZone', spec.timeZone !== undefined && timeZoneProblem(spec.timeZone)),
     ...validateSelector(spec.claimSelector, 'spec.claimSelector'),
     ...causeIf('spec.retention.last', spec.retention.last === 0 && 'must be at least 1'),

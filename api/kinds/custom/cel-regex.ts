@@ -1,8 +1,6 @@
 /** CEL's regular expression functions. They use RE2, so one search takes time linear in the text's length. */
-import { RE2JS } from '@bufbuild/re2';
 import type { Environment } from '@marcbachmann/cel-js';
-// @bufbuild/re2 only tests whether a text matches. This port of RE2 also returns the matched text.
-import { RE2JS as Finder } from 're2js';
+import { compilePattern } from './regular-expression.ts';
 
 /**
  * The name of the linear-time function that replaces CEL's `matches`. The CEL library's own `matches` uses
@@ -14,7 +12,7 @@ export const linearMatch = 'matchesInLinearTime';
 const maxSearchedCharacters = 10_000_000;
 
 export function regularExpressions(environment: Environment): void {
-  const matches = (text: string, pattern: string): boolean => new RE2JS(pattern).test(text);
+  const matches = (text: string, pattern: string): boolean => compilePattern(pattern).test(text);
   environment
     .registerFunction(`string.${linearMatch}(string): bool`, matches)
     .registerFunction('matches(string, string): bool', matches)
@@ -28,7 +26,7 @@ export function regularExpressions(environment: Environment): void {
 
 /** Returns at most `limit` matches, or all of them if `limit` is negative. */
 function findAll(text: string, pattern: string, limit = -1n): string[] {
-  const matcher = Finder.compile(pattern).matcher(text);
+  const matcher = compilePattern(pattern).matcher(text);
   const found: string[] = [];
   let lastEnd = -1;
   while (found.length !== Number(limit) && matcher.find()) {

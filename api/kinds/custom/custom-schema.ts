@@ -4,10 +4,11 @@
  * A schema must also be structural: `allOf`, `anyOf`, `oneOf` and `not` may only add constraints to fields
  * that are declared outside them. They must not contain anything that affects pruning or defaulting.
  */
-import { RE2JS } from '@bufbuild/re2';
+
 import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../meta/field-path.ts';
+import { compilePattern } from './regular-expression.ts';
 
 export interface CustomSchema {
   type?: string;
@@ -247,7 +248,7 @@ function fits(value: unknown, { type, nullable }: CustomSchema): boolean {
 
 function patternError(pattern: string): string | undefined {
   try {
-    new RE2JS(pattern);
+    compilePattern(pattern);
     return undefined;
   } catch (error) {
     return error instanceof Error ? error.message : 'must be a valid regular expression';

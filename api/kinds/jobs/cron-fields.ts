@@ -60,16 +60,18 @@ interface Timed {
   timeZone?: string;
 }
 
-export function timingCauses({ schedule, timeZone }: Timed): Cause[] {
+export function timingCauses({ schedule, timeZone }: Timed, old?: Timed): Cause[] {
   return [
-    ...problem('spec.schedule', schedule, scheduleProblem),
+    ...problem('spec.schedule', schedule, (text) => scheduleProblem(text, old?.schedule)),
     ...(timeZone === undefined ? [] : problem('spec.timeZone', timeZone, timeZoneProblem)),
   ];
 }
 
 function problem(field: string, value: string, check: (value: string) => string | undefined): Cause[] {
   const message = check(value);
-  return message === undefined ? [] : [{ field, message: `${JSON.stringify(value)} ${message}` }];
+  return message === undefined
+    ? []
+    : [{ field, message: `${JSON.stringify(value.slice(0, 200))} ${message}` }];
 }
 
 interface Scheduled extends KubeObject {

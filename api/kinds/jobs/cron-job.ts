@@ -102,8 +102,8 @@ export const cronJobKind = defineKind<CronJob>({
   strategy: {
     nameError: cronNameError,
     applyDefaults: ({ spec }) => defaultJob(spec.jobTemplate),
-    validate: ({ spec }) => [
-      ...timingCauses(spec),
+    validate: ({ spec }, old) => [
+      ...timingCauses(spec, old?.spec),
       ...notifyCauses(spec.notify, 'spec.notify'),
       ...jobCauses(spec),
     ],

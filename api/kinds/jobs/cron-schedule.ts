@@ -81,7 +81,13 @@ export function dateAt({ timeZone = 'UTC' }: Pick<Schedule, 'timeZone'>, ms: num
   return `${parts.get('year')}-${parts.get('month')}-${parts.get('day')}`;
 }
 
-export function scheduleProblem(schedule: string): string | undefined {
+/** A schedule that lists every minute, hour and day has about 400 characters. */
+const maxScheduleLength = 1000;
+
+/** `stored` is the object's schedule before an update, which may stay however long it is. */
+export function scheduleProblem(schedule: string, stored?: string): string | undefined {
+  if (schedule.length > maxScheduleLength && schedule !== stored)
+    return `must have at most ${maxScheduleLength} characters`;
   if (intervalOf({ schedule }) !== undefined) return undefined;
   if (/^(?:CRON_)?TZ=/.test(schedule)) return 'must not contain TZ or CRON_TZ; set spec.timeZone instead';
   if (schedule.startsWith('@every'))

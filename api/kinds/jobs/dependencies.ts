@@ -12,6 +12,11 @@ import {
   waitingForDependency,
 } from './job-state.ts';
 
+/** The waiting jobs whose own dependencies are searched for a cycle or a failure. Every waiting job searches. */
+const maxFollowed = 200;
+/** A suggestion compares a name with those of all jobs. */
+const maxSuggestions = 5;
+
 type Dependency = NonNullable<Job['spec']['after']>[number];
 type Awaited = NonNullable<Dependency['condition']>;
 
@@ -49,6 +54,7 @@ export function unmetDependencies(
   jobNames: () => readonly string[] = () => [],
 ): UnmetDependency[] {
   const visited = new Set<string>();
+  let missing = 0;
   const visit = (waiting: Job, path: readonly string[]): UnmetDependency[] =>
     (waiting.spec.after ?? []).flatMap(({ job: name, condition }): UnmetDependency[] => {
       if (path.includes(name))
@@ -61,7 +67,7 @@ export function unmetDependencies(
         ];
       const other = jobNamed(name);
       if (!other) {
-        const candidates = jobNames().filter((one) => !path.includes(one));
+        const candidates = ++missing > maxSuggestions ? [] : jobNames().filter((one) => !path.includes(one));
         return [
           {
             job: name,
@@ -70,7 +76,7 @@ export function unmetDependencies(
           },
         ];
       }
-      if (isKnownToWait(other) && !visited.has(name)) {
+      if (isKnownToWait(other) && !visited.has(name) && visited.size < maxFollowed) {
         visited.add(name);
         const indirect = visit(other, [...path, name]).find(needsAction);
         if (indirect) return [indirect];

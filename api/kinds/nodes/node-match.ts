@@ -2,7 +2,7 @@
  * Matches tasks to nodes by labels, name and taints. Used by the scheduler and by code that predicts its
  * decisions. Pure functions.
  */
-import { type Labels, matchesLabels, type Requirement } from '../../meta/label-selector.ts';
+import { hasValue, type Labels, matchesLabels, type Requirement } from '../../meta/label-selector.ts';
 import type { Taint } from './node.ts';
 
 /** A node selector term, as in a task's `affinity`. */
@@ -31,7 +31,7 @@ export function matchesNodeTerms(
   return terms.some(
     ({ matchExpressions = [], matchFields = [] }) =>
       matchExpressions.length + matchFields.length > 0 &&
-      matchFields.every(({ operator, values }) => values.includes(name) === (operator === 'In')) &&
+      matchFields.every(({ operator, values }) => hasValue(values, name) === (operator === 'In')) &&
       matchesLabels(matchExpressions, labels),
   );
 }

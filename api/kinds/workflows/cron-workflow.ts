@@ -140,9 +140,9 @@ const ttlCause = forbidden(
   'may not be set, because a run could be deleted before its result is recorded; use spec.successfulJobsHistoryLimit and spec.failedJobsHistoryLimit instead',
 );
 
-function cronWorkflowCauses(cron: CronWorkflow): Cause[] {
+function cronWorkflowCauses(cron: CronWorkflow, old?: CronWorkflow): Cause[] {
   const { spec } = cron;
-  const timing = timingCauses(spec);
+  const timing = timingCauses(spec, old?.spec);
   if (timing.length > 0) return timing;
   const repeated = Object.keys(spec.scheduleArguments ?? {}).filter((name) =>
     Object.hasOwn(spec.workflowSpec.arguments ?? {}, name),

@@ -91,7 +91,7 @@ export const batchCronJobKind = defineKind<BatchCronJob>({
       defaultPodTemplate(spec.jobTemplate.spec.template);
     },
     validate: ({ spec }, old) => [
-      ...timingCauses(spec),
+      ...timingCauses(spec, old?.spec),
       ...templateCauses(spec.jobTemplate.spec, old?.spec.jobTemplate.spec),
     ],
   },

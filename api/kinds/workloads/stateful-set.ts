@@ -4,13 +4,14 @@
  * provides the stable names and volumes. The controller also maintains one ControllerRevision for each
  * revision.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { forbidden, unsupported } from '../causes.ts';
+import { forbidden, requiredValue, unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { claimRetentionFields, claimTemplateCauses, type Identity } from '../jobs/stable-identity.ts';
 import { defaultRunPolicy, names, runPolicyAnnotation } from '../names.ts';
@@ -174,17 +175,24 @@ export const statefulSetKind = defineKind<StatefulSet>({
       if (updateStrategy.type === 'RollingUpdate')
         updateStrategy.rollingUpdate = { partition: 0, ...updateStrategy.rollingUpdate };
     },
-    validate: (set, old) => [
-      ...selectorCauses(set),
-      ...restartPolicyCauses(set),
-      ...templateCauses(set, old?.spec.template),
-      ...ownCauses(set),
-      ...runPolicyCauses(set, old),
-      ...claimTemplateCauses(set.spec.volumeClaimTemplates, 'spec'),
-      ...(old ? changeCauses(set, old) : []),
-    ],
+    validate: (set, old) =>
+      unnamedClaimCauses(set) ?? [
+        ...selectorCauses(set),
+        ...restartPolicyCauses(set),
+        ...templateCauses(set, old?.spec.template),
+        ...ownCauses(set),
+        ...runPolicyCauses(set, old),
+        ...claimTemplateCauses(set.spec.volumeClaimTemplates, 'spec'),
+        ...(old ? changeCauses(set, old) : []),
+      ],
   },
 });
+
+/** The other checks treat each claim template as a volume, and need its name. */
+function unnamedClaimCauses({ spec }: StatefulSet): Cause[] | undefined {
+  const index = spec.volumeClaimTemplates?.findIndex(({ metadata }) => metadata.name === undefined) ?? -1;
+  return index < 0 ? undefined : [requiredValue(`spec.volumeClaimTemplates[${index}].metadata.name`)];
+}
 
 function ownCauses({ spec: { updateStrategy, serviceName, template } }: StatefulSet): Cause[] {
   const causes: Cause[] = [];

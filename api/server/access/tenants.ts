@@ -34,3 +34,7 @@ export function tenantOf(user: User): string {
   const namespace = parseServiceAccountName(user.name)?.namespace;
   return namespace === undefined ? `user "${user.name}"` : `service accounts of namespace "${namespace}"`;
 }
+
+export function isTenant(user: User, grants: Pick<Grants, 'of'>): boolean {
+  return !isSystemComponent(user) && !isClusterAdmin(user, grants);
+}

@@ -20,6 +20,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
+import { isTenant } from '../access/tenants.ts';
 import { type Call, forbiddenToNode } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
@@ -40,6 +41,7 @@ import { warnOfIngressAnnotations } from './ingress-annotations.ts';
 import { warnOfLikelyMistakes } from './likely-mistakes.ts';
 import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
 import { admitNodeCommands, kindsWithNodeCommands } from './node-commands.ts';
+import { admitComplexity } from './object-complexity.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
 import { admitPod } from './pod-defaults.ts';
@@ -80,6 +82,10 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (refusal) throw forbiddenToNode(call, refusal);
   admitCredentialRecord(call, object);
   if (path.subresource === undefined) {
+    if (isTenant(user, call.backend.grants)) {
+      admitComplexity(served.kind, object, old);
+      call.backend.totals.admit(served.kind, { object, old, dryRun: call.audit.dryRun });
+    }
     admitOwners(call, object, old);
     admitWorkflow(call, object, old);
     admitWorkflowSchedule(call, object, old);

@@ -118,9 +118,10 @@ function templatesOf({ served }: Call, object: AnyObject): ClaimTemplates {
 
 /** Returns the namespace's claims whose name is `start` followed by a number. */
 function numberedClaims({ backend }: Call, namespace: string, start: string): PersistentVolumeClaim[] {
+  const prefix = `${namespace}/${start}`;
   return [...backend.cache.kind(names.PersistentVolumeClaim).list({ namespace })]
-    .map((each) => each.parse<PersistentVolumeClaim>())
-    .filter(({ metadata: { name } }) => name.startsWith(start) && /^\d+$/.test(name.slice(start.length)));
+    .filter(({ key }) => key.startsWith(prefix) && /^\d+$/.test(key.slice(prefix.length)))
+    .map((each) => each.parse<PersistentVolumeClaim>());
 }
 
 function whyNotLowered(call: Call, claim: PersistentVolumeClaim, wanted: number): string | undefined {

@@ -11,7 +11,7 @@ import { sameJson } from '../../../lib/json.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { type JsonSchema, memberSchema } from '../schema/json-schema.ts';
 import { type Conflict, conflictError } from './conflicts.ts';
-import { changedFields, fieldsOfNew, fieldsWithin } from './extract.ts';
+import { changedFields, fieldsOfNew, restrictorTo } from './extract.ts';
 import {
   difference,
   type FieldSet,
@@ -20,7 +20,7 @@ import {
   isEmptySet,
   noFields,
   sameFields,
-  union,
+  unionOfAll,
 } from './field-set.ts';
 import { fieldsOfLastApplied, kubectlManager } from './last-applied.ts';
 import { decodeOwnerships, isSameManager, type Manager, type Ownership } from './managed-fields.ts';
@@ -63,7 +63,7 @@ export function decideApply(schema: JsonSchema, live: AnyObject, application: Ap
   const owners = ownersOf(schema, live, application);
   const before = owners.find((owner) => isSameManager(owner, manager));
   const others = owners.filter((owner) => owner !== before);
-  const owned = others.reduce((all, other) => union(all, other.fields), fields);
+  const owned = unionOfAll([fields, ...others.map((other) => other.fields)]);
   const object = before
     ? (withoutFields(schema, merged, { before: before.fields, owned }) as AnyObject)
     : merged;
@@ -124,7 +124,8 @@ export function finalizeOwners(
   time: string,
 ): Ownership[] {
   const view = wholeView(next);
-  const settled = owners.map((owner) => ({ ...owner, fields: fieldsWithin(schema, owner.fields, view) }));
+  const restrict = restrictorTo(schema, view);
+  const settled = owners.map((owner) => ({ ...owner, fields: restrict(owner.fields) }));
   const mine = settled.at(-1)!;
   const before = decodeOwnerships(old.metadata.managedFields).find((owner) => isSameManager(owner, mine));
   const same = before && sameFields(before.fields, mine.fields) && sameJson(wholeView(old), view);

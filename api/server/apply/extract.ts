@@ -126,17 +126,30 @@ function collect(
  * result then has one entry for that whole object or list, instead of one for each field inside it.
  */
 export function fieldsWithin(schema: JsonSchema, set: FieldSet, value: unknown): FieldSet {
-  const children = childrenOf(schema, value);
+  return restrictorTo(schema, value)(set);
+}
+
+/** Like `fieldsWithin`, for the sets of all managers of one object. It reads each part of `value` only once. */
+export function restrictorTo(schema: JsonSchema, value: unknown): (set: FieldSet) => FieldSet {
+  const known = new Map<unknown, Children>();
+  const childrenIn = (parent: Pick<Child, 'schema' | 'value'>): Children => {
+    if (!known.has(parent)) known.set(parent, childrenOf(parent.schema, parent.value));
+    return known.get(parent);
+  };
+  const root = { schema, value };
+  return (set) => setWithin(set, childrenIn(root), childrenIn);
+}
+
+function setWithin(set: FieldSet, children: Children, childrenIn: (parent: Child) => Children): FieldSet {
   const result: Record<string, FieldSet> = {};
   for (const element of elementsIn(set)) {
     const child = children?.get(element);
-    const node = child && nodeWithin(child, set[element]!);
+    if (!child) continue;
+    const [owned, inside] = [set[element]!, childrenIn(child)];
+    const node = inside
+      ? fieldNode(hasSelf(owned), setWithin(owned, inside, childrenIn))
+      : fieldNode(true, noFields);
     if (node) result[element] = node;
   }
   return result;
-}
-
-function nodeWithin({ schema, value }: Child, node: FieldSet): FieldSet | undefined {
-  if (!childrenOf(schema, value)) return fieldNode(true, noFields);
-  return fieldNode(hasSelf(node), fieldsWithin(schema, node, value));
 }

@@ -79,6 +79,13 @@ export function union(left: FieldSet, right: FieldSet): FieldSet {
   return combine(left, right, unionOf);
 }
 
+/** Merges in pairs. Adding one set after another would copy the growing result for each. */
+export function unionOfAll(sets: readonly FieldSet[]): FieldSet {
+  if (sets.length <= 1) return sets[0] ?? noFields;
+  const half = sets.length >> 1;
+  return union(unionOfAll(sets.slice(0, half)), unionOfAll(sets.slice(half)));
+}
+
 /** Returns the fields that are in `left` but not in `right`. */
 export function difference(left: FieldSet, right: FieldSet): FieldSet {
   return combine(left, right, differenceOf);
@@ -109,7 +116,20 @@ function combineNodes(
 ): FieldSet | undefined {
   if (!right) return combination.leftOnly ? left : undefined;
   if (!left) return combination.rightOnly ? right : undefined;
-  return fieldNode(combination.keep(hasSelf(left), hasSelf(right)), combine(left, right, combination));
+  return fieldNode(
+    combination.keep(hasSelf(left), hasSelfMemoized(right)),
+    combine(left, right, combination),
+  );
+}
+
+const withoutSelf = new WeakSet<FieldSet>();
+
+/** One set is combined with that of each manager, and V8 lists all keys of a large object to find its first. */
+function hasSelfMemoized(node: FieldSet): boolean {
+  if (withoutSelf.has(node)) return false;
+  if (hasSelf(node)) return true;
+  withoutSelf.add(node);
+  return false;
 }
 
 export function sameFields(left: FieldSet, right: FieldSet): boolean {
@@ -123,7 +143,8 @@ export function pathsOf(set: FieldSet, prefix = ''): string[] {
   return elementsIn(set)
     .sort()
     .flatMap((element) => {
-      const path = prefix + pathElement(element);
+      // A long key would otherwise be repeated in the path of every field below it.
+      const path = (prefix + pathElement(element)).slice(0, 1000);
       const node = set[element]!;
       return [...(hasSelf(node) ? [path] : []), ...pathsOf(node, path)];
     });

@@ -6,7 +6,7 @@
 import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { ManagedFieldsEntry } from '../../meta/object-meta.ts';
-import { type FieldSet, inOrder, isEmptySet, isFieldSet, noFields, union } from './field-set.ts';
+import { type FieldSet, inOrder, isEmptySet, isFieldSet, noFields, unionOfAll } from './field-set.ts';
 
 export interface Manager {
   manager: string;
@@ -100,7 +100,7 @@ function withoutAncient(ownerships: readonly Ownership[]): readonly Ownership[] 
   const ancient: Ownership = {
     ...kept,
     manager: ancientManager,
-    fields: inOrder([...old].reduce((all, { fields }) => union(all, fields), noFields)),
+    fields: inOrder(unionOfAll([...old].map(({ fields }) => fields))),
   };
   return [...ownerships.filter((ownership) => !old.has(ownership)), ancient];
 }

@@ -3,8 +3,9 @@
  * strict types (no coercion or removal). Compiling a large schema takes tenths of a second, so it is deferred
  * until an object fails the fast check in fast-validation.ts.
  */
-import { RE2JS } from '@bufbuild/re2';
+
 import { Ajv, type ValidateFunction } from 'ajv';
+import { compilePattern } from '../../kinds/custom/regular-expression.ts';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -77,7 +78,7 @@ function lazyValidator(schema: JsonSchema, allErrors: boolean): () => ValidateFu
  * supplies in a CRD cannot stall the server. ajv requires the `code` property, but uses it only to generate
  * standalone validator files.
  */
-const linearRegExp = Object.assign((pattern: string) => new RE2JS(pattern), { code: 'new RE2JS' });
+const linearRegExp = Object.assign((pattern: string) => compilePattern(pattern), { code: 'compilePattern' });
 
 function newAjv(allErrors: boolean): Ajv {
   return new Ajv({

@@ -7,6 +7,7 @@ import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { turnFor } from '../access/request-turns.ts';
 import { admit } from '../admission/admission.ts';
 import { admitSignedImages, needsImageCheck } from '../admission/image-policies/admit-images.ts';
 import { defaultServiceAccount } from '../admission/pod-defaults.ts';
@@ -61,6 +62,10 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const wanted = review ? await changedBy(review, call, draft) : draft;
   for (let attempt = 1; ; attempt++) {
+    // Any wait above, for the cache or a webhook, has ended the request's first turn.
+    const { backend, user, path, request } = call;
+    const turn = turnFor(backend.turns, { user, namespace: path.namespace, bytes: request.body.length });
+    if (turn) await turn;
     try {
       return objectResponse(call, await create(call, wanted, { generated, dryRun, track, review }), 201);
     } catch (error) {

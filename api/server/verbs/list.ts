@@ -39,6 +39,16 @@ interface PageRequest {
   total?: number | undefined;
 }
 
+/**
+ * A page ends early once it has this size. A client parses a page in one step, and 500 of the largest objects
+ * would not even fit in a string.
+ */
+const maxPageBytes = 8 * 1024 * 1024;
+
+function isFull({ count, bytes }: { count: number; bytes: number }, limit: number): boolean {
+  return count >= limit || (bytes >= maxPageBytes && limit !== Number.POSITIVE_INFINITY);
+}
+
 export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
   const listMeta = listMetaOf(objects, page);
@@ -115,12 +125,15 @@ function pageOf(
 ): Page {
   const objects: CachedObject[] = [];
   const all = selectsAll(selection);
-  let counted = 0;
+  let [counted, bytes] = [0, 0];
   for (const object of candidates) {
-    if (objects.length >= limit) {
+    if (isFull({ count: objects.length, bytes }, limit)) {
       counted++;
       if (!all || total !== undefined) break;
-    } else if (all || selects(selection, object)) objects.push(object);
+    } else if (all || selects(selection, object)) {
+      objects.push(object);
+      bytes += object.bytes.length;
+    }
   }
   const remaining = total === undefined ? counted : total - objects.length;
   return { objects, revision, more: counted > 0, remaining: all ? remaining : undefined };
@@ -151,25 +164,39 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
   const all = selectsAll(selection);
   const objects: CachedObject[] = [];
   let after = request.after === '' ? '' : kindKeys + request.after;
+  let bytes = 0;
+  const keysAtOnce = keysPerRead(call, request);
   for (;;) {
     // If the request has a selector, the selector may reject any number of objects. It is then unknown how
     // many keys must be read to fill the page, so read the maximum number of keys in each store request.
-    const wanted = all ? Math.min(limit - objects.length, storePageKeys) : storePageKeys;
+    const wanted = all ? Math.min(limit - objects.length, keysAtOnce) : keysAtOnce;
     const page = await call.backend.store
       .list(prefix, { revision, limit: wanted, ...(after === '' ? {} : { after }) })
       .catch((error: unknown) => asReadError(withFreshToken(error, request.after)));
     for (const kv of page.items) {
       const object = CachedObject.fromStore(kv.key.slice(kindKeys.length), kv);
-      if (selects(selection, object)) objects.push(object);
+      if (!selects(selection, object)) continue;
+      objects.push(object);
+      bytes += object.bytes.length;
     }
     after = page.items.at(-1)?.key ?? '';
-    if (!page.more || objects.length >= limit) {
+    if (!page.more || isFull({ count: objects.length, bytes }, limit)) {
       const remaining = all ? page.count - page.items.length : undefined;
       const more = page.more || objects.length > limit;
       return { objects: objects.slice(0, limit), revision, more, remaining };
     }
     if (call.request.signal.aborted) throw new ApiError('Timeout', 'the client closed the request');
   }
+}
+
+/** Returns how many of the next objects fill a page, judging by their current sizes. */
+function keysPerRead({ backend, served }: Call, { selection: { namespace }, after }: PageRequest): number {
+  let [count, bytes] = [0, 0];
+  for (const object of backend.cache.kind(served.kind).list({ namespace, after })) {
+    bytes += object.bytes.length;
+    if (isFull({ count: ++count, bytes }, storePageKeys)) return count;
+  }
+  return storePageKeys;
 }
 
 /**

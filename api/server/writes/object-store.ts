@@ -4,11 +4,13 @@
  * object in the watch cache. If that attempt fails, the write is retried with the object from the store. A
  * stale cache therefore costs an extra read, but never causes a wrong result.
  */
+import type { FairTurns } from '../../../lib/fair-turns.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey } from '../../meta/object-meta.ts';
 import type { Operation } from '../../store/store.ts';
+import { turnFor } from '../access/request-turns.ts';
 import { refuseUnreadable } from '../encryption/unreadable.ts';
 import { CachedObject, encodeWrite } from '../objects/cached-object.ts';
 import { allocationKey, storeKey } from '../objects/keys.ts';
@@ -108,6 +110,7 @@ export interface ObjectStoreDependencies {
   lock: Lock;
   journal: WriteObserver;
   storage: StorageLimits;
+  turns?: FairTurns | undefined;
   /**
    * Tracks the size of the stored history of objects. `noteVersion` is called with the size of each old
    * object version, before that version is added to the history.
@@ -125,6 +128,7 @@ export class ObjectStore {
   readonly #lock: Lock;
   readonly #journal: ObjectStoreDependencies['journal'];
   readonly #storage: StorageLimits;
+  readonly #turns: FairTurns | undefined;
   readonly #history: ObjectStoreDependencies['history'];
 
   constructor({
@@ -137,7 +141,9 @@ export class ObjectStore {
     journal,
     storage,
     history,
+    turns,
   }: ObjectStoreDependencies) {
+    this.#turns = turns;
     this.#storage = storage;
     this.#history = history;
     this.#converter = converter;
@@ -159,6 +165,7 @@ export class ObjectStore {
       allocations: new JointAllocationRecords(this.#cache),
       expiry: this.#expiry,
       lock: noLock,
+      turns: this.#turns,
       journal: this.#journal,
       storage: this.#storage,
       history: this.#history,
@@ -255,6 +262,8 @@ export class ObjectStore {
     // For a dry run, read the object from the store instead of the cache. A real write detects a stale cached
     // object through its revision check, but a dry run writes nothing.
     const cached = options.dryRun ? undefined : this.#cache.kind(kind).get(key);
+    const turn = cached && this.#turnFor(cached, options);
+    if (turn) await turn;
     const quick = cached && proposeOnCached(kind, cached, decide);
     let result: Changed | Undecided = quick
       ? await this.#write(kind, quick, options)
@@ -266,6 +275,7 @@ export class ObjectStore {
           splitKey(key).name,
           'the object was modified concurrently too many times; please try again',
         );
+      await this.#turnFor(result.object, options);
       const proposal = propose(kind, result.object, decide);
       result = isNoOp(proposal)
         ? { type: 'unchanged', object: proposal.current }
@@ -289,6 +299,7 @@ export class ObjectStore {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const current = await this.#fetchExisting(kind, key);
       const shown = await this.#converter.read(kind, current);
+      await this.#turnFor(current, options);
       const change = await this.#inStorageVersion(kind, await decide(shown));
       const proposal = propose(kind, current, () => change);
       if (isNoOp(proposal)) return { type: 'unchanged', object: shown };
@@ -301,6 +312,13 @@ export class ObjectStore {
       kind,
       splitKey(key).name,
       'the object was modified concurrently too many times; please try again',
+    );
+  }
+
+  /** A change is computed after waiting for a lock or the store, when the request's first turn has ended. */
+  #turnFor({ key, bytes }: CachedObject, { user }: ChangeOptions): Promise<void> | undefined {
+    return (
+      this.#turns && turnFor(this.#turns, { user, namespace: splitKey(key).namespace, bytes: bytes.length })
     );
   }
 

@@ -10,11 +10,15 @@ export interface SmtpServer {
   auth?: { user: string; pass: string };
 }
 
+/** Leaves room for a long token as the password. */
+const maxUrlLength = 8192;
+
 /**
  * Returns undefined if the text is not an SMTP URL. The login ends at the last `@`, because providers issue
  * passwords that contain `/`, and users paste them without percent-encoding.
  */
 export function parseSmtpUrl(text: string): SmtpServer | undefined {
+  if (text.length > maxUrlLength) return undefined;
   const [, scheme = '', login = '', rest = ''] = /^(smtps?):\/\/(?:(.*)@)?(.+)$/i.exec(text.trim()) ?? [];
   if (!URL.canParse(`${scheme}://${rest}`)) return undefined;
   const { protocol, hostname, port } = new URL(`${scheme}://${rest}`);

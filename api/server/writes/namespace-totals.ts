@@ -1,0 +1,170 @@
+/**
+ * Limits the network configuration of a namespace. Controllers, proxies and node agents compute it for all
+ * namespaces together, and it grows with the product of several lists, so a limit on each object or on stored
+ * bytes would not bound that work (docs/security/tenant-limits.md).
+ *
+ * Invariant: a write that does not raise an object's count is admitted.
+ */
+import type { Clock } from '../../../lib/clock.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
+import type { HTTPRoute, Ingress, NetworkPolicy, Service } from '../../kinds/resources.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
+import { kindId } from '../objects/keys.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
+
+interface Total {
+  kinds: readonly KindNames[];
+  /** The field that an error names. */
+  field: string;
+  what: string;
+  max: number;
+  countOf: (object: AnyObject) => number;
+}
+
+const totals: readonly Total[] = [
+  {
+    kinds: [names.Ingress],
+    field: 'spec.rules',
+    what: 'Ingress entries',
+    max: 20_000,
+    countOf: ingressEntries,
+  },
+  {
+    kinds: [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute],
+    field: 'spec.rules',
+    what: 'route entries (parents × host names × matches, plus backends)',
+    max: 20_000,
+    countOf: routeEntries,
+  },
+  { kinds: [names.Gateway], field: 'spec.listeners', what: 'listeners', max: 1000, countOf: listeners },
+  {
+    kinds: [names.NetworkPolicy],
+    field: 'spec',
+    what: 'network policy rules and peer selectors',
+    max: 5000,
+    countOf: policyRules,
+  },
+  {
+    kinds: [names.NetworkPolicy],
+    field: 'spec',
+    what: 'address ranges and ports in network policies',
+    max: 50_000,
+    countOf: policyRanges,
+  },
+  { kinds: [names.Service], field: 'spec.ports', what: 'Service ports', max: 10_000, countOf: servicePorts },
+];
+
+/** How long an admitted write counts although the cache does not show it. */
+const pendingMs = 5000;
+
+export class NamespaceTotals {
+  readonly #cache: Pick<WatchCache, 'kind'>;
+  readonly #clock: Clock;
+  /** The counts of recently admitted objects, so that concurrent writes cannot exceed a limit together. */
+  #pending: { total: Total; namespace: string; id: string; count: number; untilMs: number }[] = [];
+
+  constructor(cache: Pick<WatchCache, 'kind'>, clock: Clock) {
+    this.#cache = cache;
+    this.#clock = clock;
+  }
+
+  /** Throws ApiError Forbidden if the write would take the object's namespace over a limit. */
+  admit(kind: KindNames, write: { object: AnyObject; old: AnyObject | undefined; dryRun: boolean }): void {
+    const { object, old, dryRun } = write;
+    const { namespace = '', name } = object.metadata;
+    const raised = totals
+      .filter(({ kinds }) => kinds.some((each) => kindId(each) === kindId(kind)))
+      .map((total) => ({
+        total,
+        namespace,
+        id: `${kind.kind}/${keyOf(object)}`,
+        count: total.countOf(object),
+      }))
+      .filter(({ total, count }) => count > (old ? total.countOf(old) : 0));
+    for (const { total, id, count } of raised) {
+      const counts = this.#countsIn(total, namespace).set(id, count);
+      const all = sum([...counts.values()], (each) => each);
+      if (all <= total.max) continue;
+      const message = `${total.field}: this object has ${count} ${total.what}, which brings the namespace to ${all}; the limit is ${total.max}. Remove some, or use another namespace`;
+      throw new ApiError('Forbidden', `${kind.plural} ${JSON.stringify(name)} is forbidden: ${message}`, {
+        kind: kind.plural,
+        name,
+      });
+    }
+    const untilMs = this.#clock.monotonicMs() + pendingMs;
+    if (!dryRun) this.#pending.push(...raised.map((each) => ({ ...each, untilMs })));
+  }
+
+  #countsIn(total: Total, namespace: string): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const kind of total.kinds)
+      for (const stored of this.#cache.kind(kind).list({ namespace }))
+        counts.set(`${kind.kind}/${stored.key}`, stored.fact(total.countOf));
+    const nowMs = this.#clock.monotonicMs();
+    this.#pending = this.#pending.filter((pending) => {
+      if (pending.untilMs <= nowMs) return false;
+      if (pending.total !== total || pending.namespace !== namespace) return true;
+      if ((counts.get(pending.id) ?? 0) >= pending.count) return false;
+      counts.set(pending.id, pending.count);
+      return true;
+    });
+    return counts;
+  }
+}
+
+function sum<T>(items: readonly T[] | undefined, countOf: (item: T) => number): number {
+  return (items ?? []).reduce((all, item) => all + countOf(item), 0);
+}
+
+/** A long path counts more, and so does one with a repeat count, which may compile to 1,000 instructions. */
+function pathEntries(path = ''): number {
+  return 1 + Math.floor(path.length / 100) + (/\{\d/.test(path) ? 50 : 0);
+}
+
+function ingressEntries(object: AnyObject): number {
+  const { rules, tls } = (object as Ingress).spec ?? {};
+  const ofRules = sum(rules, ({ http }) => 1 + sum(http?.paths, ({ path }) => pathEntries(path)));
+  // A TLS entry without hosts applies to the hosts of all rules.
+  return Math.max(1, ofRules + sum(tls, ({ hosts }) => hosts?.length || (rules?.length ?? 1)));
+}
+
+function routeEntries(object: AnyObject): number {
+  const { parentRefs, hostnames, rules } = (object as HTTPRoute).spec;
+  const matches = sum(rules, (rule) => sum(rule.matches, ({ path }) => pathEntries(path?.value)) || 1);
+  const backends = sum(rules, ({ backendRefs }) => backendRefs?.length ?? 0);
+  return (parentRefs?.length || 1) * (hostnames?.length || 1) * (matches || 1) + backends;
+}
+
+function listeners({ spec }: AnyObject): number {
+  return (spec?.['listeners'] as unknown[] | undefined)?.length ?? 0;
+}
+
+function rulesOf(object: AnyObject) {
+  const { ingress = [], egress = [] } = (object as NetworkPolicy).spec ?? {};
+  return [
+    ...ingress.map(({ ports = [], from = [] }) => ({ ports, peers: from, isEgress: false })),
+    ...egress.map(({ ports = [], to = [] }) => ({ ports, peers: to, isEgress: true })),
+  ];
+}
+
+/** In an egress rule, each named port needs its own group of addresses for each selector. */
+function policyRules(object: AnyObject): number {
+  const count = sum(rulesOf(object), ({ ports, peers, isEgress }) => {
+    const named = isEgress ? ports.filter(({ port }) => typeof port === 'string').length : 0;
+    return Math.max(1, peers.filter(({ ipBlock }) => !ipBlock).length) * (1 + named);
+  });
+  return Math.max(1, count);
+}
+
+/** A node agent writes a rule's ports once for each of its selectors. */
+function policyRanges(object: AnyObject): number {
+  return sum(rulesOf(object), ({ ports, peers }) => {
+    const ranges = sum(peers, ({ ipBlock }) => (ipBlock ? 1 + (ipBlock.except?.length ?? 0) : 0));
+    return ranges + ports.length * Math.max(1, peers.filter(({ ipBlock }) => !ipBlock).length);
+  });
+}
+
+function servicePorts(object: AnyObject): number {
+  return (object as Service).spec?.ports?.length || 1;
+}

@@ -1,0 +1,76 @@
+/**
+ * Shares the event loop of a process between tenants. Code that is about to compute on a tenant's input awaits
+ * `take`. Everything that then runs before the next wait for I/O or a timer counts as that tenant's turn.
+ *
+ * Invariant: tenants get their turns in rotation, and a tenant whose turn was long waits as long again before
+ * its next one. Expensive input therefore takes at most half of the process's time, and others can complete
+ * several steps in each pause (design 0048).
+ */
+import type { Clock } from './clock.ts';
+import { nextTurn } from './in-turns.ts';
+
+/** A turn of this length is followed by a pause. After shorter turns of this total length, pending I/O runs. */
+const longTurnMs = 20;
+/** A turn also looks long if the whole process was suspended. */
+const maxPauseMs = 2000;
+
+export class FairTurns {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  /** The waiting callers of each tenant that is not paused. The first tenant is next. */
+  readonly #ready = new Map<string, (() => void)[]>();
+  readonly #paused = new Map<string, (() => void)[]>();
+  #isServing = false;
+  #sinceIoMs = 0;
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+    this.#clock = clock;
+  }
+
+  /** Resolves when it is the tenant's turn. The callers of one tenant are served in order. */
+  take(tenant: string): Promise<void> {
+    return new Promise((start) => {
+      const waiting = this.#paused.get(tenant) ?? this.#ready.get(tenant);
+      if (waiting) waiting.push(start);
+      else this.#enqueue(tenant, [start]);
+    });
+  }
+
+  #enqueue(tenant: string, waiting: (() => void)[]): void {
+    if (waiting.length === 0) return;
+    this.#ready.set(tenant, waiting);
+    if (!this.#isServing) void this.#serve();
+  }
+
+  async #serve(): Promise<void> {
+    this.#isServing = true;
+    // The work that is already under way must not count for the first tenant.
+    await microtasksDone();
+    for (const [tenant, waiting] of this.#ready) {
+      const startMs = this.#clock.monotonicMs();
+      waiting.shift()?.();
+      await microtasksDone();
+      const spentMs = this.#clock.monotonicMs() - startMs;
+      this.#ready.delete(tenant);
+      if (spentMs >= longTurnMs) this.#pause(tenant, waiting, spentMs);
+      else this.#enqueue(tenant, waiting);
+      this.#sinceIoMs += spentMs;
+      if (this.#sinceIoMs < longTurnMs) continue;
+      this.#sinceIoMs = 0;
+      await nextTurn();
+    }
+    this.#isServing = false;
+  }
+
+  #pause(tenant: string, waiting: (() => void)[], spentMs: number): void {
+    this.#paused.set(tenant, waiting);
+    this.#clock.after(Math.min(spentMs, maxPauseMs), () => {
+      this.#paused.delete(tenant);
+      this.#enqueue(tenant, waiting);
+    });
+  }
+}
+
+/** Node.js runs a `nextTick` callback that a microtask has queued only when no microtask is left. */
+function microtasksDone(): Promise<void> {
+  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+}
