@@ -96,6 +96,7 @@ const slow = [
   'test/docs/manifest-examples.test.ts',
   'test/docs/several-machines.test.ts',
   'test/kit/summary-reporter.test.ts',
+  'test/nodeagent/distributed/mpi.test.ts',
   'test/nodeagent/fetch/fetch-files.test.ts',
   'test/nodeagent/logs/archive/bucket-archive.test.ts',
   'test/nodeagent/volumes/csi/csi-mounter.test.ts',

@@ -2,7 +2,6 @@
  * The start hooks for members of a distributed job. `membersHook` must run after the network hook, because
  * the other members wait for this task's address.
  */
-import { shellQuoted } from '../../lib/shell-quote.ts';
 import { findMembers } from '../distributed/members.ts';
 import type { MpiSettings } from '../distributed/mpi/protocol.ts';
 import { isEphemeral } from '../task/task-order.ts';
@@ -44,7 +43,6 @@ export const launcherHook: StartHook = async (start) => {
     index,
     hostname,
     slots: distributed.processesPerMember,
-    program: program.map(shellQuoted).join(' '),
   };
   const command = index === 0 ? (spec.args ?? []) : [];
   spec.args = [...program, index === 0 ? 'leader' : 'worker', JSON.stringify(settings), ...command];

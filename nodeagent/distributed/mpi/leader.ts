@@ -2,22 +2,21 @@
  * The leader's side of the MPI helper. It waits until all workers have connected, runs the user's command
  * with Open MPI's settings, and passes the commands of mpirun on to the workers.
  */
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { shellQuoted } from '../../../lib/shell-quote.ts';
 import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
+import { openRemoteShell, type RemoteCall } from './remote-shell.ts';
 
 interface Worker {
   socket: Socket;
-  /** The rsh processes that wait for this worker's exit codes, oldest first. */
-  callers: Socket[];
+  /** The calls of the remote shell that wait for this worker's exit codes, oldest first. */
+  calls: RemoteCall[];
 }
 
-/** Returns the exit code of the command. */
+/** Returns the exit code of the command, or 1 if the command succeeded without using any worker. */
 export async function lead(
   settings: MpiSettings,
   [command = '', ...args]: string[],
@@ -26,11 +25,12 @@ export async function lead(
   let stop = (signal: NodeJS.Signals): unknown => process.exit(exitCodeOf({ signal }));
   for (const signal of stopSignals) process.on(signal, () => stop(signal));
   const workers = await awaitWorkers(settings);
+  const unused = new Set(workers.keys());
   // Only this user can enter the directory, so nobody else can send commands to the workers.
   const directory = mkdtempSync(join(tmpdir(), 'gantry-mpi-'));
   try {
-    await once(relay(workers).listen(join(directory, 'socket')), 'listening');
-    const env = { ...configure(settings, directory), ...environment };
+    const shell = await openRemoteShell(directory, (call) => relay(call, workers, unused));
+    const env = { ...configure(settings, directory, shell.command), ...environment };
     const child = execa(command, args, {
       stdio: 'inherit',
       env,
@@ -39,10 +39,29 @@ export async function lead(
       forceKillAfterDelay: false,
     });
     stop = (signal) => child.kill(signal);
-    return exitCodeOf(await child);
+    const exitCode = exitCodeOf(await child);
+    shell.close();
+    // Open MPI 5 can exit before its daemons, and leave their calls waiting.
+    for (const { calls } of workers.values()) for (const call of calls.splice(0)) call.finish(0);
+    return exitCode || checkUse(unused, settings);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** An MPI launcher that ignores the host file runs all ranks on the leader, and still reports success. */
+function checkUse(unused: ReadonlySet<number>, { addresses }: MpiSettings): number {
+  if (unused.size === 0) return 0;
+  if (unused.size < addresses.length - 1) {
+    const members = [...unused].sort((left, right) => left - right).join(', ');
+    process.stderr.write(`gantry-mpi: warning: the command started nothing in these members: ${members}\n`);
+    return 0;
+  }
+  process.stderr.write(
+    `gantry-mpi: the command exited with 0, but ran on only 1 of ${addresses.length} members, because it started nothing in the workers; ` +
+      'use the mpirun of Open MPI 4 or 5, and keep the OMPI_MCA_* and PRTE_MCA_* variables in its environment\n',
+  );
+  return 1;
 }
 
 function awaitWorkers({ addresses, leaderPort }: MpiSettings): Promise<Map<number, Worker>> {
@@ -50,10 +69,10 @@ function awaitWorkers({ addresses, leaderPort }: MpiSettings): Promise<Map<numbe
   if (addresses.length === 1) return Promise.resolve(workers);
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => {
-      const worker: Worker = { socket, callers: [] };
+      const worker: Worker = { socket, calls: [] };
       let index: number | undefined;
       receive(socket, ({ member = 0, exitCode = 1 }) => {
-        if (index !== undefined) return answer(worker.callers.shift(), exitCode);
+        if (index !== undefined) return worker.calls.shift()?.finish(exitCode);
         if (!Number.isInteger(member) || member < 1 || member >= addresses.length || workers.has(member))
           return void socket.destroy();
         index = member;
@@ -64,7 +83,7 @@ function awaitWorkers({ addresses, leaderPort }: MpiSettings): Promise<Map<numbe
       });
       socket.on('close', () => {
         if (index !== undefined) workers.delete(index);
-        for (const caller of worker.callers) answer(caller, unreachable);
+        for (const call of worker.calls.splice(0)) call.finish(unreachable);
       });
     });
     server.on('error', reject).listen(leaderPort, addresses[0]);
@@ -74,46 +93,51 @@ function awaitWorkers({ addresses, leaderPort }: MpiSettings): Promise<Map<numbe
 /** The exit code of ssh when it cannot reach a host. */
 const unreachable = 255;
 
-function answer(caller: Socket | undefined, exitCode: number): void {
-  if (caller) send(caller, { exitCode });
+/** Passes a command on to its worker, and removes that worker from `unused`. */
+function relay(call: RemoteCall, workers: ReadonlyMap<number, Worker>, unused: Set<number>): void {
+  const member = Number(/-(\d+)$/.exec(call.host)?.[1]);
+  const worker = workers.get(member);
+  if (!worker) {
+    process.stderr.write(`gantry-mpi: host ${call.host} is not a connected worker of this job\n`);
+    call.finish(unreachable);
+    return;
+  }
+  unused.delete(member);
+  worker.calls.push(call);
+  send(worker.socket, { command: call.command });
 }
 
-function relay(workers: ReadonlyMap<number, Worker>): ReturnType<typeof createServer> {
-  return createServer((caller) =>
-    receive(caller, ({ member = 0, command = '' }) => {
-      const worker = workers.get(member);
-      if (!worker) return answer(caller, unreachable);
-      worker.callers.push(caller);
-      send(worker.socket, { command });
-    }),
-  );
-}
-
-/** Writes the host file and the remote shell into `directory`, and returns Open MPI's variables. */
+/** Writes the host file into `directory`, and returns Open MPI's variables. */
 function configure(
-  { addresses, hostname, slots, program }: MpiSettings,
+  { addresses, hostname, slots }: MpiSettings,
   directory: string,
+  shell: string,
 ): NodeJS.ProcessEnv {
-  const [hostFile, shell] = [join(directory, 'hosts'), join(directory, 'rsh')];
+  const hostFile = join(directory, 'hosts');
   const hosts = addresses.map((_, index) => (index === 0 ? 'localhost' : hostname.replace(/0$/, `${index}`)));
   writeFileSync(hostFile, hosts.map((host) => `${host} slots=${slots}\n`).join(''));
-  writeFileSync(shell, `exec ${program} rsh ${shellQuoted(join(directory, 'socket'))} "$@"\n`);
-  const parameters = {
-    orte_default_hostfile: hostFile,
-    plm_rsh_agent: `/bin/sh ${shell}`,
+  // Open MPI 4 and Open MPI 5 have different launchers, and each silently ignores the other's variables.
+  const parameters: [version4: string, version5: string, value: string][] = [
+    ['orte_default_hostfile', 'prte_default_hostfile', hostFile],
+    ['plm_rsh_agent', 'plm_ssh_agent', shell],
     // Workers cannot start each other's daemons.
-    plm_rsh_no_tree_spawn: '1',
-    // Each remote shell is a Node.js process, and counts against the leader's memory limit.
-    plm_rsh_num_concurrent: '2',
+    ['plm_rsh_no_tree_spawn', 'plm_ssh_no_tree_spawn', '1'],
+    // Open MPI 5 waits forever if it may not call all workers at once.
+    ['plm_rsh_num_concurrent', 'plm_ssh_num_concurrent', `${addresses.length}`],
     // Members that share a node can share its address, but mpirun must treat them as separate hosts.
-    opal_if_do_not_resolve: '1',
+    ['opal_if_do_not_resolve', 'prte_do_not_resolve', '1'],
     // Open MPI would bind the first rank of every member on a node to the same core.
-    hwloc_base_binding_policy: 'none',
-  };
+    ['hwloc_base_binding_policy', 'hwloc_default_binding_policy', 'none'],
+  ];
   return {
     GANTRY_MPI_HOSTFILE: hostFile,
     OMPI_ALLOW_RUN_AS_ROOT: '1',
     OMPI_ALLOW_RUN_AS_ROOT_CONFIRM: '1',
-    ...Object.fromEntries(Object.entries(parameters).map(([name, value]) => [`OMPI_MCA_${name}`, value])),
+    ...Object.fromEntries(
+      parameters.flatMap(([version4, version5, value]) => [
+        [`OMPI_MCA_${version4}`, value],
+        [`PRTE_MCA_${version5}`, value],
+      ]),
+    ),
   };
 }

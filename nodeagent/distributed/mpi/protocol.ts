@@ -1,9 +1,9 @@
 /**
- * The messages between the three roles of the MPI helper (see main.ts). Each is one line of JSON.
+ * The messages between the two roles of the MPI helper (see main.ts). Each is one line of JSON on a TCP connection.
  *
- *    worker ──TCP──▶ leader           Hello, once
- *    rsh ──Unix socket──▶ leader      Launch, which the leader passes on to the worker
- *    worker ──▶ leader ──▶ rsh        Exit
+ *    worker ──▶ leader    Hello, once
+ *    leader ──▶ worker    Launch, for each call of the remote shell
+ *    worker ──▶ leader    Exit
  */
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
@@ -15,12 +15,10 @@ export interface MpiSettings {
   index: number;
   hostname: string;
   slots: number;
-  /** The shell command that starts the helper in this container. */
-  program: string;
 }
 
 export interface Message {
-  /** In a Hello, the sender. In a Launch, the member that must run the command. */
+  /** In a Hello, the sender. */
   member?: number;
   command?: string;
   exitCode?: number;

@@ -1,0 +1,70 @@
+/** Runs the MPI helper as a leader and its workers on this machine, with a shell and with the real mpirun. */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { freePorts } from '../../kit/free-port.ts';
+import { linux, needs } from '../../kit/prerequisites.ts';
+
+/** Runs a script as the leader's command. Each member has its index in the variable MEMBER. */
+async function runJob(
+  members: number,
+  script: string,
+): Promise<{ exitCode?: number | undefined; stdout: string; stderr: string }> {
+  const common = {
+    addresses: Array(members).fill('127.0.0.1'),
+    leaderPort: (await freePorts(1))[0],
+    slots: 2,
+  };
+  const start = (index: number) => {
+    const settings = JSON.stringify({ ...common, index, hostname: `job-${index}` });
+    const role = index === 0 ? ['leader', settings, 'sh', '-c', script] : ['worker', settings];
+    const env = { MEMBER: `${index}`, TMPDIR: mkdtempSync(join(tmpdir(), 'mpi-')) };
+    const member = execa(
+      process.execPath,
+      ['--import', 'tsx', 'nodeagent/distributed/mpi/main.ts', ...role],
+      { env, reject: false, stdin: 'ignore' },
+    );
+    onTestFinished(() => {
+      member.kill('SIGKILL');
+      rmSync(env.TMPDIR, { recursive: true, force: true });
+    });
+    return member;
+  };
+  const [leader] = await Promise.all(common.addresses.map((_, index) => start(index)));
+  return leader!;
+}
+
+describe('the MPI helper', needs(linux), () => {
+  it('fails a command that succeeds without starting anything in a worker', async () => {
+    const { exitCode, stderr } = await runJob(2, 'true');
+    expect(exitCode).toBe(1);
+    expect(stderr).toContain('ran on only 1 of 2 members');
+  });
+
+  it("passes on a worker's exit code, and names the workers that got no command", async () => {
+    const script = `$PRTE_MCA_plm_ssh_agent job-2 exit '\${MEMBER}7'; echo $?; $OMPI_MCA_plm_rsh_agent other true; echo $?`;
+    const { exitCode, stdout, stderr } = await runJob(3, script);
+    expect([exitCode, stdout]).toEqual([0, '27\n255']);
+    expect(stderr).toContain('started nothing in these members: 1');
+  });
+
+  for (const [version, mpirun, reason] of [
+    [4, '/usr/bin/orterun', 'run "apt-get install openmpi-bin" on Debian 12'],
+    [
+      5,
+      `${process.env['GANTRY_OPENMPI5'] ?? '/opt/openmpi5'}/bin/mpirun`,
+      'run "micromamba create -p /opt/openmpi5 -c conda-forge openmpi=5"',
+    ],
+  ] as const)
+    it(
+      `runs the ranks of Open MPI ${version} in all members`,
+      needs({ isMet: existsSync(mpirun), reason, isOptional: true }),
+      async () => {
+        const { exitCode, stdout } = await runJob(4, `${mpirun} sh -c 'basename $TMPDIR'`);
+        expect(exitCode).toBe(0);
+        expect([stdout.split('\n').length, new Set(stdout.split('\n')).size]).toEqual([8, 4]);
+      },
+    );
+});
