@@ -304,7 +304,7 @@ const rows = {
     '--eviction-pressure-transition-seconds <n>',
     read.wholeNumber,
     '300',
-    'how long a node pressure condition stays set after its threshold was last met',
+    'how long a node pressure condition stays set after its threshold was last met; disk pressure that evicted no task ends earlier, at 1.5 times the threshold',
   ),
 
   lending: flag(

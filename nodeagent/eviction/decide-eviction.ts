@@ -9,6 +9,8 @@
  * - Then the lowest priority.
  * - Then the task that exceeds its request the most.
  *
+ * Unlike the kubelet, the agent does not evict a task for disk pressure if that would free almost nothing.
+ *
  * Only one task is evicted at a time. The next eviction happens only if the pressure remains after that task
  * has exited. The exception is a hard eviction threshold: the agent then does not wait for terminating tasks,
  * and ranks them together with the others. If it picks a terminating task, that task loses its grace period.
@@ -47,6 +49,8 @@ export interface EvictionState {
   since: ReadonlyMap<string, number>;
   /** The time at which each pressure condition was last observed. */
   lastSeen: ReadonlyMap<Pressure, number>;
+  /** Whether a task was evicted for the current disk pressure. Its replacement could fill the disk again. */
+  hasEvictedForDisk?: boolean;
 }
 
 export type Pressure = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure';
@@ -122,10 +126,25 @@ export function decideEviction(view: EvictionView, before: EvictionState): Decis
   const lastSeen = new Map(before.lastSeen);
   for (const { signal } of due) lastSeen.set(pressureOf[signal], nowMs);
   for (const [pressure, seenMs] of lastSeen) if (nowMs - seenMs > transitionMs) lastSeen.delete(pressure);
+  if (!before.hasEvictedForDisk && hasAmpleDisk(view, met)) lastSeen.delete('DiskPressure');
   const pressures = new Map(
     [...lastSeen.keys()].map((pressure) => [pressure, reasonFor(pressure, due, view)]),
   );
-  return { memory: { since, lastSeen }, pressures, ...action(due, view) };
+  const { evictedFor, ...chosen } = action(due, view);
+  const hasEvictedForDisk =
+    lastSeen.has('DiskPressure') && (before.hasEvictedForDisk || evictedFor === 'DiskPressure');
+  return { memory: { since, lastSeen, hasEvictedForDisk }, pressures, ...chosen };
+}
+
+const isDisk = ({ signal }: Threshold): boolean => pressureOf[signal] === 'DiskPressure';
+
+/** Reports whether the disk is so far above its thresholds that its condition will not flap. */
+function hasAmpleDisk({ thresholds, observations }: EvictionView, met: readonly Threshold[]): boolean {
+  const isAmple = ({ signal, less }: Threshold): boolean => {
+    const observed = observations[signal];
+    return !observed || observed.available >= 1.5 * amountOf(less, observed.capacity);
+  };
+  return !met.some(isDisk) && thresholds.filter(isDisk).every(isAmple);
 }
 
 /**
@@ -140,24 +159,47 @@ function isMet(threshold: Threshold, { observations }: EvictionView, before: Evi
   return observed.available < amountOf(threshold.less, observed.capacity) + more;
 }
 
-function action(due: readonly Threshold[], view: EvictionView): Pick<Decision, 'reclaimDisk' | 'evict'> {
-  const isDisk = ({ signal }: Threshold): boolean => pressureOf[signal] === 'DiskPressure';
+function action(
+  due: readonly Threshold[],
+  view: EvictionView,
+): Pick<Decision, 'reclaimDisk' | 'evict'> & { evictedFor?: Pressure } {
   const reclaimDisk = due.some(isDisk) && !view.isDiskReclaimed;
   const ready = due.filter((threshold) => !(isDisk(threshold) && reclaimDisk));
-  const worst = [...ready].sort(
+  const byUrgency = [...ready].sort(
     (a, b) =>
       Number(a.graceMs !== undefined) - Number(b.graceMs !== undefined) ||
       urgency.indexOf(a.signal) - urgency.indexOf(b.signal),
-  )[0];
+  );
+  // A full disk that no task can relieve must not hide a shortage of another resource.
+  const worst = byUrgency.find((threshold) => worthEvicting(threshold, view).length > 0);
   if (!worst) return { reclaimDisk };
   const isHard = worst.graceMs === undefined;
   const mustWait = isHard ? view.leaving === 'at once' : view.leaving !== undefined;
-  const tasks = isHard ? view.tasks : view.tasks.filter(({ isEnding }) => !isEnding);
+  const tasks = worthEvicting(worst, view).filter(({ isEnding }) => isHard || !isEnding);
   const victim = mustWait ? undefined : rank(tasks, worst.signal)[0];
   if (!victim) return { reclaimDisk };
   const graceSeconds = isHard ? 0 : undefined;
   const message = `${shortageMessage(worst, view)}; the task used ${usedText(victim, worst.signal)}`;
-  return { reclaimDisk, evict: { uid: victim.uid, graceSeconds, message } };
+  return {
+    reclaimDisk,
+    evict: { uid: victim.uid, graceSeconds, message },
+    evictedFor: pressureOf[worst.signal],
+  };
+}
+
+/** A task that uses this much of the disk is worth evicting, however large the disk is. */
+const significantDiskBytes = 100 * 1024 ** 2;
+
+/**
+ * Returns the tasks whose eviction would relieve the shortage. For the disk, a task must use 1% of the threshold's
+ * amount. Persistent volumes do not count, because they stay on the node.
+ */
+function worthEvicting(threshold: Threshold, { tasks, observations }: EvictionView): readonly Candidate[] {
+  if (!isDisk(threshold)) return tasks;
+  const { signal, less } = threshold;
+  const [used] = measures[signal];
+  const least = Math.min(amountOf(less, observations[signal]?.capacity ?? 0) / 100, significantDiskBytes);
+  return tasks.filter((task) => used(task) >= least);
 }
 
 /** Sorts tasks in eviction order, with the first victim first. */

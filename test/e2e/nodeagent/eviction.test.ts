@@ -61,7 +61,7 @@ describe('a node that runs out of', () => {
   it('disk evicts the task that has written the most', async () => {
     agent = new LocalAgent();
     await agent.up();
-    const write = 'head -c 20m /dev/zero > /tmp/x && exec sleep 1000';
+    const write = 'head -c 120m /dev/zero > /tmp/x && exec sleep 1000';
     await agent.create('writer', { command: ['sh', '-c', write] }, { priority: batch });
     await agent.create('quiet', { command: ['sleep', '1000'] }, { priority: batch });
     await Promise.all([agent.running('writer'), agent.running('quiet')]);
@@ -69,7 +69,7 @@ describe('a node that runs out of', () => {
     const { status } = await agent.over('writer');
     expect(status.reason).toBe('Evicted');
     expect(status.message).toMatch(
-      /low on nodefs\.available: .* is left, less than the eviction threshold of 99%; the task used 2\dM|Ki/,
+      /low on nodefs\.available: .* is left, less than the eviction threshold of 99%; the task used 12\dM|Ki/,
     );
     expect(pressures()).toEqual(['DiskPressure']);
   });

@@ -167,7 +167,7 @@ describe('an eviction', () => {
   it('for disk pressure happens only after garbage collection', () => {
     const thresholds = parseThresholds({ ...nothing, hard: 'nodefs.available<10%' });
     const observations = { 'nodefs.available': { available: 5, capacity: 100 } };
-    const disk = { thresholds, observations };
+    const disk = { thresholds, observations, tasks: [candidate('a', { diskBytes: 1 })] };
     expect(decideEviction(view(disk), initialEvictionState)).toMatchObject({ reclaimDisk: true });
     expect(decideEviction(view(disk), initialEvictionState).evict).toBeUndefined();
     const { reclaimDisk, evict } = decideEviction(
@@ -183,6 +183,45 @@ describe('an eviction', () => {
     const observations = { ...free(50), 'nodefs.available': { available: 5, capacity: 100 } };
     const decision = decideEviction(view({ thresholds, observations }), initialEvictionState);
     expect(decision).toMatchObject({ reclaimDisk: true, evict: { uid: 'a' } });
+  });
+});
+
+describe('a full disk', () => {
+  const thresholds = parseThresholds({ ...nothing, hard: 'nodefs.available<5%,pid.available<10' });
+  const withFree = (gibibytes: number, changes: Partial<EvictionView> = {}): EvictionView => {
+    const disk = { available: gibibytes * 1024 * mebibyte, capacity: 100 * 1024 * mebibyte };
+    const observations = { 'nodefs.available': disk, ...changes.observations };
+    return view({ thresholds, isDiskReclaimed: true, ...changes, observations });
+  };
+  const database = candidate('database', { priority: 0, diskBytes: 2 * mebibyte });
+  const writer = candidate('writer', { priority: 200_000, diskBytes: 900 * mebibyte });
+
+  it('evicts no task that would free almost nothing', () => {
+    const decide = (...tasks: Candidate[]) => decideEviction(withFree(0, { tasks }), initialEvictionState);
+    expect(decide(database, writer).evict?.uid).toBe('writer');
+    expect([decide(database).evict, [...decide(database).pressures.keys()]]).toEqual([
+      undefined,
+      ['DiskPressure'],
+    ]);
+  });
+
+  it('does not prevent an eviction for another shortage', () => {
+    const observations = { 'pid.available': { available: 1, capacity: 100 } };
+    const { evict } = decideEviction(withFree(0, { tasks: [database], observations }), initialEvictionState);
+    expect(evict?.message).toContain('low on pid.available');
+  });
+
+  it('stops being reported as soon as there is ample space, unless a task was evicted for it', () => {
+    const isPressed = (task: Candidate, gibibytes: number): boolean => {
+      const { memory } = decideEviction(withFree(0, { tasks: [task] }), initialEvictionState);
+      const next = decideEviction(withFree(gibibytes, { nowMs: 3000 }), memory);
+      return decideEviction(withFree(gibibytes, { nowMs: 5000 }), next.memory).pressures.has('DiskPressure');
+    };
+    expect([isPressed(database, 6), isPressed(database, 8), isPressed(writer, 8)]).toEqual([
+      true,
+      false,
+      true,
+    ]);
   });
 });
 
