@@ -7,20 +7,20 @@ import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { holderId } from '../runtime/shared-processes.ts';
-import { cpuShares, wholeTaskLimits } from '../task/limits.ts';
+import { dataTaskLimits } from '../task/data-task-weight.ts';
+import { wholeTaskLimits } from '../task/limits.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { StartHook } from './hook.ts';
 
-export const cgroupHook: StartHook = async ({ node, record, spec }) => {
+export const cgroupHook: StartHook = async ({ node, record, spec, tasks }) => {
   const path = taskCgroup(node, record);
   spec.cgroupPath = path;
   if (!node.cgroups) return undefined;
   await node.cgroups.createBelow(path);
-  const limits = wholeTaskLimits(record.task.spec, node.memoryBytes);
-  // Data tasks request no CPU, so that they fit on a full node. With the lowest weight, they would starve there
-  // while a workload waits for a move or a restore.
-  const weight = isDataTask(record.task) ? { cpuShares: cpuShares(1000) } : {};
-  await node.cgroups.limit(path, { ...limits, ...weight });
+  const limits = isDataTask(record.task)
+    ? await dataTaskLimits(node, record, tasks())
+    : wholeTaskLimits(record.task.spec, node.memoryBytes);
+  await node.cgroups.limit(path, limits);
   return undefined;
 };
 

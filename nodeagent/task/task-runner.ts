@@ -7,6 +7,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
+import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { allDone } from '../../lib/all-done.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -14,7 +15,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { containerCgroup, removeTaskCgroup } from '../hooks/cgroup.ts';
+import { containerCgroup, removeTaskCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import { volumeImageOwner } from '../hooks/image-volumes.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
@@ -26,6 +27,7 @@ import { TaskVolumes } from '../volumes/task-volumes.ts';
 import { ClockChanges } from './clock-changes.ts';
 import { ContainerStart } from './container-start.ts';
 import { ContainerTerminator } from './container-termination.ts';
+import { dataTaskLimits } from './data-task-weight.ts';
 import { decideTask, type Step } from './decide-task.ts';
 import { RecordWriter, type RecordWriterOptions } from './record-writer.ts';
 import { RunningContainers } from './running-containers.ts';
@@ -212,6 +214,7 @@ export class TaskRunner {
     const deadlineMs = this.#enforceDeadline();
     await allDone(this.record.containers.map((container) => this.#observe(container)));
     await this.#runningContainers.sync();
+    await this.#reweigh();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
     // The next decision compares the system clock with the task's backoff and grace period deadlines. Someone
     // may have reset that clock during the awaits above. If so, shift the deadlines by the same amount first.
@@ -230,6 +233,16 @@ export class TaskRunner {
     const pauseMs = this.#checkSoon ? missingCheckMs : checkMs;
     const nextMs = Math.min(deadlineMs, nextAtMs ?? Number.POSITIVE_INFINITY);
     return Math.max(0, Math.min(pauseMs, nextMs - this.#clock.now()));
+  }
+
+  /** Adapts a data task's CPU weight when the tasks that use its volume start or stop. */
+  async #reweigh(): Promise<void> {
+    const { record } = this;
+    const { node, tasks } = this.#context;
+    if (!isDataTask(record.task) || record.stop || !record.containers.some(liveCid)) return;
+    await dataTaskLimits(node, record, tasks())
+      .then((limits) => node.cgroups?.limit(taskCgroup(node, record), limits))
+      .catch((error: unknown) => this.#logger.warn({ err: error }, "failed to set a data task's CPU weight"));
   }
 
   /**
