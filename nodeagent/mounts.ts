@@ -1,6 +1,6 @@
 /** Reads the mount table of the agent's mount namespace. */
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile, realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 
 /** Returns the mount points, oldest first. Returns none on systems without /proc. */
 export async function mountPoints(): Promise<string[]> {
@@ -21,6 +21,32 @@ export function parseMounts(table: string): string[] {
     .split('\n')
     .filter(Boolean)
     .map((line) => unescaped(line.split(' ')[1] ?? ''));
+}
+
+export interface MountSource {
+  /** The file system's device number, as `major:minor`. */
+  device: string;
+  /** The directory of the file system that is mounted. */
+  root: string;
+  type: string;
+}
+
+/** Returns what is mounted on `path`, without accessing that file system, whose server may be unresponsive. */
+export async function mountAt(path: string): Promise<MountSource | undefined> {
+  const real = await withRealParent(path);
+  const table = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
+  const fields = table
+    .split('\n')
+    .map((line) => line.split(' '))
+    .findLast(([, , , , mountPoint = '']) => unescaped(mountPoint) === real);
+  return (
+    fields && { device: fields[2] ?? '', root: fields[3] ?? '', type: fields[fields.indexOf('-') + 1] ?? '' }
+  );
+}
+
+/** Resolves the symlinks in all but the last part of a path, as the mount table lists it. */
+export async function withRealParent(path: string): Promise<string> {
+  return join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
 }
 
 export interface MountSharing {

@@ -1,6 +1,6 @@
 /**
  * Manages a task's running containers: postStart and preStop hooks, probes, in-place resizes, and checks of
- * the task's network.
+ * the task's network and mounts.
  *
  * Hooks and probes run in the background, but never change the task's saved state themselves. They wake the
  * task's sync loop, which calls this module to apply their results.
@@ -18,6 +18,7 @@ import { type ProbeCount, TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { stopForNewImage } from './image-change.ts';
 import { LifecycleHooks } from './lifecycle-hooks.ts';
+import { MountCheck } from './mount-check.ts';
 import { PortCheck } from './port-check.ts';
 import { Resizer } from './resize.ts';
 import { SandboxCheck } from './sandbox-check.ts';
@@ -49,6 +50,7 @@ export class RunningContainers {
   readonly #resizer: Resizer;
   readonly #sandbox: SandboxCheck;
   readonly #ports: PortCheck;
+  readonly #mounts: MountCheck;
   readonly #outputs: OutputFiles;
 
   constructor(record: TaskRecord, options: RunningContainersOptions) {
@@ -78,6 +80,7 @@ export class RunningContainers {
     this.#resizer = new Resizer(record, { node, runtime, save, onEvent, nowMs: () => clock.now() });
     this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
     this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
+    this.#mounts = new MountCheck(record, { node, save, wake, onEvent, clock });
     this.#ports = new PortCheck(record, { node, save, clock });
     this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
   }
@@ -92,6 +95,7 @@ export class RunningContainers {
     await this.#sandbox.sync();
     await allDone(containers.map((container) => this.#runPostStart(container)));
     await allDone(containers.map((container) => this.#applyHealth(container)));
+    await this.#mounts.sync();
     await this.#renewImages();
     await this.#resizer.sync();
     this.#probes.follow(this.#record);

@@ -60,6 +60,8 @@ export type ContainerLife =
       resizeProblem?: string;
       /** The latest probe results. Unset if the container has no probes. */
       health?: Health;
+      /** Says which of the container's volumes does not work. The container is not ready meanwhile. */
+      volumeProblem?: string | undefined;
       /**
        * A request to stop only this container, for example after a failed liveness probe. It holds the
        * reason, the start time and the grace period. The container is afterwards restarted according to its
@@ -295,7 +297,7 @@ export function killTimeMs({ sinceMs, graceSeconds }: Stop): number {
 }
 
 export function isReady({ life }: ContainerRecord): boolean {
-  return life.state === 'running' && !life.isBeginning && (life.health?.ready ?? true);
+  return life.state === 'running' && !life.isBeginning && !life.volumeProblem && (life.health?.ready ?? true);
 }
 
 export function liveCid({ life }: ContainerRecord): string | undefined {

@@ -4,7 +4,11 @@
  */
 import { invalidOutputReason } from '../../api/kinds/tasks/output-values.ts';
 import type { ContainerStatus, Task, TaskStatus } from '../../api/kinds/tasks/task.ts';
-import { disruptionCondition, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
+import {
+  disruptionCondition,
+  type TaskPhase,
+  volumeUnavailableReason,
+} from '../../api/kinds/tasks/task-phase.ts';
 import { resizeInProgress } from '../../api/kinds/tasks/task-resize.ts';
 import {
   type Condition,
@@ -108,7 +112,7 @@ function conditionsOf(record: TaskRecord, phase: TaskPhase, nowMs: number): Cond
   const over = phase === 'Succeeded' || phase === 'Failed';
   const readiness = {
     status: ready ? ('True' as const) : ('False' as const),
-    ...(ready ? {} : { reason: over ? 'TaskCompleted' : 'ContainersNotReady' }),
+    ...(ready ? {} : over ? { reason: 'TaskCompleted' } : whyNotReady(containers)),
   };
   let conditions = withCondition(task.status.conditions, { type: 'Scheduled', status: 'True' }, startedAtMs);
   conditions = withCondition(
@@ -120,6 +124,13 @@ function conditionsOf(record: TaskRecord, phase: TaskPhase, nowMs: number): Cond
   conditions = disruptionConditions(conditions, record, nowMs);
   conditions = withCondition(conditions, { type: 'ContainersReady', ...readiness }, nowMs);
   return withCondition(conditions, { type: 'Ready', ...gatedReadiness(task, readiness) }, nowMs);
+}
+
+function whyNotReady(containers: readonly ContainerRecord[]): Pick<NewCondition, 'reason' | 'message'> {
+  const [message] = containers.flatMap(({ life }) => (life.state === 'running' && life.volumeProblem) || []);
+  return message === undefined
+    ? { reason: 'ContainersNotReady' }
+    : { reason: volumeUnavailableReason, message };
 }
 
 /** Applies readiness gates: the task is Ready only if each gate's condition is also True. */

@@ -13,12 +13,12 @@ import {
   sharedVolumeType,
 } from '../../api/kinds/storage/shared-storage.ts';
 import { toolEnvironment, tryCommand } from '../command.ts';
-import { mountPoints } from '../mounts.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { type CephfsOptions, forgetAttachment, mountWhileAttached } from './cephfs-attachment.ts';
 import { cephFuse, stopClients } from './cephfs-clients.ts';
+import { isBrokenMount } from './mount-probes.ts';
 import type { Mounter, VolumeUse } from './mounter.ts';
-import { unmountAt } from './task-directory.ts';
+import { isMountPoint, unmountAt } from './task-directory.ts';
 
 interface CephfsSource {
   monitors?: string[];
@@ -73,14 +73,7 @@ async function realMountPoint({ mountPoint }: VolumeUse): Promise<string> {
 
 /** A mount fails for good if its process has died or Ceph has evicted it. One that only waits will recover. */
 async function isAlive(path: string, signal: AbortSignal): Promise<boolean> {
-  if (!(await mountPoints()).includes(path)) return false;
-  // An evicted mount may still answer one of these from its cache.
-  for (const option of ['--cached=never', '--file-system']) {
-    const { exitCode } = await tryCommand('stat', [option, path], { signal, timeoutMs });
-    if (exitCode === undefined) throw new Error(`Ceph did not respond within ${timeoutMs / 1000} s`);
-    if (exitCode !== 0) return false;
-  }
-  return true;
+  return (await isMountPoint(path)) && !(await isBrokenMount(path, signal));
 }
 
 async function startClient(

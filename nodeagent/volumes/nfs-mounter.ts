@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { type NfsSource, nfsCauses, nfsHostOf, nfsOptionCauses } from '../../api/kinds/tasks/nfs-source.ts';
 import { urlHost } from '../../lib/ip-address.ts';
 import { toolEnvironment, tryCommand } from '../command.ts';
+import { isBrokenMount } from './mount-probes.ts';
 import type { Mounter, VolumeUse } from './mounter.ts';
-import { isMountPoint } from './task-directory.ts';
+import { isMountPoint, unmountAt } from './task-directory.ts';
 
 const program = 'mount.nfs';
 
@@ -15,6 +16,8 @@ export const nfsMounter: Mounter = {
 
   async mount(use, signal) {
     const { server, path, readOnly = false } = use.volume.spec.nfs as unknown as NfsSource;
+    // The mount of an export that was recreated on the server has stale file handles for good.
+    if (await isBrokenMount(use.mountPoint, signal)) await unmountAt(use.mountPoint);
     if (!(await isMountPoint(use.mountPoint))) {
       const { stderr } = await tryCommand(program, nfsArguments(use), { signal });
       if (!(await isMountPoint(use.mountPoint)))

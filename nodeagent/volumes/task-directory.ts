@@ -4,10 +4,10 @@
  */
 
 import { readdir, realpath, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { allDone } from '../../lib/all-done.ts';
 import { runCommand, tryCommand } from '../command.ts';
-import { mountPoints } from '../mounts.ts';
+import { mountPoints, withRealParent } from '../mounts.ts';
 import { runStartCommand } from '../start-command.ts';
 
 export function volumeDirectoryIn(rootDirectory: string): string {
@@ -31,6 +31,11 @@ export function taskVolumeDirectory(taskDirectory: string, name = ''): string {
  */
 export function containerDirectory(taskDirectory: string, cid: string): string {
   return join(taskDirectory, 'mounts', cid);
+}
+
+/** Returns where the agent bind-mounts the source of a container's volume mount with this index. */
+export function bindMountPlace(taskDirectory: string, cid: string, index: number): string {
+  return join(containerDirectory(taskDirectory, cid), `${index}`);
 }
 
 /**
@@ -102,10 +107,6 @@ export async function unmountAt(directory: string): Promise<void> {
 /** Like `isMounted`, but does not access the mounted file system, whose server may be unresponsive. */
 export async function isMountPoint(directory: string): Promise<boolean> {
   return (await mountPoints()).includes(await withRealParent(directory));
-}
-
-async function withRealParent(path: string): Promise<string> {
-  return join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
 }
 
 async function detach(path: string): Promise<void> {

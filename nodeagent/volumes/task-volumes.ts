@@ -30,6 +30,7 @@ import { currentVersion, type ProjectedFile, writeProjected } from './projected-
 import { bindHandle, handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 import {
+  bindMountPlace,
   containerDirectory,
   mountTmpfs,
   removeTaskDirectory,
@@ -108,10 +109,7 @@ export class TaskVolumes {
     await this.release(cid);
     const bound: BindMount[] = [];
     for (const [index, mount] of mounts.entries()) {
-      const { origin, ...source } = await this.#source(
-        mount,
-        join(containerDirectory(this.#directory, cid), `${index}`),
-      );
+      const { origin, ...source } = await this.#source(mount, bindMountPlace(this.#directory, cid, index));
       const volume = this.#volume(mount.name);
       const readOnly =
         mount.readOnly ||

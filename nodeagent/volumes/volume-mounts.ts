@@ -22,6 +22,7 @@ import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { tryCommand } from '../command.ts';
 import { withApiTimeout } from './api-timeout.ts';
+import { MountProbes } from './mount-probes.ts';
 import type { Mounted, Mounter, VolumeUse } from './mounter.ts';
 import { applyFsGroup } from './volume-group.ts';
 import {
@@ -55,6 +56,7 @@ export function needsMounter(task: Task, volume: Volume): boolean {
 }
 
 export class VolumeMounts {
+  readonly probes: MountProbes;
   readonly #options: VolumeMountsOptions;
   readonly #uses: Set<VolumeUse>;
   /** The uses whose files have been given to the task's fsGroup. */
@@ -73,6 +75,7 @@ export class VolumeMounts {
   private constructor(options: VolumeMountsOptions, uses: readonly VolumeUse[]) {
     this.#options = options;
     this.#uses = new Set(uses);
+    this.probes = new MountProbes(options.clock);
   }
 
   /** The volume types that the node can mount now. */
@@ -88,6 +91,7 @@ export class VolumeMounts {
   /** Aborts the calls in progress. Mounted volumes stay mounted. */
   stop(): void {
     this.#isStopped = true;
+    this.probes.stop();
     for (const call of this.#calls) call.abort();
   }
 

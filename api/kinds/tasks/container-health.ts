@@ -3,6 +3,7 @@ import type { NextDeadline } from '../../../lib/next-deadline.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type Health, health } from '../../meta/health.ts';
 import { unhealthyAfterAnnotation } from './compose-annotations.ts';
+import { volumeUnavailableReason } from './task-phase.ts';
 import type { ContainerState, ContainerStatus, Task } from './task-schema.ts';
 import type { Container } from './task-spec.ts';
 
@@ -55,6 +56,9 @@ export function containerHealth(
   const loop = crashLoopOf(task, container, time);
   if (loop) return loop;
   if (container.ready) return undefined;
+  const ready = conditionOf(task.status.conditions, 'Ready');
+  if (running && ready?.reason === volumeUnavailableReason)
+    return health('Unavailable', ready.reason, ready.message);
   const probe = running && probeHealth(task, container, time);
   if (crash && probe?.state !== 'Unavailable') return exitHealth(task, container, crash);
   return probe ?? (message ? health('Progressing', 'Starting', message) : undefined);

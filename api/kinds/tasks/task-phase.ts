@@ -80,3 +80,6 @@ export const disruptionCondition = 'DisruptionTarget';
  * (disruptions/surge-replacement.ts). Only the API server writes this condition.
  */
 export const leavingCondition = 'Leaving';
+
+/** The reason of a task's Ready condition while a volume of a running container does not work. */
+export const volumeUnavailableReason = 'VolumeUnavailable';

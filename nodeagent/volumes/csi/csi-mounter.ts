@@ -20,6 +20,7 @@ import type { Client } from '../../../client/client.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
+import { isBrokenMount } from '../mount-probes.ts';
 import type { Mounted, Mounter, VolumeUse } from '../mounter.ts';
 import { capabilitiesOf, hasStatus, type Plugin } from './csi-api.ts';
 import type { DriverRegistry } from './driver-registry.ts';
@@ -86,6 +87,7 @@ export class CsiMounter implements Mounter {
   async mount(use: VolumeUse, signal: AbortSignal): Promise<Mounted> {
     const { paths } = this.#options;
     const target = targetPathOf(use);
+    await ofDriver(use, this.#discardBrokenMounts(use, signal));
     const publication =
       (await paths.publication(target)) ?? (await ofDriver(use, this.#publish(use, signal)));
     return { path: paths.onMachine(target), readOnly: isReadOnly(use), ...publication };
@@ -184,18 +186,46 @@ export class CsiMounter implements Mounter {
     return this.#awaitAttachment(volume, later, signal);
   }
 
+  /**
+   * Has the driver undo the volume's broken mounts, such as those of a FUSE process that has died. A driver takes any
+   * existing mount for a working one. The volume is unstaged too, unless a task still has a working mount of it.
+   */
+  async #discardBrokenMounts(use: VolumeUse, signal: AbortSignal): Promise<void> {
+    const { paths } = this.#options;
+    const isBroken = (path: string): Promise<boolean> => isBrokenMount(paths.onMachine(path), signal);
+    const stagingPath = stagingPathOf(sourceOf(use));
+    if (!(await isBroken(targetPathOf(use))) && !(await isBroken(stagingPath))) return;
+    let isInUse = false;
+    for (const each of [use, ...this.#otherUses(use)]) {
+      const target = targetPathOf(each);
+      if (await isBroken(target)) await this.#unpublishTarget(each);
+      else isInUse ||= await paths.isMounted(target);
+    }
+    if (!isInUse) await this.#unstage(use);
+  }
+
   /** Needs the driver only for the steps that it may have begun, so a task that never got its volume can end. */
   async #unpublish(use: VolumeUse): Promise<void> {
+    await this.#unpublishTarget(use);
+    if (this.#otherUses(use).length === 0) await this.#unstage(use);
+  }
+
+  async #unpublishTarget(use: VolumeUse): Promise<void> {
+    const { drivers, paths } = this.#options;
+    const { driver, volumeHandle: volumeId } = sourceOf(use);
+    const targetPath = targetPathOf(use);
+    if (!paths.isPrepared(targetPath)) return;
+    await paths.forgetPublication(targetPath);
+    await drivers.plugin(driver)('NodeUnpublishVolume', { volumeId, targetPath }).catch(ignoreNotFound);
+    await paths.remove(targetPath, podsPath);
+  }
+
+  async #unstage(use: VolumeUse): Promise<void> {
     const { drivers, paths } = this.#options;
     const source = sourceOf(use);
     const { driver, volumeHandle: volumeId } = source;
-    const [targetPath, stagingTargetPath] = [targetPathOf(use), stagingPathOf(source)];
-    if (paths.isPrepared(targetPath)) {
-      await paths.forgetPublication(targetPath);
-      await drivers.plugin(driver)('NodeUnpublishVolume', { volumeId, targetPath }).catch(ignoreNotFound);
-      await paths.remove(targetPath, podsPath);
-    }
-    if (this.#otherUses(use).length > 0 || !paths.isPrepared(stagingTargetPath)) return;
+    const stagingTargetPath = stagingPathOf(source);
+    if (!paths.isPrepared(stagingTargetPath)) return;
     await drivers.plugin(driver)('NodeUnstageVolume', { volumeId, stagingTargetPath }).catch(ignoreNotFound);
     await paths.remove(stagingTargetPath, `${stagingRoot}/${driver}`);
   }

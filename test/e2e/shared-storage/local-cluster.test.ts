@@ -97,12 +97,15 @@ describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
     expect(await eventually('the agent is back', () => run('a', 'cat /data/log'))).toBe('b\na\nc');
   });
 
-  it('gives a new task a new mount after Ceph has evicted the old one', async () => {
+  it('restarts a task with a new mount after Ceph has evicted the old one', async () => {
     const monitors = ['-n', 'kube-system', '-l', 'storage.gantry.dev/role=monitor', '-o', 'name'];
     const [monitor = ''] = (await cluster.kubectl('get', 'pods', ...monitors)).stdout.split('\n');
     const evict = ['ceph', 'tell', 'mds.shared:0', 'client', 'evict', 'client_metadata.gantry_node=n2'];
     await cluster.kubectl('exec', '-n', 'kube-system', monitor, '-c', 'operator', '--', ...evict);
-    await eventually('writes fail', async () => (await attempt('b', 'mktemp -p /data')).exitCode !== 0);
+    await eventually('the agent reports the mount', async () =>
+      (await cluster.kubectl('get', 'events')).stdout.includes('VolumeMountBroken'),
+    );
+    await eventually('the task can write again', () => run('b', 'mktemp -p /data'));
     await apply(podWithClaim('next', { node: 'n2', claim: 'data' }));
     await ready('next');
     expect(await run('next', 'mktemp -p /data >/dev/null; cat /data/log')).toBe('b\na\nc');

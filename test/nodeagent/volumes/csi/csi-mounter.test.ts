@@ -12,10 +12,11 @@ import {
   VolumeAttachment,
 } from '../../../../api/kinds/resources.ts';
 import { sha256 } from '../../../../api/kinds/storage/csi-volumes.ts';
-import { mountsBelow, unmountBelow } from '../../../../nodeagent/volumes/task-directory.ts';
+import { mountsBelow, unmountAt, unmountBelow } from '../../../../nodeagent/volumes/task-directory.ts';
 import { type CsiDriver, type CsiDriverOptions, csiError } from '../../../kit/csi-driver.ts';
 import { attach, resize } from '../../../kit/csi-sidecars.ts';
 import { eventually } from '../../../kit/eventually.ts';
+import { fuse, mountFuse } from '../../../kit/fuse-mount.ts';
 import { linux, needs, root } from '../../../kit/prerequisites.ts';
 import { CsiCluster, type CsiNode, driverName, uses } from './csi-cluster.ts';
 
@@ -52,6 +53,28 @@ describe('a CSI volume', needs(linux, root), () => {
       await attach({ client: cluster.client, driver: driverName });
       return (await cluster.client.list(VolumeAttachment)).items[0]?.status?.attached;
     });
+
+  it('whose mounts have broken is staged and published again', needs(fuse), async () => {
+    await install();
+    await cluster.addClaim('data', { mode: 'ReadWriteMany' });
+    const disk = join(cluster.backend, 'disk-data');
+    const mount = mountFuse(disk);
+    const tasks = [await cluster.addTask('a', 'n1'), await cluster.addTask('b', 'n1')];
+    for (const task of tasks) await node.mount(task);
+    await mount.break();
+    await unmountAt(disk);
+    const before = steps().length;
+    for (const task of tasks) writeFileSync(join(await node.mount(task), task.metadata.name), 'text');
+    expect(
+      steps()
+        .slice(before)
+        .join(' ')
+        .replaceAll(/Node|Volume/g, ''),
+    ).toBe('Unpublish Unpublish Unstage Stage Publish Publish');
+    expect([stored('a'), stored('b')]).toEqual(['text', 'text']);
+    for (const task of tasks) await node.unmount(task);
+    await expectNothingLeft();
+  });
 
   it('is staged once and published for each task, with the arguments of the kubelet', async () => {
     await install({ attachRequired: true, podInfoOnMount: true });

@@ -1,0 +1,95 @@
+/**
+ * Watches the network and CSI volumes of a task's running containers. A container is not ready while one of its
+ * volumes fails. If the mount is broken for good, the agent also stops the container, and the next start mounts
+ * the volume again.
+ *
+ * The check probes the container's own bind mounts, because they stay broken when the node mounts the volume again
+ * for another task. Probes run in the background, and the task's sync loop applies their results.
+ */
+import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
+import type { MountProblem } from '../volumes/mount-probes.ts';
+import { bindMountPlace, taskDirectory } from '../volumes/task-directory.ts';
+import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
+
+export interface MountCheckOptions {
+  node: Pick<NodeFacts, 'mounts' | 'volumeDirectory'>;
+  save: () => Promise<void>;
+  wake: () => void;
+  onEvent: (type: Happening['type'], reason: string, message: string) => void;
+  clock: Clock;
+}
+
+/** One check of a container's volumes. */
+interface Check {
+  startedMs: number;
+  /** Unset while the check is running. */
+  problems?: (MountProblem & { volume: string })[];
+}
+
+/** Slightly shorter than the interval of the task's sync loop, so that every regular sync starts a check. */
+const intervalMs = 9000;
+
+export class MountCheck {
+  readonly #record: TaskRecord;
+  readonly #options: MountCheckOptions;
+  /** The latest check of each running container, by the object that describes this run. */
+  readonly #checks = new WeakMap<ContainerRecord['life'], Check>();
+
+  constructor(record: TaskRecord, options: MountCheckOptions) {
+    this.#record = record;
+    this.#options = options;
+  }
+
+  async sync(): Promise<void> {
+    const { node, clock } = this.#options;
+    const { uid, containers, stop } = this.#record;
+    const volumes = (node.mounts?.uses ?? []).flatMap(({ task, name }) => (task.uid === uid ? name : []));
+    if (volumes.length === 0 || stop) return;
+    for (const container of containers) {
+      const { life } = container;
+      if (life.state !== 'running' || life.stop) continue;
+      const check = this.#checks.get(life);
+      if (check?.problems) await this.#apply(container, check.problems);
+      const isDue = !check || (check.problems && clock.monotonicMs() - check.startedMs >= intervalMs);
+      if (isDue && !life.stop) this.#checks.set(life, this.#begin(container, life.cid, volumes));
+    }
+  }
+
+  #begin(container: ContainerRecord, cid: string, volumes: readonly string[]): Check {
+    const { node, clock, wake } = this.#options;
+    const { volumeMounts = [] } = containerSpec(this.#record, container);
+    const directory = taskDirectory(node, this.#record.uid);
+    const check: Check = { startedMs: clock.monotonicMs() };
+    const probes = volumeMounts.map(async ({ name: volume }, index) => {
+      if (!volumes.includes(volume)) return [];
+      const place = bindMountPlace(directory, cid, index);
+      const problem = await node.mounts?.probes.problemAt(place).catch(() => undefined);
+      return problem ? [{ ...problem, volume }] : [];
+    });
+    void Promise.all(probes).then((found) => {
+      check.problems = found.flat();
+      const { life } = container;
+      if (check.problems.length > 0 || (life.state === 'running' && life.volumeProblem)) wake();
+    });
+    return check;
+  }
+
+  async #apply({ name, life }: ContainerRecord, problems: NonNullable<Check['problems']>): Promise<void> {
+    const { onEvent, save, clock } = this.#options;
+    const problem = problems.find(({ isBroken }) => isBroken) ?? problems[0];
+    const state = problem?.isBroken ? 'has a broken mount' : 'is unavailable';
+    const message = problem && `volume ${problem.volume} of container ${name} ${state}: ${problem.message}`;
+    if (life.state !== 'running' || life.volumeProblem === message) return;
+    life.volumeProblem = message;
+    if (message === undefined)
+      onEvent('Normal', 'VolumeRecovered', `the volumes of container ${name} work again`);
+    else onEvent('Warning', problem?.isBroken ? 'VolumeMountBroken' : 'VolumeUnavailable', message);
+    if (message !== undefined && problem?.isBroken) {
+      const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;
+      life.stop = { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
+    }
+    await save();
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Checks whether a mounted network or FUSE file system still works.
+ *
+ * Invariant: only child processes access the file system, and each mounted directory has one probe at a time. A
+ * server that hangs therefore blocks neither the agent's threads nor a growing number of processes.
+ */
+import type { Clock } from '../../lib/clock.ts';
+import { tryCommand } from '../command.ts';
+import { mountAt } from '../mounts.ts';
+
+export interface MountProblem {
+  /** True if the mount will not recover, so that only a new mount helps. */
+  isBroken: boolean;
+  message: string;
+}
+
+/**
+ * A client can answer some requests from its cache after its server has dropped it, so the probe asks for the file
+ * system's size, the directory's attributes and the start of its listing.
+ */
+const script =
+  'stat -f -- "$1" >/dev/null && stat --cached=never -- "$1" >/dev/null && ls -f -- "$1" | head -c 1 >/dev/null';
+
+/** The messages of the errors that a mount returns for good. Others, such as a missing permission, prove nothing. */
+const permanentError =
+  /Transport endpoint is not connected|transport endpoint shutdown|connection abort|Stale file handle|No such (file or directory|device)/;
+/** A soft mount returns these errors for as long as its server is away. */
+const softMountError = /Input\/output error|Connection timed out|Host is down/;
+const softMountTypes = /^(nfs|cifs|smb)/;
+
+/** Returns what is wrong with the mount at `path`, or undefined if it works or nothing is mounted there. */
+export async function probeMount(
+  path: string,
+  options: { signal: AbortSignal; timeoutMs: number },
+): Promise<MountProblem | undefined> {
+  const mount = await mountAt(path);
+  if (!mount) return undefined;
+  const { exitCode, stderr } = await tryCommand('sh', ['-c', script, 'sh', path], options);
+  if (exitCode === undefined) return { isBroken: false, message: stderr.trim() };
+  // The mount point may have been removed meanwhile, together with its container.
+  if (stderr === '' || !(await mountAt(path))) return undefined;
+  const message = stderr.trim().split(': ').at(-1) ?? '';
+  if (permanentError.test(message)) return { isBroken: true, message };
+  if (softMountError.test(message)) return { isBroken: !softMountTypes.test(mount.type), message };
+  // Reading a file system's size needs no permission. The kernel's Ceph client refuses it after an eviction.
+  return stderr.includes('cannot read file system information') ? { isBroken: true, message } : undefined;
+}
+
+/** Reports whether a mounter must replace the mount at `path`. Throws if the mount may yet recover. */
+export async function isBrokenMount(path: string, signal: AbortSignal): Promise<boolean> {
+  const problem = await probeMount(path, { signal, timeoutMs: patienceMs });
+  if (problem && !problem.isBroken) throw new Error(`its file system is unavailable: ${problem.message}`);
+  return problem !== undefined;
+}
+
+/** How long a file system may take to respond. A short failover of its server does not count as a problem. */
+const patienceMs = 60_000;
+/** How long the tasks that mount the same directory share a probe's result. */
+const freshMs = 5000;
+
+const unresponsive: MountProblem = { isBroken: false, message: `no response within ${patienceMs / 1000} s` };
+
+/** The node's probes of the mounts of running containers. */
+export class MountProbes {
+  readonly #clock: Clock;
+  readonly #stopped = new AbortController();
+  /** The probes that are running or have just ended, by the directory that is mounted. */
+  readonly #probes = new Map<string, { outcome: Promise<MountProblem | undefined>; endedMs?: number }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Like `probeMount`, but resolves within a minute even if the probe's process cannot be killed. */
+  async problemAt(path: string): Promise<MountProblem | undefined> {
+    const mount = await mountAt(path);
+    const { signal } = this.#stopped;
+    if (!mount || signal.aborted) return undefined;
+    const problem = await this.#probe(`${mount.device} ${mount.root}`, path);
+    return signal.aborted ? undefined : problem;
+  }
+
+  #probe(directory: string, path: string): Promise<MountProblem | undefined> {
+    const clock = this.#clock;
+    for (const [key, { endedMs = Number.POSITIVE_INFINITY }] of this.#probes)
+      if (clock.monotonicMs() - endedMs >= freshMs) this.#probes.delete(key);
+    const known = this.#probes.get(directory);
+    if (known) return known.outcome;
+    // The process has no timeout, because it ends as soon as the server is back.
+    const ended = probeMount(path, { signal: this.#stopped.signal, timeoutMs: 0 });
+    const outcome = new Promise<MountProblem | undefined>((resolve) => {
+      const timer = clock.after(patienceMs, () => resolve(unresponsive));
+      void ended
+        .catch(() => undefined)
+        .then((problem) => {
+          timer.cancel();
+          resolve(problem);
+          // The mount that replaces a broken one can get the same device number.
+          if (problem?.isBroken) this.#probes.delete(directory);
+          else
+            this.#probes.set(directory, { outcome: Promise.resolve(problem), endedMs: clock.monotonicMs() });
+        });
+    });
+    this.#probes.set(directory, { outcome });
+    return outcome;
+  }
+}
