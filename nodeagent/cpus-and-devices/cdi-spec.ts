@@ -19,16 +19,18 @@ export interface DeviceNode {
   fileMode?: number;
   uid?: number;
   gid?: number;
-  /** The cgroup device permissions: any combination of `r`, `w` and `m`. */
+  /** The cgroup device permissions: any combination of `r`, `w` and `m`, or `none`. */
   permissions?: string;
 }
 
-/** The environment variables, device nodes, mounts and hooks to add to a container that uses a device. */
+/** The environment variables, device nodes, mounts, hooks and groups to add to a container that uses a device. */
 export interface ContainerEdits {
   env?: string[];
   deviceNodes?: DeviceNode[];
   mounts?: { hostPath: string; containerPath: string; type?: string; options?: string[] }[];
   hooks?: { hookName: string; path: string; args?: string[]; env?: string[]; timeout?: number }[];
+  /** The groups that the container's processes need in order to open the device. */
+  additionalGids?: number[];
 }
 
 export interface Device {
@@ -151,6 +153,11 @@ function parseSpec(text: string, parse: Parse): Spec {
     const { deviceNodes = [] } = containerEdits ?? {};
     if (!Array.isArray(deviceNodes) || deviceNodes.some((node) => typeof node?.path !== 'string'))
       throw new Error(`the deviceNodes of device ${name} must be a list of entries with a path`);
+  }
+  for (const { containerEdits } of [spec, ...spec.devices]) {
+    const { additionalGids = [] } = containerEdits ?? {};
+    if (!Array.isArray(additionalGids) || !additionalGids.every((gid) => Number.isInteger(gid) && gid >= 0))
+      throw new Error(`additionalGids must be a list of group IDs, not ${JSON.stringify(additionalGids)}`);
   }
   return spec as Spec;
 }

@@ -7,7 +7,7 @@
  * resource that has ever been a device of this node does not start without its devices.
  */
 import { join } from 'node:path';
-import { isGpuResource, nvidiaGpu } from '../../api/kinds/nodes/gpus.ts';
+import { gpuLabels, isGpuResource, nvidiaGpu } from '../../api/kinds/nodes/gpus.ts';
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
@@ -141,7 +141,9 @@ export class NodeDevices {
       capacity[resource] = String(plugin.all.length);
       healthy[resource] = String(this.#healthyIds(resource, plugin).length);
     }
-    const labels = this.#options.discovery?.labels() ?? {};
+    const { discovery } = this.#options;
+    const hasNvidia = this.#nvidia.length > 0 || (discovery?.inventory?.gpus.length ?? 0) > 0;
+    const labels = { ...discovery?.labels(), ...(hasNvidia ? { [gpuLabels.present]: 'true' } : {}) };
     return { capacity, healthy, shared: this.#pool.shared(), labels, gpuCondition: this.#gpuCondition() };
   }
 

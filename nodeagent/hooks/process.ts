@@ -53,6 +53,11 @@ export const processHook: StartHook = async (start) => {
   spec.security = containerSecurity(record.task.spec, container);
   if (rootfs !== undefined && security.supplementalGroupsPolicy !== 'Strict')
     spec.security.groups = [...new Set([...spec.security.groups, ...(await groupsOf(user, rootfs))])];
+  // CDI forbids a device to add the root group.
+  const ofDevices = (spec.deviceEdits ?? [])
+    .flatMap(({ additionalGids = [] }) => additionalGids)
+    .filter((gid) => gid !== 0);
+  spec.security.groups = [...new Set([...spec.security.groups, ...ofDevices])];
   spec.workingDir = container.workingDir ?? (imageConfig.WorkingDir || '/');
   return undefined;
 };

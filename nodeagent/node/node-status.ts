@@ -1,6 +1,6 @@
 /** Builds the Node object and status that this agent reports. Pure functions. */
 import { isDeepStrictEqual } from 'node:util';
-import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
+import { gpuLabels as gpuLabelKeys, gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import type { Node, NodeStatus, Taint } from '../../api/kinds/nodes/node.ts';
 import { renamedLabels } from '../../api/kinds/nodes/node-labels.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
@@ -239,7 +239,10 @@ export function changedGpuLabels(
 ): Record<string, string | null> {
   const ofFeatureDiscovery = annotations['nfd.node.kubernetes.io/feature-labels']?.split(',') ?? [];
   const isOwn = (key: string): boolean =>
-    !Object.hasOwn(identity.labels, key) && !ofFeatureDiscovery.includes(key);
+    !Object.hasOwn(identity.labels, key) &&
+    !ofFeatureDiscovery.includes(key) &&
+    // An administrator sets this label to false to keep NVIDIA's components off a node.
+    !(key === gpuLabelKeys.present && Object.hasOwn(labels, key));
   return Object.fromEntries(
     Object.entries(gpuLabels).filter(([key, value]) => isOwn(key) && (labels[key] ?? null) !== value),
   );

@@ -9,6 +9,8 @@ export const gpuLabels = {
   /** The memory of one GPU in MiB. If the node's GPUs differ, that of the smallest. */
   memory: 'nvidia.com/gpu.memory',
   count: 'nvidia.com/gpu.count',
+  /** The chart of NVIDIA's device plugin selects nodes by this label. */
+  present: 'nvidia.com/gpu.present',
 } as const;
 
 /** The product label of a node with several models. A task there may get any of them. */

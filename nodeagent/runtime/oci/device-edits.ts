@@ -27,8 +27,13 @@ export interface DeviceParts {
   hooks: Record<string, object[]>;
 }
 
-export async function deviceParts(edits: readonly ContainerEdits[]): Promise<DeviceParts> {
+/** As in other CDI runtimes, a device file without an owner in the spec belongs to the container's `user`. */
+export async function deviceParts(
+  edits: readonly ContainerEdits[],
+  user: { uid: number; gid: number } = { uid: 0, gid: 0 },
+): Promise<DeviceParts> {
   const nodes = await Promise.all(edits.flatMap(({ deviceNodes = [] }) => deviceNodes.map(numbered)));
+  const accessible = nodes.filter(({ type, permissions }) => type !== 'p' && permissions !== 'none');
   const hooks: Record<string, object[]> = {};
   for (const { hookName, ...hook } of edits.flatMap((edit) => edit.hooks ?? []))
     (hooks[hookName] ??= []).push(hook);
@@ -50,21 +55,22 @@ export async function deviceParts(edits: readonly ContainerEdits[]): Promise<Dev
       major,
       minor,
       fileMode: fileMode ?? 0o666,
-      uid: uid ?? 0,
-      gid: gid ?? 0,
+      uid: uid ?? user.uid,
+      gid: gid ?? user.gid,
     })),
-    rules: nodes.map(({ type, major, minor, permissions }) => ({
+    rules: accessible.map(({ type, major, minor, permissions }) => ({
       allow: true,
-      type,
+      type: type === 'b' ? 'b' : 'c',
       major,
       minor,
-      access: permissions ?? 'rwm',
+      access: permissions || 'rwm',
     })),
     hooks,
   };
 }
 
 async function numbered(node: DeviceNode): Promise<DeviceNode> {
+  if (node.type === 'p') return node;
   if (node.major !== undefined && node.minor !== undefined && node.type !== undefined) return node;
   const found = await stat(node.hostPath ?? node.path);
   return { ...node, type: found.isBlockDevice() ? 'b' : 'c', ...majorAndMinor(found.rdev) };

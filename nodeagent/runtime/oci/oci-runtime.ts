@@ -123,7 +123,7 @@ export class OciRuntime implements Runtime {
     const directory = this.#options.seccompDirectory;
     const seccomp = await chosenSeccomp(spec.security ?? defaultSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;
-    const devices = await deviceParts(spec.deviceEdits ?? []);
+    const devices = await deviceParts(spec.deviceEdits ?? [], spec.user);
     const processes = holder && !runc.isGvisor ? { processesOf: holder.pid } : {};
     const needsIdMappings = !runc.isGvisor && (await runc.wantsJoinedIds());
     const surroundings = { ...files, host, devices, seccomp, needsIdMappings };

@@ -119,6 +119,7 @@ describe('discovery', () => {
         [gpuLabels.product]: 'NVIDIA-A100-SXM4-40GB',
         [gpuLabels.memory]: '40960',
         [gpuLabels.count]: '2',
+        'nvidia.com/gpu.present': 'true',
       },
       gpuCondition: { status: 'True', message: '2 NVIDIA-A100-SXM4-40GB' },
     });
@@ -147,9 +148,14 @@ describe('discovery', () => {
   it('counts MIG instances in place of their GPU, and labels mixed models with the smallest memory', async () => {
     nvidia.set([{ ...a, mig: ['3g.20gb', '3g.20gb'] }]);
     await start();
-    expect(Object.values(status().labels)).toEqual(['NVIDIA-A100-SXM4-40GB-MIG-3g.20gb', '19073', '2']);
+    expect(Object.values(status().labels)).toEqual([
+      'NVIDIA-A100-SXM4-40GB-MIG-3g.20gb',
+      '19073',
+      '2',
+      'true',
+    ]);
     await change([{ ...a, mig: ['3g.20gb', '1g.5gb'] }, b, { uuid: 'GPU-c', mig: [] }]);
-    expect([amounts(), ...Object.values(status().labels)]).toEqual(['3 of 3', 'MIXED', '4768', '3']);
+    expect([amounts(), ...Object.values(status().labels)]).toEqual(['3 of 3', 'MIXED', '4768', '3', 'true']);
     expect(status().gpuCondition?.message).toMatch(
       /cannot select one .*GPU 2 has MIG enabled but no instances/,
     );

@@ -151,3 +151,20 @@ it('a node that is missing from a restored store registers again', async () => {
   await restored.until(async () => (await node(restored))?.status?.capacity);
   await restored.stop();
 });
+
+it("the agent labels a node that has NVIDIA GPUs, but keeps an administrator's value", async () => {
+  const present = 'nvidia.com/gpu.present';
+  observed = { gpuLabels: { [present]: 'true' } };
+  await start();
+  await cluster.until(async () => (await node())?.metadata.labels?.[present] === 'true');
+  await cluster.client.patch(Node, key, {
+    type: 'merge',
+    body: { metadata: { labels: { [present]: 'false' } } },
+  });
+  observed = { gpuLabels: { [present]: 'true', 'nvidia.com/gpu.count': '1' } };
+  await cluster.until(async () => {
+    registration.wake();
+    return (await node())?.metadata.labels?.['nvidia.com/gpu.count'] === '1';
+  });
+  expect((await node())?.metadata.labels?.[present]).toBe('false');
+});
