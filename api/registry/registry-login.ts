@@ -3,7 +3,7 @@
  * registry's token service (Docker token authentication, RFC 6750).
  *
  * Invariant: credentials are sent to a token service only over HTTPS, unless the host is configured as
- * insecure.
+ * insecure or the registry itself uses plain HTTP.
  */
 import { ApiError } from '../meta/api-error.ts';
 import { readBody } from '../meta/bounded-body.ts';
@@ -47,7 +47,7 @@ async function tokenFor(
   if (!url || !isSafe)
     throw new ApiError(
       'ServiceUnavailable',
-      `registry ${hostOf(registry)} refers to a token service that does not use https`,
+      `registry ${hostOf(registry)} refers to a token service that does not use https: ${JSON.stringify(realm)}; serve the tokens over https, or configure the registry as one that uses plain HTTP`,
     );
   // If the authentication challenge specifies a scope, use that scope instead of deriving one from the
   // repository name. The derived scope would be wrong for a registry that remaps repository paths.

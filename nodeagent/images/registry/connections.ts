@@ -63,8 +63,14 @@ export class Connections {
     }
   }
 
-  /** Reports whether HTTPS is required for this URL. */
+  /**
+   * Reports whether HTTPS is required for this URL. It is not if the registry that named the URL is configured with
+   * an `http://` endpoint, because requests to that registry are readable anyway.
+   */
   isStrict(url: URL, namedBy?: string): boolean {
+    const isNamedInPlain =
+      namedBy?.startsWith('http:') && !this.#settingsOf(new URL(namedBy), undefined).hasTls;
+    if (isNamedInPlain) return false;
     return this.#settingsOf(url, namedBy).verify;
   }
 

@@ -41,6 +41,31 @@ const refuse = (response: ServerResponse, challenge: string | string[]): void =>
   void response.writeHead(401, { 'www-authenticate': challenge }).end();
 
 describe('a token', () => {
+  it('may come over plain HTTP only for a registry that is configured to use plain HTTP', () => {
+    const tokens = new URL('http://auth.example.com/token');
+    const configs = { 'secure.example.com': { tls: { ca_file: '/ca.crt' } } };
+    const connections = new Connections(registriesOf({ configs }));
+    const registries = [
+      'http://mirror.example.com/v2',
+      'https://mirror.example.com/v2',
+      'http://secure.example.com/v2',
+    ];
+    expect(registries.map((registry) => connections.isStrict(tokens, registry))).toEqual([false, true, true]);
+  });
+
+  it('is obtained from a plain-HTTP mirror whose host would otherwise be verified', async () => {
+    const host = await listening(({ url, headers }, response) => {
+      if (url?.startsWith('/token')) return response.end(JSON.stringify({ token: 'for-all' }));
+      if (headers.authorization === 'Bearer for-all') return response.end('{}');
+      return refuse(response, `Bearer realm="http://${headers.host}/token"`);
+    });
+    const file = {
+      mirrors: { [host]: { endpoint: [`http://${host}`] } },
+      configs: { [host]: { tls: { insecure_skip_verify: false } } },
+    };
+    expect(await manifestFrom(host, { file })).toBe('{}');
+  });
+
   it.each([
     ['tokens alone', ['Bearer']],
     ['tokens or passwords, as Gitea does', ['Bearer', 'Basic']],
