@@ -4,10 +4,12 @@
  */
 
 import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
+import { fileWithHighOwner } from '../images/file-owners.ts';
 import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
-import type { StartHook } from './hook.ts';
+import type { Start, StartHook } from './hook.ts';
 
-export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
+export const usersHook: StartHook = async (start) => {
+  const { node, record, container, root, spec, tasks } = start;
   // gVisor creates its own user namespace.
   if (isGvisor(spec.handler?.name)) return undefined;
   const problem = node.userNamespaces?.problem;
@@ -25,13 +27,32 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
   const user = spec.user ?? { uid: 0, gid: 0 };
   if (!usesUserNamespace(record.task.spec, container, { root, user })) return undefined;
   if (canHaveOwn) {
-    spec.userRange = userRangeOf(record, tasks);
+    if (await suitsImage(start)) spec.userRange = userRangeOf(record, tasks);
     return undefined;
   }
   return record.task.spec.hostUsers === false
     ? refused(problem ?? "the node agent's --driver does not support user namespaces")
     : undefined;
 };
+
+/**
+ * Reports whether the container should get a user namespace, given the owners of its images' files. In such a
+ * namespace, even root cannot change or delete a file whose owner is outside the task's range.
+ */
+async function suitsImage({ node, record, container, root, onEvent }: Start): Promise<boolean> {
+  const ofVolumes = (container.volumeMounts ?? []).flatMap(({ name }) => record.volumeImages?.[name] ?? []);
+  const digests = [...(root.from === 'image' ? [root.digest] : []), ...ofVolumes];
+  const paths = await Promise.all(digests.map((digest) => fileWithHighOwner(node.imageDirectory, digest)));
+  const path = paths.find(Boolean);
+  if (path === undefined) return true;
+  const isRequired = record.task.spec.hostUsers === false;
+  const cause = `an image of container ${container.name} has files with a user or group ID above 65535, such as ${path}`;
+  const effect = isRequired
+    ? 'with hostUsers: false, the container cannot change them, and may be unable to read them'
+    : 'the container therefore runs without a user namespace';
+  onEvent('Warning', 'ImageOwnerOutOfRange', `${cause}; ${effect}; change their owner in the image`);
+  return isRequired;
+}
 
 function refused(why: string) {
   return {

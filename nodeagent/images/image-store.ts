@@ -2,7 +2,7 @@
  * The on-disk store of unpacked images. Several agents and the CLI can share it without a lock, because
  * entries appear atomically by a rename:
  *
- *   images/<sha256 hex>/  rootfs/ (unpacked once) and meta.json
+ *   images/<sha256 hex>/  rootfs/ (unpacked once), meta.json and high-owner.json (file-owners.ts)
  *   bases/<hex>/          a cache of unpacked layers that images share (base-cache.ts)
  *   blobs/sha256/<hex>    verified manifests, configurations and layers, as downloaded
  *   names/<escaped name>  the digest that a name refers to (image-names.ts)

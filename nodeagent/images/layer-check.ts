@@ -1,10 +1,11 @@
 /**
- * Validates an image's layers before they are unpacked. An image is rejected if it contains a device node, or
- * a path that escapes the root directory. The error then names the offending entry. An image is also rejected
- * if it exceeds the size limits.
+ * Validates an image's layers before they are unpacked. An image is rejected if it contains a path that escapes
+ * the root directory. The error then names the offending entry. An image is also rejected if it exceeds the size
+ * limits.
  *
  * Absolute paths and absolute symlink targets are allowed, because unpacking resolves them inside the image.
- * Setuid bits are allowed, because containers run with no-new-privileges.
+ * Setuid bits are allowed, because containers run with no-new-privileges. Device nodes are deleted after
+ * unpacking.
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
@@ -62,9 +63,6 @@ function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefine
   if (hasParentSegment(path)) return 'is a path outside the image root';
   if (type === 'link' && hasParentSegment(linkPath))
     return `is a hard link to a path outside the image root: ${linkPath}`;
-  if (type === 'character-device' || type === 'block-device')
-    // Device nodes under /dev are harmless, because the container's own /dev mount hides them.
-    return /^(\.\/)?dev\//.test(path) ? undefined : 'is a device node outside /dev';
   if (type === 'sparse-file') return 'is a sparse file';
   if (type === 'unknown')
     return 'is a sparse file or has an unknown type; Gantry supports neither in an image';

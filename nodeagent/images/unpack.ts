@@ -95,10 +95,14 @@ async function applyLayers(
   const manifest = ociManifest(Buffer.from(JSON.stringify({ config, layers: readable.layers })));
   await linkLayout(directory, layout, { manifest, own: readable.files.set(config.digest, configFile) });
   // When not running as root, unpack all files as owned by the current user.
-  const owners = process.getuid?.() === 0 ? [] : ['--rootless'];
+  const isRoot = process.getuid?.() === 0;
+  const owners = isRoot ? [] : ['--rootless'];
   await runStartCommand('umoci', ['raw', 'unpack', ...owners, '--image', `${layout}:image`, rootfs], {
     timeoutMs: timeoutFor(size.bytes),
   });
+  // A device node could give access to any of the node's devices. Without root, umoci creates none.
+  if (isRoot)
+    await runStartCommand('find', [rootfs, '-type', 'b,c', '-delete'], { timeoutMs: timeoutFor(size.bytes) });
   return size;
 }
 

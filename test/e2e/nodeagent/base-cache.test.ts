@@ -66,9 +66,9 @@ it('an image that reuses a base equals one that is unpacked in full', async () =
     if (index > 1) rmSync(blobPath(store, sha256(base)));
     expect(await unpack(store, digest)).toEqual(await unpack(alone, await add(alone, ...layers)));
   }
-  await expect(
-    unpack(store, await add(store, base, layer(entry('disk', '', { type: '4' })))),
-  ).rejects.toThrow('is a device');
+  await expect(unpack(store, await add(store, base, layer(entry('../escaped', ''))))).rejects.toThrow(
+    'outside the image root',
+  );
   expect(readdirSync(join(store, 'bases'))).toHaveLength(1);
   const { removed } = await collectImages(store, {
     nowMs: Date.now(),

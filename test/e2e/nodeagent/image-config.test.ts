@@ -61,6 +61,29 @@ describe.each(['oci', 'cri'] as const)('an image, with the driver %s,', (driver)
     expect(text).toMatch(new RegExp(`F ${signal}\n$`));
   });
 
+  it('can change files whose owner is above 65535, and says what that costs', async () => {
+    const root = join(agent.rootDirectory, 'npm');
+    await runCommand('cp', ['-a', join(agent.rootDirectory, 'wishes'), root]);
+    await runCommand('chown', ['718322462:718322462', join(root, 'data/seed')]);
+    await runCommand('chmod', ['640', join(root, 'data/seed')]);
+    const archive = join(agent.rootDirectory, 'npm.tar');
+    await buildImage(root, { archive, name: 'npm:1', config: [] });
+    await loadImage(join(agent.rootDirectory, 'images'), archive);
+    const script =
+      'read -r seed < /data/seed && echo more >> /data/seed && busybox chown 0 /data/seed && busybox rm /data/seed';
+    await agent.create(
+      'owners',
+      { image: 'npm:1', command: ['sh', '-c', script] },
+      { restartPolicy: 'Never' },
+    );
+    expect((await agent.over('owners')).status.phase).toBe('Succeeded');
+    const warnings = agent.events.filter(({ reason }) => reason === 'ImageOwnerOutOfRange');
+    const expected = expect.stringContaining(
+      'such as /data/seed; the container therefore runs without a user namespace',
+    );
+    if (driver === 'oci') expect(warnings).toMatchObject([{ message: expected }]);
+  });
+
   it('gets writable volumes, initialized from the image, even with a read-only root', async () => {
     const script =
       'read -r seed < /data/seed; echo "$seed"; echo new > /data/seed && echo wrote; (echo x > /x) 2> /dev/null || echo refused; echo x > /state/x && echo wrote';

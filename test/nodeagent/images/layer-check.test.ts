@@ -39,7 +39,7 @@ describe('a layer', () => {
 
       entry({ path: 'sh', type: '2', linkPath: '/bin/su' }),
       entry({ path: 'su', type: '1', linkPath: 'bin/su' }),
-      entry({ path: 'dev/null', type: '3' }),
+      entry({ path: 'var/named/chroot/dev/null', type: '3' }),
       end,
     ]);
     expect(await check(tar)).toBe(5 * 512 + 2);
@@ -53,8 +53,6 @@ describe('a layer', () => {
       { type: '1', linkPath: '../../etc/shadow' },
       /outside the image root: \.\.\/\.\.\/etc\/shadow/,
     ],
-    ['a block device', { path: 'disk', type: '4' }, /"disk" is a device/],
-    ['a character device', { path: 'mem', type: '3' }, /"mem" is a device/],
     ['a sparse file', { type: 'S' }, /sparse file/],
     ['an unknown entry type', { type: 'Z' }, /unknown type/],
   ])('with %s is rejected', async (_case, header, problem) => {
