@@ -160,6 +160,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     peers,
     cluster: config,
     onChange,
+    onEvent: (event) => registration.recordEvent(event),
     clock: systemClock,
     logger,
   });

@@ -117,7 +117,7 @@ export const imageRows: readonly CommandRow[] = [
   },
   {
     name: 'image prune',
-    summary: 'remove images that no task uses from the nodes',
+    summary: 'remove images that no task uses from the nodes, including loaded ones',
     flags: [
       onNode,
       {

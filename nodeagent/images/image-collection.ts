@@ -6,12 +6,15 @@
  * - A container has the image mounted.
  * - A task on this agent may need the image to restart.
  * - The image was preloaded or recently used.
+ * - The image was loaded from an archive, so the node cannot pull it again. Only a user's prune removes it.
  */
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hasCode } from '../volumes/system-errors.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { removeBases } from './base-cache.ts';
+import { removeUnusedBlobs } from './blob-removal.ts';
 import { readNames, removeName } from './image-names.ts';
 import { blobPath, blobsOf, imageDirectory, imageSizeBytes } from './image-store.ts';
 
@@ -25,6 +28,8 @@ export interface ImageGcOptions {
   minAgeMs: number;
   /** Stop after freeing this many bytes. If unset, all unused images are removed. */
   bytes?: number;
+  /** Whether to remove images that were loaded from archives too. */
+  removesLoaded?: boolean;
 }
 
 export interface ImageGcResult {
@@ -48,6 +53,7 @@ export async function collectImages(directory: string, collection: ImageGcOption
     if (await isUsed(directory, digest, collection)) continue;
     const sizeBytes = (await imageSizeBytes(directory, digest)) ?? 0;
     const names = await removeImage(directory, digest);
+    if (!names) continue;
     collected.removed.push({ digest, names, sizeBytes });
     collected.freedBytes += sizeBytes;
   }
@@ -67,9 +73,10 @@ async function byLastUse(directory: string): Promise<string[]> {
 async function isUsed(
   directory: string,
   digest: string,
-  { nowMs, inUse, minAgeMs }: ImageGcOptions,
+  { nowMs, inUse, minAgeMs, removesLoaded }: ImageGcOptions,
 ): Promise<boolean> {
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
+  if (!removesLoaded && (await isLoaded(directory, digest))) return true;
   // An image is in use if its directory appears in /proc/self/mountinfo. That file lists both the lower
   // directories of overlay mounts and the sources of idmapped mounts.
   const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
@@ -78,25 +85,36 @@ async function isUsed(
   return preloaded.includes(digest) || (await inUse()).has(digest);
 }
 
+/** An image stops counting as loaded when its last name is given to another image. */
+async function isLoaded(directory: string, digest: string): Promise<boolean> {
+  const named = [...(await readNames(directory)).values()];
+  return named.some((image) => image.digest === digest && image.origin === 'loaded');
+}
+
 /** Returns when the image was last used, which is stored as the mtime of its meta.json. */
 async function usedAtMs(directory: string, digest: string): Promise<number> {
   const found = await stat(join(imageDirectory(directory, digest), 'meta.json')).catch(() => undefined);
   return found?.mtimeMs ?? 0;
 }
 
-async function removeImage(directory: string, digest: string): Promise<string[]> {
+/** Returns the image's names, or undefined if another agent that shares the store has removed it first. */
+async function removeImage(directory: string, digest: string): Promise<string[] | undefined> {
   const named = [...(await readNames(directory))].filter(([, image]) => image.digest === digest);
   const names = named.map(([name]) => name).sort();
   const blobs = await blobsOf(directory, digest);
   const trashPath = join(directory, 'tmp', randomUUID());
   await mkdir(join(directory, 'tmp'), { recursive: true });
-  await rename(imageDirectory(directory, digest), trashPath);
+  try {
+    await rename(imageDirectory(directory, digest), trashPath);
+  } catch (error) {
+    if (hasCode(error, 'ENOENT')) return undefined;
+    throw error;
+  }
   for (const name of names) await removeName(directory, name);
   // Delete the image's access list only after the image itself. A private image without its access list would
   // appear to be public.
   await rm(join(directory, 'access', `${digest.slice('sha256:'.length)}.json`), { force: true });
-  const wanted = await referencedBlobs(directory);
-  for (const blob of blobs) if (!wanted.has(blob)) await rm(blobPath(directory, blob), { force: true });
+  await removeUnusedBlobs(directory, blobs);
   await rm(trashPath, { recursive: true, force: true });
   return names;
 }
@@ -104,23 +122,20 @@ async function removeImage(directory: string, digest: string): Promise<string[]>
 /** Deletes files left by interrupted pulls, loads and removals. */
 async function removeLeftovers(directory: string, nowMs: number): Promise<void> {
   const isOld = async (path: string): Promise<boolean> => {
-    const found = await stat(path).catch(() => undefined);
+    const found = await lstat(path).catch(() => undefined);
     return found !== undefined && nowMs - found.mtimeMs > leftoverMs;
   };
   for (const name of await readdir(join(directory, 'tmp')).catch(() => [])) {
     const path = join(directory, 'tmp', name);
-    if (await isOld(path)) await rm(path, { recursive: true, force: true });
+    // A long download changes only a file in its directory.
+    const files = (await readdir(path).catch(() => [])).map((file) => join(path, file));
+    if ((await Promise.all([path, ...files].map(isOld))).every(Boolean))
+      await rm(path, { recursive: true, force: true });
   }
   for (const [name, { digest }] of await readNames(directory))
     if ((await imageSizeBytes(directory, digest)) === undefined) await removeName(directory, name);
-  const wanted = await referencedBlobs(directory);
-  for (const hex of await readdir(join(directory, 'blobs', 'sha256')).catch(() => [])) {
-    const path = blobPath(directory, `sha256:${hex}`);
-    if (!wanted.has(`sha256:${hex}`) && (await isOld(path))) await rm(path, { force: true });
-  }
-}
-
-async function referencedBlobs(directory: string): Promise<Set<string>> {
-  const images = await readdir(join(directory, 'images')).catch(() => []);
-  return new Set((await Promise.all(images.map((hex) => blobsOf(directory, `sha256:${hex}`)))).flat());
+  const old: string[] = [];
+  for (const hex of await readdir(join(directory, 'blobs', 'sha256')).catch(() => []))
+    if (await isOld(blobPath(directory, `sha256:${hex}`))) old.push(`sha256:${hex}`);
+  await removeUnusedBlobs(directory, old);
 }

@@ -3,10 +3,12 @@
  * removed until it falls to the low threshold. Other code that needs disk space calls `freeSpace`.
  */
 import { statfs } from 'node:fs/promises';
+import { formatMebibytes } from '../../api/meta/quantity.ts';
+import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { collectImages, type ImageGcResult } from './image-collection.ts';
+import { collectImages, type ImageGcOptions, type ImageGcResult } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 
 export interface CollectorOptions {
@@ -16,6 +18,8 @@ export interface CollectorOptions {
   highPercent: number;
   lowPercent: number;
   minAgeMs: number;
+  /** Records an event about the node. */
+  onEvent: (event: Happening) => void;
   clock: Clock;
   logger: Logger;
 }
@@ -42,16 +46,16 @@ export class ImageCollector {
 
   /**
    * Removes unused images, least recently used first, until about `bytes` have been freed. Removes all unused
-   * images if `bytes` is unset.
+   * images if `bytes` is unset. Keeps loaded images.
    */
   async freeSpace(bytes?: number): Promise<ImageGcResult> {
     const { minAgeMs } = this.#options;
-    return this.#collect({ minAgeMs, ...(bytes === undefined ? {} : { bytes }) });
+    return this.#collect({ minAgeMs, ...(bytes === undefined ? {} : { bytes }) }, 'to free disk space');
   }
 
-  /** Removes all unused images, regardless of their age. */
+  /** Removes all unused images, regardless of their age and origin. */
   prune(): Promise<ImageGcResult> {
-    return this.#collect({ minAgeMs: 0 });
+    return this.#collect({ minAgeMs: 0, removesLoaded: true }, "for 'gantry image prune'");
   }
 
   async #check(): Promise<void> {
@@ -65,12 +69,17 @@ export class ImageCollector {
     await this.freeSpace(((usedPercent - lowPercent) / 100) * disk.blocks * disk.bsize);
   }
 
-  async #collect(how: { minAgeMs: number; bytes?: number }): Promise<ImageGcResult> {
-    const { directory, clock, logger } = this.#options;
+  async #collect(how: Omit<ImageGcOptions, 'inUse' | 'nowMs'>, purpose: string): Promise<ImageGcResult> {
+    const { directory, onEvent, clock, logger } = this.#options;
     const inUse = (): Promise<Set<string>> => this.#inUse();
     const collected = await collectImages(directory, { ...how, inUse, nowMs: clock.now() });
     for (const { names, digest, sizeBytes } of collected.removed)
       logger.info({ names, digest, sizeBytes }, 'removed an unused image');
+    const images = collected.removed.map(({ names, digest }) => shortestOf(names) ?? digest);
+    if (images.length > 0) {
+      const message = `removed unused images (${formatMebibytes(collected.freedBytes)}) ${purpose}: ${images.join(', ')}`;
+      onEvent({ type: 'Normal', reason: 'ImagesRemoved', message });
+    }
     return collected;
   }
 
@@ -79,4 +88,9 @@ export class ImageCollector {
     const found = await Promise.all([...new Set(references())].map((each) => findImage(directory, each)));
     return new Set(found.flatMap((image) => image?.digest ?? []));
   }
+}
+
+/** A pulled image also has names with digests, and the shortest name is the one that a user wrote. */
+function shortestOf(names: readonly string[]): string | undefined {
+  return [...names].sort((left, right) => left.length - right.length)[0];
 }

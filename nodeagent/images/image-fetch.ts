@@ -5,13 +5,14 @@
  * Invariant: a failed pull adds neither an image nor an image name to the store. Complete and partial blobs
  * are retained for the next attempt, unless the disk is nearly full.
  */
-import { mkdir, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
+import { pinBlobs, removeUnusedBlobs } from './blob-removal.ts';
 import { type FreeDiskSpace, freeBytes, noSpace, requireSpace } from './disk-space.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';
 import type { ResolvedImage } from './image-resolve.ts';
@@ -65,24 +66,26 @@ export async function fetchImage(
   const find = () => missing([config, ...layers], options);
   const bytes = sizeOf(await find()) * diskPerDownload;
   await requireSpace(directory, bytes, options.freeDiskSpace);
-  // Recheck which blobs are present: freeing disk space may have deleted blobs that this image shares with an
-  // older image.
-  const wanted = await find();
   await makeBlobDirectory(directory);
+  let wanted: Descriptor[] = [];
+  let isFull = false;
   await inScratch(directory, async (scratch) => {
     try {
+      // A pin must not keep another tenant's blob after its image is gone, because any pull could then reuse it.
+      const reusable = [config, ...layers].flatMap(({ digest }) => (foreign.has(digest) ? [] : digest));
+      await pinBlobs(scratch, [manifest.digest, ...reusable]);
+      // Until they were pinned, garbage collection could delete the blobs that this image shares with another.
+      wanted = await find();
       await fetchBlobs(image, wanted, { ...options, scratch });
       await addBlob(directory, manifest.bytes, manifest.digest);
       report(`unpacking ${formatMebibytes(sizeOf(layers))}`);
       await unpackImage(directory, manifest.digest, scratch);
     } catch (error) {
-      const isFull = hasCode(error, 'ENOSPC') || (await freeBytes(directory)) < bytes;
-      const own = wanted.filter(({ digest }) => !foreign.has(digest));
-      if (isFull) for (const { digest } of own) await rm(blobPath(directory, digest), { force: true });
-      else await keepParts(wanted, { ...options, scratch });
+      isFull = hasCode(error, 'ENOSPC') || (await freeBytes(directory)) < bytes;
+      if (!isFull) await keepParts(wanted, { ...options, scratch });
       throw hasCode(error, 'ENOSPC') ? noSpace(bytes, await freeBytes(directory)) : error;
     }
-  });
+  }).finally(() => removeUnusedBlobs(directory, isFull ? wanted.map(({ digest }) => digest) : []));
 }
 
 function sizeOf(blobs: readonly Descriptor[]): number {
@@ -121,6 +124,7 @@ async function fetchBlobs(
       report(`${formatMebibytes(sum)} of ${formatMebibytes(sizeOf(blobs))}`);
     };
     await fetchBlob(image, blob, { ...options, download: { path, signal: either, onBytes } });
+    await pinBlobs(options.scratch, [blob.digest]);
     await rename(path, blobPath(directory, blob.digest));
   };
   const results = await Promise.allSettled(

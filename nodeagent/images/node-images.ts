@@ -1,5 +1,6 @@
 /** Wires together image management for a node: pulls, garbage collection, preloading and the admin API. */
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { containerSpec, type TaskRecord } from '../task/task-record.ts';
@@ -31,6 +32,8 @@ export interface NodeImagesDependencies {
   cluster: ClusterConfig;
   /** Called after images are added or removed. */
   onChange: () => void;
+  /** Records an event about the node. */
+  onEvent: (event: Happening) => void;
   clock: Clock;
   logger: Logger;
 }
@@ -45,7 +48,7 @@ export class NodeImages {
 
   constructor(options: NodeImagesOptions, parts: NodeImagesDependencies, pulling: PullerOptions) {
     const { imageDirectory: directory } = options;
-    const { records, onChange, clock, logger } = parts;
+    const { records, onChange, onEvent, clock, logger } = parts;
     const uses = (): ImageUse[] => records().flatMap(usesOf);
     this.#options = options;
     this.#logger = logger;
@@ -53,6 +56,7 @@ export class NodeImages {
       directory,
       clock,
       logger,
+      onEvent,
       references: () => uses().map(({ reference }) => reference),
       highPercent: options.imageGcHighPercent,
       lowPercent: options.imageGcLowPercent,

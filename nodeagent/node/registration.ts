@@ -10,7 +10,7 @@ import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
-import type { EventRecorder } from '../../client/event-recorder.ts';
+import type { EventRecorder, Happening } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -98,6 +98,17 @@ export class Registration {
   /** Triggers a status update, for example after the node's images have changed. */
   wake(): void {
     this.#status.wake();
+  }
+
+  /** Records an event about the node. Before the node is registered, the event refers to it by name alone. */
+  recordEvent(event: Happening): void {
+    const { name } = this.#options.identity;
+    const node = this.#node.cache.get(name) ?? {
+      apiVersion: Node.apiVersion,
+      kind: Node.kind,
+      metadata: { name },
+    };
+    this.#options.events?.record(node, event);
   }
 
   async #update(): Promise<number | undefined> {

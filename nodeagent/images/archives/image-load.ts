@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import { maxManifestBytes } from '../../../api/registry/digests.ts';
 import { runCommand } from '../../command.ts';
+import { pinBlobs } from '../blob-removal.ts';
 import { timeoutFor } from '../disk-space.ts';
 import { foreignBlobs } from '../foreign-blobs.ts';
 import { makePublic } from '../image-access.ts';
@@ -45,7 +46,7 @@ export function loadImage(
       const what = contents.length > 1 ? ` ${index + 1} of ${contents.length}` : '';
       report(`reading image${what} (${formatMebibytes(sizeBytes)})`);
       const layout = join(scratch, `layout-${index}`);
-      const digest = await copyIn(directory, image, { layout, sizeBytes });
+      const digest = await copyIn(directory, image, { scratch, layout, sizeBytes });
       report(`unpacking image${what}`);
       await unpackImage(directory, digest, scratch);
       await makePublic(directory, digest);
@@ -67,12 +68,17 @@ export function loadImage(
 async function copyIn(
   directory: string,
   { source }: ArchivedImage,
-  { layout, sizeBytes }: { layout: string; sizeBytes: number },
+  { scratch, layout, sizeBytes }: { scratch: string; layout: string; sizeBytes: number },
 ): Promise<string> {
   await linkLayers(directory, layout);
   const copy = ['copy', '--quiet', '--dest-oci-accept-uncompressed-layers', source, `oci:${layout}:image`];
   await runCommand('skopeo', copy, { timeoutMs: timeoutFor(sizeBytes) });
   const { manifests } = JSON.parse(await readFile(join(layout, 'index.json'), 'utf8'));
+  const blobs = await readdir(join(layout, 'blobs', 'sha256'));
+  await pinBlobs(
+    scratch,
+    blobs.map((hex) => `sha256:${hex}`),
+  );
   await moveBlobs(layout, directory);
   return manifests[0].digest;
 }

@@ -111,7 +111,13 @@ describe('images on a node', () => {
     await touchImage(store, digests[3] ?? '', nowMs);
     const inUse = async () => new Set([digests[0] ?? '']);
     const collect = (bytes?: number) =>
-      collectImages(store, { nowMs, inUse, minAgeMs: 120_000, ...(bytes === undefined ? {} : { bytes }) });
+      collectImages(store, {
+        nowMs,
+        inUse,
+        minAgeMs: 120_000,
+        removesLoaded: true,
+        ...(bytes === undefined ? {} : { bytes }),
+      });
     expect((await collect(1)).removed.map(({ names }) => names)).toEqual([['b:latest']]);
     expect((await collect()).removed.map(({ names }) => names)).toEqual([['c:latest']]);
     expect((await listImages(store)).map(({ names }) => names)).toEqual([
@@ -127,7 +133,8 @@ describe('images on a node', () => {
     const [image] = await loadImage(store, oci, { name: 'used' });
     const target = mkdtempSync(join(directory, 'mounted-'));
     const source = (await findImage(store, 'used'))?.rootfs ?? '';
-    const prune = () => collectImages(store, { nowMs: systemClock.now(), inUse: nothing, minAgeMs: 0 });
+    const prune = () =>
+      collectImages(store, { nowMs: systemClock.now(), inUse: nothing, minAgeMs: 0, removesLoaded: true });
     await mountMapped({ base: 65_536 }, [{ source, target }]);
     try {
       expect((await prune()).removed).toEqual([]);
@@ -149,7 +156,12 @@ describe('images on a node', () => {
       await touchImage(store, (await findImage(store, 'b'))?.digest ?? '', nowMs + 1);
       return new Set();
     };
-    const { removed } = await collectImages(store, { nowMs, inUse: useLast, minAgeMs: 0 });
+    const { removed } = await collectImages(store, {
+      nowMs,
+      inUse: useLast,
+      minAgeMs: 0,
+      removesLoaded: true,
+    });
     expect(removed.map(({ names }) => names)).toEqual([['a:latest']]);
   });
 
@@ -203,16 +215,31 @@ describe('images on a node', () => {
     expect(readdirSync(join(rootfs, outside)).sort()).toEqual(['absolute', 'in']);
   });
 
-  it('with a device node or a path traversal are rejected and leave no files', async () => {
+  const layerWith = (...entries: object[]): Buffer => {
+    const file = { path: 'file', type: '0', mode: 0o666, size: 0, mtime: 0, linkPath: '' };
+    return Buffer.concat([
+      ...entries.map((entry) => encodeHeader({ ...file, ...entry })),
+      Buffer.alloc(1024),
+    ]);
+  };
+
+  it('are unpacked without their device nodes', async () => {
     const store = fresh();
-    for (const bad of [{ type: '4' }, { path: '../../escaped' }]) {
-      const header = { path: 'disk', type: '0', mode: 0o666, size: 0, mtime: 0, linkPath: '', ...bad };
-      const layer = Buffer.concat([encodeHeader(header), Buffer.alloc(1024)]);
-      const layout = writeLayout(join(directory, `bad-${header.type}`), layer);
-      await expect(loadImage(store, layout, { name: 'bad' })).rejects.toThrow(
-        /is a device|path outside the image root/,
-      );
-    }
+    const layer = layerWith(
+      {},
+      { path: 'disk', type: '4' },
+      { path: 'dev/mem', type: '3' },
+      { path: 'var/dev/null', type: '3' },
+    );
+    await loadImage(store, writeLayout(join(directory, 'devices'), layer), { name: 'devices' });
+    const rootfs = (await findImage(store, 'devices'))?.rootfs ?? '';
+    expect(readdirSync(rootfs, { recursive: true }).sort()).toEqual(['dev', 'file', 'var', 'var/dev']);
+  });
+
+  it('with a path traversal are rejected and leave no files', async () => {
+    const store = fresh();
+    const layout = writeLayout(join(directory, 'bad'), layerWith({ path: '../../escaped' }));
+    await expect(loadImage(store, layout, { name: 'bad' })).rejects.toThrow('path outside the image root');
     expect(await listImages(store)).toEqual([]);
     expect(readdirSync(join(store, 'tmp'))).toEqual([]);
   });

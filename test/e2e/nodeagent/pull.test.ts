@@ -240,6 +240,21 @@ describe('pulling', () => {
     }
   });
 
+  it('keeps the layers that it shares with an image that is collected during the download', async () => {
+    const at = store();
+    await ready(pullerFor({ directory: at }));
+    const all = { nowMs: Date.now() + 1000, inUse: async () => new Set<string>(), minAgeMs: 0 };
+    const removed: unknown[] = [];
+    // The puller asks its peers for each blob that it lacks.
+    const fromPeers = async (): Promise<boolean> => {
+      removed.push(...(await collectImages(at, all)).removed);
+      return false;
+    };
+    const puller = pullerFor({ directory: at, peers: { fetcherFor: async () => fromPeers } });
+    expect(await puller.pull(app('2'))).toMatchObject({ name: app('2') });
+    expect(removed).toHaveLength(1);
+  });
+
   it('downloads a digest once, however many tasks request it concurrently', async () => {
     const puller = pullerFor();
     const owners = ['a', 'b', 'c', 'd', 'e'];

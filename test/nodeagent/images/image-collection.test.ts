@@ -1,14 +1,19 @@
 /**
  * Tests an image store with two images. One has an empty manifest file, as a power failure can leave behind.
  */
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { sha256 } from '../../../api/registry/digests.ts';
 import { httpServer } from '../../../client/transport/http-server.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { pinBlobs } from '../../../nodeagent/images/blob-removal.ts';
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
+import { ImageCollector } from '../../../nodeagent/images/image-collector.ts';
+import { blobPath, inScratch, touchImage } from '../../../nodeagent/images/image-store.ts';
 
 const digestOf = (content: string): string => sha256(Buffer.from(content));
 const config = { mediaType: 'application/vnd.oci.image.config.v1+json', size: 2, digest: digestOf('{}') };
@@ -24,7 +29,7 @@ beforeEach(() => {
   };
   const blob = (digest: string): string => `blobs/${digest.replace(':', '/')}`;
   for (const [name, digest] of Object.entries(images)) {
-    write(`names/${name}`, digest);
+    write(`names/${name}`, `${digest} pulled`);
     write(`images/${digest.slice('sha256:'.length)}/meta.json`, '{"config":{},"sizeBytes":1}');
     write(blob(digest), name === 'whole' ? whole : '');
   }
@@ -43,4 +48,53 @@ test('the node serves the blobs of intact images to peers despite a corrupt imag
   const server = httpServer();
   new BlobUploads(directory).serve(server);
   expect((await server.inject(`/blobs/${config.digest}`)).body).toBe('{}');
+});
+
+test('a loaded image is removed only by a prune, and each removal is recorded as an event', async () => {
+  // All releases have written the name of a loaded image like this.
+  writeFileSync(join(directory, 'names', 'whole'), images.whole);
+  const clock = new VirtualClock(Date.now());
+  for (const digest of Object.values(images)) await touchImage(directory, digest, clock.now() - 1000);
+  const events: string[] = [];
+  const collector = new ImageCollector({
+    directory,
+    references: () => [],
+    highPercent: 0,
+    lowPercent: 0,
+    minAgeMs: 0,
+    onEvent: ({ reason, message }) => events.push(`${reason}: ${message.replace(/ \(.*\)/, '')}`),
+    clock,
+    logger: silentLogger,
+  });
+  await collector.freeSpace();
+  await collector.freeSpace();
+  await collector.prune();
+  expect(events).toEqual([
+    'ImagesRemoved: removed unused images to free disk space: damaged',
+    "ImagesRemoved: removed unused images for 'gantry image prune': whole",
+  ]);
+});
+
+test('two agents that share the store can collect at once', async () => {
+  const collect = () =>
+    collectImages(directory, { nowMs: Date.now() + 1000, inUse: async () => new Set(), minAgeMs: 0 });
+  const results = await Promise.all([collect(), collect()]);
+  expect(results.flatMap(({ removed }) => removed)).toHaveLength(2);
+});
+
+test('a download that has lasted for hours keeps its files, and the blobs that it shares with a removed image', async () => {
+  const nowMs = Date.now() + 7_200_000;
+  const collect = () => collectImages(directory, { nowMs, inUse: async () => new Set(), minAgeMs: 0 });
+  await inScratch(directory, async (scratch) => {
+    await pinBlobs(scratch, [config.digest]);
+    writeFileSync(join(scratch, 'layer'), '');
+    utimesSync(join(scratch, 'layer'), nowMs / 1000, nowMs / 1000);
+    expect((await collect()).removed).toHaveLength(2);
+    expect([join(scratch, 'layer'), blobPath(directory, config.digest)].map(existsSync)).toEqual([
+      true,
+      true,
+    ]);
+  });
+  await collect();
+  expect(readdirSync(join(directory, 'blobs', 'sha256'))).toEqual([]);
 });

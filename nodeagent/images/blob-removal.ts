@@ -1,0 +1,50 @@
+/**
+ * Deletes the blobs that nothing needs. A pull or load needs blobs before its image exists, so it pins them in its
+ * temporary directory. Pins are files, because several processes can share an image store.
+ *
+ * Invariant: a blob that exists after it was pinned stays until the pin's directory is deleted.
+ */
+import { randomUUID } from 'node:crypto';
+import { appendFile, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { blobPath, blobsOf } from './image-store.ts';
+
+const pinFile = 'pinned-blobs';
+
+/** Protects blobs from deletion. `scratch` is a directory from `inScratch`. */
+export async function pinBlobs(scratch: string, digests: readonly string[]): Promise<void> {
+  await appendFile(join(scratch, pinFile), digests.map((digest) => `${digest}\n`).join(''));
+}
+
+/** Deletes those of the blobs that are neither pinned nor part of a stored image. */
+export async function removeUnusedBlobs(directory: string, digests: readonly string[]): Promise<void> {
+  if (digests.length === 0) return;
+  const needed = await neededBlobs(directory);
+  const moved = new Map<string, string>();
+  for (const digest of digests.filter((each) => !needed.has(each))) {
+    const trash = join(directory, 'tmp', randomUUID());
+    await rename(blobPath(directory, digest), trash).then(
+      () => moved.set(digest, trash),
+      // The blob was never stored, or another process was faster.
+      () => {},
+    );
+  }
+  if (moved.size === 0) return;
+  // A pull may have pinned a blob and found it present since the first check.
+  const neededNow = await neededBlobs(directory);
+  for (const [digest, trash] of moved)
+    if (neededNow.has(digest)) await rename(trash, blobPath(directory, digest)).catch(() => {});
+  for (const trash of moved.values()) await rm(trash, { force: true });
+}
+
+async function neededBlobs(directory: string): Promise<Set<string>> {
+  const namesIn = (part: string): Promise<string[]> => readdir(join(directory, part)).catch(() => []);
+  const pinsIn = async (name: string): Promise<string[]> =>
+    (await readFile(join(directory, 'tmp', name, pinFile), 'utf8').catch(() => '')).split('\n');
+  // Pins are read first, because a pull stores its image before it drops its pins.
+  const pinned = await Promise.all((await namesIn('tmp')).map(pinsIn));
+  const stored = await Promise.all(
+    (await namesIn('images')).map((hex) => blobsOf(directory, `sha256:${hex}`)),
+  );
+  return new Set([...pinned, ...stored].flat());
+}
