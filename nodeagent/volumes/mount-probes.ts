@@ -28,15 +28,18 @@ const permanentError =
 const softMountError = /Input\/output error|Connection timed out|Host is down/;
 const softMountTypes = /^(nfs|cifs|smb)/;
 
-/** Returns what is wrong with the mount at `path`, or undefined if it works or nothing is mounted there. */
-export async function probeMount(
+/**
+ * Returns what is wrong with the mount at `path`, or undefined if it works or nothing is mounted there. Throws if the
+ * probe timed out or could not run.
+ */
+async function probeMount(
   path: string,
   options: { signal: AbortSignal; timeoutMs: number },
 ): Promise<MountProblem | undefined> {
   const mount = await mountAt(path);
   if (!mount) return undefined;
   const { exitCode, stderr } = await tryCommand('sh', ['-c', script, 'sh', path], options);
-  if (exitCode === undefined) return { isBroken: false, message: stderr.trim() };
+  if (exitCode === undefined) throw new Error(`cannot check its file system: ${stderr.trim()}`);
   // The mount point may have been removed meanwhile, together with its container.
   if (stderr === '' || !(await mountAt(path))) return undefined;
   const message = stderr.trim().split(': ').at(-1) ?? '';
@@ -48,7 +51,7 @@ export async function probeMount(
 
 /** Reports whether a mounter must replace the mount at `path`. Throws if the mount may yet recover. */
 export async function isBrokenMount(path: string, signal: AbortSignal): Promise<boolean> {
-  const problem = await probeMount(path, { signal, timeoutMs: patienceMs });
+  const problem = await probeMount(path, { signal, timeoutMs: 30_000 });
   if (problem && !problem.isBroken) throw new Error(`its file system is unavailable: ${problem.message}`);
   return problem !== undefined;
 }
@@ -75,7 +78,7 @@ export class MountProbes {
     this.#stopped.abort();
   }
 
-  /** Like `probeMount`, but resolves within a minute even if the probe's process cannot be killed. */
+  /** Returns what is wrong with the mount at `path`. Resolves within a minute, even if the probe hangs. */
   async problemAt(path: string): Promise<MountProblem | undefined> {
     const mount = await mountAt(path);
     const { signal } = this.#stopped;
