@@ -13,15 +13,16 @@ export interface DrainOptions {
   keepVolumes?: boolean;
 }
 
-export const drain: CommandFunction<DrainOptions> = (context, args, options) =>
-  drainNodes(context, nodeNames(args), { ...options, volumes: 'used', avoid: nodeNames(args) });
+export const drain: CommandFunction<DrainOptions> = async (context, args, options) => {
+  const drainOne = await nodeDrainer(context, { ...options, volumes: 'used', avoid: nodeNames(args) });
+  return eachReported(context, nodeNames(args), drainOne);
+};
 
-/** Drains the nodes and returns the exit code. */
-export async function drainNodes(
+/** Checks the options, and returns a function that drains one node and prints the progress. */
+export async function nodeDrainer(
   context: CommandContext,
-  nodes: readonly string[],
   options: DrainOptions & Required<Pick<DrainRequest, 'volumes' | 'avoid'>> & Pick<DrainRequest, 'stopsIf'>,
-): Promise<number> {
+): Promise<(node: string) => Promise<void>> {
   const { deadline, timeout, force, avoid, stopsIf } = options;
   const volumes = options.keepVolumes ? 'none' : options.volumes;
   const { io, clock, signal } = context;
@@ -33,11 +34,11 @@ export async function drainNodes(
     const { lines, isWarning } = drainEventMessages(event);
     for (const line of lines) io[isWarning ? 'err' : 'out'](`${line}\n`);
   };
-  return eachReported(context, nodes, async (node) => {
+  return async (node) => {
     const result = await drainNode(
       { client, clock, signal, onEvent },
       { node, force, deadlineMs, timeoutMs, volumes, avoid, stopsIf },
     );
     io.out(`${drainedMessage(result)}\n`);
-  });
+  };
 }

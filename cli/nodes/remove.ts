@@ -13,6 +13,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
+import { UnreachableNodeError } from '../../operations/nodes/drain.ts';
 import {
   refuseRemainingClaims,
   refuseUnmovableClaims,
@@ -20,14 +21,16 @@ import {
 } from '../../operations/nodes/remaining-volumes.ts';
 import { waitUntilSpare } from '../../operations/volumes/shared-storage-health.ts';
 import type { CommandFunction } from '../command.ts';
-import { eachReported, exitCodes } from '../output/failure.ts';
+import { eachReported } from '../output/failure.ts';
 import { nodeNames } from './cordon.ts';
-import { type DrainOptions, drainNodes } from './drain.ts';
+import { type DrainOptions, nodeDrainer } from './drain.ts';
 
 export const remove: CommandFunction<DrainOptions> = async (context, args, options) => {
   const { client } = await context.session();
-  const failed: string[] = [];
-  const code = await eachReported(context, nodeNames(args), async (name) => {
+  const isStrict = !options.keepVolumes && context.terminal.isInteractive;
+  const stopsIf = isStrict ? 'unmoved' : 'failed';
+  const drain = await nodeDrainer(context, { ...options, volumes: 'all', stopsIf, avoid: nodeNames(args) });
+  return eachReported(context, nodeNames(args), async (name) => {
     const wasServer = await removeDeadServer(client, name);
     if (wasServer === 'removed') context.io.out(`etcd member ${name} removed\n`);
     const node = await client.get(Node, { name }).catch((error: unknown) => {
@@ -37,20 +40,18 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       if (wasServer instanceof ApiError) throw wasServer;
     });
     if (!node) return;
-    // Do not drain a node that is not ready. The drain would hang, because the node's agent would never
-    // report that the tasks terminated.
-    if (isConditionTrue(node.status.conditions, 'Ready')) {
-      const isStrict = !options.keepVolumes && context.terminal.isInteractive;
-      if (isStrict) await refuseUnmovableClaims(client, name);
-      const drainCode = await drainNodes(context, [name], {
-        ...options,
-        volumes: 'all',
-        stopsIf: isStrict ? 'unmoved' : 'failed',
-        avoid: nodeNames(args),
-      });
-      if (drainCode !== 0) return void failed.push(name);
-      if (isStrict) await refuseRemainingClaims(client, name);
-    }
+    // The agent of a node that is not ready would never report that the tasks have terminated.
+    if (isConditionTrue(node.status.conditions, 'Ready'))
+      try {
+        if (isStrict) await refuseUnmovableClaims(client, name);
+        await drain(name);
+        if (isStrict) await refuseRemainingClaims(client, name);
+      } catch (error) {
+        if (!(error instanceof UnreachableNodeError)) throw error;
+        context.io.err(
+          `Warning: node ${name} has become unreachable, so it is removed without finishing the drain\n`,
+        );
+      }
     // A node that is down was not drained, and may hold the last copy of shared data.
     const { clock, signal, io } = context;
     const timeoutMs = parseTimeout(options.timeout);
@@ -63,7 +64,6 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
         `Warning: the data of ${volumes.map(volumeWithClaim).join(', ')} stays on the removed machine; the PersistentVolumeClaims are in phase Lost until the machine rejoins as node ${name}\n`,
       );
   });
-  return failed.length > 0 ? exitCodes.failed : code;
 };
 
 /**

@@ -11,6 +11,8 @@
  *
  * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself. If
  * the node holds shared data, the drain ends only when the node can be stopped safely.
+ *
+ * An unreachable node cannot report that its tasks have terminated. The drain then evicts what it may, and ends.
  */
 
 import { needsForce, replacementProblem } from '../../api/kinds/disruptions/drain-rules.ts';
@@ -18,7 +20,8 @@ import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
@@ -78,6 +81,20 @@ export interface DrainResult {
   remaining: string[];
 }
 
+/** The node is unreachable, so the drain cannot finish. */
+export class UnreachableNodeError extends ApiError {
+  constructor(node: string, tasks: readonly Task[]) {
+    const remaining =
+      tasks.length > 0
+        ? `, and cannot confirm that these tasks have ended: ${tasks.map(nameOf).join(', ')}`
+        : '';
+    super(
+      'Conflict',
+      `node ${node} is unreachable${remaining}; it stays cordoned. Drain it again when it is back, or run 'gantry remove ${node}' if the machine is gone`,
+    );
+  }
+}
+
 const pauseMs = 500;
 const evictionRetryMs = 10_000;
 /**
@@ -88,7 +105,7 @@ const lateMs = 10_000;
 
 /**
  * Drains the node. Throws ApiError Conflict, before changing anything, if a task requires `force`. Throws
- * Timeout if tasks remain.
+ * Timeout if tasks remain, and UnreachableNodeError if the node does not respond.
  */
 export async function drainNode(
   context: DrainContext,
@@ -202,6 +219,7 @@ class Drain {
     for (;;) {
       const all = await tasksOn(this.#context.client, name);
       const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
+      if (tasks.length + moves.claims.length > 0 && (await this.#isUnreachable())) return this.#giveUp(tasks);
       if (this.#passedMs() >= deadlineMs) await moves.cancel('the deadline of the drain passed');
       await moves.advance(tasks);
       const hasFailed = moves.failedClaims.length > 0;
@@ -211,6 +229,23 @@ class Drain {
       if (!hasFailed) await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
       await sleep(clock, pauseMs, signal);
     }
+  }
+
+  async #isUnreachable(): Promise<boolean> {
+    const node = await this.#context.client.get(Node, { name: this.#node.name }).catch(undefinedIfNotFound);
+    return conditionOf(node?.status.conditions, 'Ready')?.status === 'Unknown';
+  }
+
+  /** Evicts the tasks of all bands at once, so that their jobs replace them, and throws UnreachableNodeError. */
+  async #giveUp(tasks: readonly Task[]): Promise<never> {
+    const { name, moves } = this.#node;
+    await moves.cancel(`node ${name} is unreachable`);
+    for (let waiting = tasks; waiting.length > 0; ) {
+      const evicted = nextBandToEvict(waiting, ({ spec }) => effectivePriority(spec))?.tasks ?? waiting;
+      await this.#drainNextBand(waiting);
+      waiting = waiting.filter((task) => !evicted.includes(task));
+    }
+    throw new UnreachableNodeError(name, tasks);
   }
 
   async #drainNextBand(waiting: readonly Task[]): Promise<void> {

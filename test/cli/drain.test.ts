@@ -74,6 +74,43 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<CommandRes
 const downtimeWarning = (job: string): string =>
   `job default/${job} has ready tasks only on the affected nodes, and will be unavailable while its tasks are moved: spec.update.maxSurge is 0\n`;
 
+describe('a node that becomes unreachable during its drain', () => {
+  async function whileItFails(command: string): Promise<CommandResult> {
+    await addNode();
+    await createRunningJob('web', 'production');
+    await createRunningJob('sums', 'batch');
+    const body = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+    let failure: Promise<unknown> | undefined;
+    const onOut = (soFar: string): void => {
+      if (soFar.includes('evicted'))
+        failure ??= line.cluster.client.patch(
+          Node,
+          { name: 'n1' },
+          { type: 'merge', body },
+          { subresource: 'status' },
+        );
+    };
+    const result = await line.gantry(`${command} n1`, { onOut });
+    await failure;
+    return result;
+  }
+
+  it('ends the drain, after the evictions of all bands', async () => {
+    expect(await whileItFails('drain')).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/sums-0-0 evicted[\s\S]*web-0-0 evicted/),
+      err: expect.stringMatching(/node n1 is unreachable.*gantry remove n1/),
+    });
+  });
+
+  it('is removed by gantry remove', async () => {
+    expect(await whileItFails('remove')).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('node/n1 removed'),
+    });
+  });
+});
+
 describe('drain', () => {
   it('cordons the node and evicts tasks by priority band, lowest first', async () => {
     await addNode();
