@@ -4,7 +4,7 @@
  */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
-import { hasReason } from '../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
@@ -108,7 +108,7 @@ export class TaskReports {
   }
 
   async #report(task: Task, record: TaskRecord): Promise<void> {
-    const { client, node, usageOf, logger } = this.#options;
+    const { node, usageOf, logger } = this.#options;
     // Use the agent's copy of the spec, which leaves out a resize that has not been admitted yet. Use the API
     // server's copy of the status, so that conditions set by other components are preserved.
     const seen = { ...record.task, status: task.status };
@@ -121,15 +121,27 @@ export class TaskReports {
     // failure. Also never change a terminal phase that was already reported.
     if (task.metadata.deletionTimestamp && isLast) return;
     if (isTerminal(task.status.phase) && task.status.phase !== status.phase) return;
+    // A phase cannot return to Pending, as it would on a node that has lost its record of a running task. The
+    // conditions and the containers' states then show that the task waits, as they do after a reboot.
+    if (task.status.phase === 'Running' && status.phase === 'Pending') status.phase = 'Running';
     const changes = statusPatch(task.status, status);
     if (!changes) return;
-    const patch = { type: 'merge' as const, body: { status: changes } };
     try {
-      await client.patch(Task, keyOfTask(task), patch, { subresource: 'status' });
+      await this.#patchStatus(task, changes);
     } catch (error) {
-      if (!hasReason(error, 'NotFound', 'Invalid', 'Conflict')) throw error;
-      logger.info({ task: task.metadata.name, err: error }, 'the API server rejected the task status update');
+      if (!hasReason(error, 'Invalid')) throw error;
+      logger.warn({ task: task.metadata.name, err: error }, 'the API server rejected the task status update');
+      // One invalid field must not leave a task Ready or Running that is not.
+      const { phase, conditions } = status;
+      await this.#patchStatus(task, { phase, conditions });
     }
+  }
+
+  async #patchStatus(task: Task, status: object): Promise<void> {
+    const patch = { type: 'merge', body: { status } } as const;
+    await this.#options.client
+      .patch(Task, keyOfTask(task), patch, { subresource: 'status' })
+      .catch(undefinedIfNotFound);
   }
 
   async #confirmEnd(task: Task): Promise<void> {

@@ -4,15 +4,18 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Namespace, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { until } from '../../client/testing/index.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { NodeAgent } from '../../nodeagent/agent.ts';
 import { KnownCluster } from '../../nodeagent/known-cluster.ts';
+import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import type { Runtime } from '../../nodeagent/runtime/runtime.ts';
 import type { ContainerLife, TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { TaskRecords } from '../../nodeagent/task/task-records.ts';
+import { TaskReports } from '../../nodeagent/task-reports.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';
 
@@ -68,6 +71,49 @@ describe('a starting agent', () => {
     await clock.advance(5000);
     expect((await client.get(Task, { namespace: 'default', name: 'a' })).status.phase).toBe('Succeeded');
   });
+
+  it.each([false, true])(
+    'reports that a restored Running task waits for its volume (a field is refused: %s)',
+    async (refuses) => {
+      const { client } = new FakeCluster(clock);
+      const { metadata: _metadata, ...draft } = task({ spec: { nodeName: 'n1' } });
+      const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
+      const known = await client.create(Task, {
+        ...draft,
+        status,
+        metadata: { name: 'a', namespace: 'default' },
+      } as Task);
+      const patch: Client['patch'] = (...call) => {
+        const sent = JSON.stringify(call[2].body);
+        const isInvalid =
+          sent.includes('"phase":"Pending"') || (refuses && sent.includes('containerStatuses'));
+        return isInvalid ? Promise.reject(new ApiError('Invalid', 'refused')) : client.patch(...call);
+      };
+      const waiting = record(
+        known,
+        {},
+        { life: { state: 'waiting', reason: 'FailedMount' } as ContainerLife },
+      );
+      const node = { address: '127.0.0.1' } as NodeFacts;
+      await agentOver([], client);
+      const reports = new TaskReports(
+        { client: { ...client, patch }, node, logger: silentLogger, clock },
+        { object: () => known, record: () => waiting },
+      );
+      reports.start();
+      reports.add(waiting.uid);
+      await clock.advance(1000);
+      await reports.stop();
+      const reported = (await client.get(Task, known.metadata)).status;
+      expect([reported.phase, conditionOf(reported.conditions, 'Ready')?.status]).toEqual([
+        'Running',
+        'False',
+      ]);
+      expect(reported.containerStatuses?.[0]?.state.waiting?.reason).toBe(
+        refuses ? undefined : 'FailedMount',
+      );
+    },
+  );
 
   it('continues past a container that it cannot remove, and retries the removal', async () => {
     const remove = vi.fn(async (_cid: string) => {});
