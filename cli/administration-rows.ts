@@ -46,12 +46,13 @@ export const administrationRows: readonly CommandRow[] = [
       },
     ],
     examples: '  gantry backup today.backup\n  gantry backup --keep 7 /var/backups/gantry      # from cron',
-    load: async () => (await import('./commands/backup.ts')).backup,
+    load: async () => (await import('./backup/backup.ts')).backup,
   },
   {
     name: 'restore',
     arguments: '<file>',
-    summary: 'preview a restore of the cluster from a backup; add --yes to perform it',
+    summary:
+      'preview a restore of the cluster, or with --namespace of one namespace; add --yes to perform it',
     flags: [
       {
         flags: '--yes',
@@ -62,8 +63,9 @@ export const administrationRows: readonly CommandRow[] = [
         description: 'skip Secrets, for example if their encryption key is lost',
       },
     ],
-    examples: '  gantry restore today.backup\n  gantry restore today.backup --yes',
-    load: async () => (await import('./commands/backup.ts')).restore,
+    examples:
+      '  gantry restore today.backup\n  gantry restore today.backup --yes\n  gantry restore today.backup --namespace shop --yes',
+    load: async () => (await import('./backup/restore.ts')).restore,
   },
   {
     name: 'key list',

@@ -387,6 +387,9 @@ export const namespaceFinalizer = 'gantry.dev/namespace-content';
 /** The finalizer that the API server removes from a CRD once all its custom resources are deleted. */
 export const customResourceFinalizer = 'customresourcecleanup.apiextensions.k8s.io';
 
+/** The finalizer that keeps a deleted Workflow until the jobs that delete its artifacts exist. */
+export const artifactsFinalizer = 'gantry.dev/delete-artifacts';
+
 /** The finalizer on a Queue. The queue controller removes it once no job in the queue has any tasks. */
 export const queueFinalizer = 'gantry.dev/queue-in-use';
 

@@ -7,6 +7,7 @@
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
 import { clustersPath } from '../kinds/fleet/member-state.ts';
 import { registryRoot } from '../kinds/images/registry-names.ts';
+import { namespaceRestorePath, restorePath } from '../meta/restore-report.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { dashboardPath, proxyToDashboard } from './aggregation/dashboard-proxy.ts';
@@ -132,9 +133,14 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
     handle: ({ backend }, { request }) => handleBackup(backend, request),
   },
   {
-    paths: ['/restore'],
+    paths: [restorePath],
     permission: clusterAdmin,
-    handle: ({ backend }, authenticated) => handleRestore(backend, authenticated),
+    handle: ({ backend }, authenticated) => handleRestore(backend, authenticated, 'cluster'),
+  },
+  {
+    paths: [namespaceRestorePath],
+    permission: clusterAdmin,
+    handle: ({ backend }, authenticated) => handleRestore(backend, authenticated, 'namespace'),
   },
   {
     paths: [secretKeysPath, secretKeysContentPath],

@@ -1,5 +1,7 @@
 /** `gantry volume restore` restores one claim, or all Lost claims, from backups. */
 import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { confirmedCondition } from '../../api/kinds/storage/volume-names.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
 import type { ObjectKey } from '../../client/client.ts';
@@ -39,7 +41,15 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
   }
   const { items } = await client.list(PersistentVolumeClaim, allNamespaces ? {} : { namespace });
   const claims = items.filter(({ status }) => status.phase === 'Lost');
-  if (claims.length === 0)
+  const unconfirmed = items.flatMap((claim) => {
+    const { message } = conditionOf(claim.status.conditions, confirmedCondition) ?? {};
+    return message === undefined ? [] : [`${keyOf(claim)}: ${message}`];
+  });
+  for (const text of unconfirmed)
+    context.io.err(
+      `${text}; if its machine is gone, run 'gantry remove NODE', and then this command again\n`,
+    );
+  if (claims.length + unconfirmed.length === 0)
     context.io.out(
       "No claim is Lost. The claims of an unreachable node become Lost after 'gantry remove NODE'.\n",
     );
@@ -54,7 +64,7 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
       ),
     ),
   );
-  return failures.includes(true) ? 1 : 0;
+  return failures.includes(true) || unconfirmed.length > 0 ? 1 : 0;
 };
 
 async function restoreOne(

@@ -10,6 +10,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
+import { isRetainedWhenScaled } from '../../api/kinds/jobs/scaled-claims.ts';
 import { type Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { withoutHold } from '../../api/kinds/storage/claim-hold.ts';
 import { storageBytes } from '../../api/kinds/storage/volume-size.ts';
@@ -63,7 +64,7 @@ const isTask = ({ kind, apiVersion }: OwnerReference): boolean =>
 /**
  * Called before a scale-down deletes a task. If `claimRetention.whenScaled` is Delete, this function makes
  * the task the owner of its PersistentVolumeClaims. The garbage collector then deletes the claims together
- * with the task.
+ * with the task. A claim that a restore or an undo has marked as retained stays.
  */
 export async function markClaimsForDeletion(job: Job, task: Task, client: Client): Promise<void> {
   const { volumeClaimTemplates = [], claimRetention } = job.spec.identity ?? {};
@@ -73,6 +74,7 @@ export async function markClaimsForDeletion(job: Job, task: Task, client: Client
     try {
       const key = { namespace, name: claimNameOf(metadata.name, name) };
       const claim = await client.get(PersistentVolumeClaim, key);
+      if (isRetainedWhenScaled(claim)) continue;
       await client.update(PersistentVolumeClaim, ownedBy(claim, job, [ownerReference(task)]));
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;

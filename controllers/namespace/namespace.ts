@@ -17,6 +17,7 @@ import type { Client } from '../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { collectionPath } from '../../client/resource-path.ts';
 import { customResources } from '../custom-resources.ts';
+import { found } from '../found.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type RemainingObjects, remainingContentConditions } from './remaining-content.ts';
@@ -39,6 +40,9 @@ export async function reconcileNamespace(
   if (deletionTimestamp === undefined || !finalizers?.includes(namespaceFinalizer)) return undefined;
   if (namespace.status.phase !== 'Terminating')
     return writeStatus(namespace, { ...namespace.status, phase: 'Terminating' }, client);
+  // A restore can cancel the deletion, and the cache may not show that yet.
+  const live = await found(() => client.get(Namespace, { name }));
+  if (live?.metadata.deletionTimestamp === undefined) return undefined;
   const remains: RemainingObjects[] = [];
   for (const resource of await contentKinds(client)) {
     const objects = await deleteAllOfKind(resource, name, client);

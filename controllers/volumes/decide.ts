@@ -16,9 +16,11 @@ import { matchingVolumes } from '../../api/kinds/storage/volume-matching.ts';
 import {
   bindCompletedAnnotation,
   claimProtection,
+  confirmedCondition,
   isBuiltInProvisioner,
   isDataMissing,
   isExternalProvisioner,
+  isUnconfirmed,
   localProvisioner,
   localVolumeFinalizer,
   nodeOfVolume,
@@ -116,7 +118,7 @@ function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefin
   if (isNodeGone)
     return `${place}, and that node no longer exists; rejoin the machine under the same node name`;
   return isDataMissing(volume)
-    ? `${place}, and that directory is missing; mount its disk again, or restore the directory from a backup`
+    ? `${place}, and that directory is missing or outside the node's volume directory; mount its disk again, or restore the claim with 'gantry volume restore'`
     : undefined;
 }
 
@@ -142,13 +144,33 @@ function claimStatus(
   { status }: PersistentVolumeClaim,
   { volume, isLost }: { volume: PersistentVolume | undefined; isLost: boolean },
 ): PersistentVolumeClaim['status'] {
-  const { capacity: _capacity, accessModes: _modes, ...rest } = status;
+  const {
+    capacity: _capacity,
+    accessModes: _modes,
+    ...rest
+  } = withConfirmation(status, isLost ? undefined : volume);
   if (volume) {
     const [{ accessModes }, capacity] = [volume.spec, usableCapacity({ status }, volume)];
     return { ...rest, phase: isLost ? 'Lost' : 'Bound', accessModes, capacity };
   }
   const hadOne = status.phase === 'Bound' || status.phase === 'Lost';
   return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };
+}
+
+/** Adds the Confirmed condition while the node has yet to look for a restored volume, and removes it afterwards. */
+function withConfirmation(
+  status: PersistentVolumeClaim['status'],
+  volume: PersistentVolume | undefined,
+): PersistentVolumeClaim['status'] {
+  const { conditions: before = [], ...rest } = status;
+  const conditions = before.filter(({ type }) => type !== confirmedCondition);
+  const isMarked = conditions.length < before.length;
+  if (isMarked === (volume !== undefined && isUnconfirmed(volume))) return status;
+  if (volume && !isMarked) {
+    const message = `the volume was restored from a backup, and node ${nodeOfVolume(volume)} has not confirmed its data`;
+    conditions.push({ type: confirmedCondition, status: 'Unknown', reason: 'Unconfirmed', message });
+  }
+  return conditions.length > 0 ? { ...rest, conditions } : rest;
 }
 
 /**

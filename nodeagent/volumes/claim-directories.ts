@@ -17,7 +17,9 @@ import {
   hasData,
   hasDataAnnotation,
   isProvisioned,
+  isUnconfirmed,
   pathOfVolume,
+  unconfirmedAnnotation,
 } from '../../api/kinds/storage/volume-names.ts';
 import { type SizeLimit, sizeLimitAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
@@ -164,19 +166,24 @@ export class ClaimDirectories {
   }
 
   /**
-   * Annotates the PersistentVolume when its directory is created, goes missing or reappears. Throws if its
-   * image cannot be mounted.
+   * Annotates the PersistentVolume when its directory is created, goes missing or reappears, and confirms a restored
+   * volume. A provisioned volume outside this node's volume directory counts as missing, because it belongs to
+   * another installation. Throws if the volume's image cannot be mounted.
    */
   async note(volume: PersistentVolume): Promise<void> {
     const { metadata, spec } = volume;
     const { path = '' } = spec.local ?? {};
-    if (!this.#isOwn(path)) return;
+    const isOwn = this.#isOwn(path);
+    if (!isOwn && !isProvisioned(volume)) return;
     const { rootDirectory, client } = this.#options;
-    const [found] = await Promise.allSettled([this.#operations.run(path, () => findData(path))]);
+    const [found] = await Promise.allSettled([
+      isOwn ? this.#operations.run(path, () => findData(path)) : undefined,
+    ]);
     const exists = found.status === 'fulfilled' && found.value !== undefined;
-    const isMissing = hasData(volume) && !exists;
+    const isMissing = (hasData(volume) || !isOwn) && !exists;
     const annotations = {
-      ...(exists && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
+      ...(isUnconfirmed(volume) ? { [unconfirmedAnnotation]: null } : {}),
+      ...((exists || isMissing) && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
       ...(isMissing === (metadata.annotations?.[dataMissingAnnotation] !== undefined)
         ? {}
         : { [dataMissingAnnotation]: isMissing ? 'true' : null }),

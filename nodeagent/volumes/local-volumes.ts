@@ -122,7 +122,9 @@ export class LocalVolumes {
     const { client, claims, events, logger } = this.#options;
     const { name, resourceVersion } = volume.metadata;
     try {
-      if (isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
+      // The directory of this name is not the volume's if the volume has another path.
+      const isHere = volume.spec.local?.path === join(claims.directory, name);
+      if (isHere && isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
         await claims.remove(name);
       this.#sizes.forget(name);
     } catch (error) {

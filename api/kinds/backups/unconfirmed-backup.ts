@@ -30,5 +30,7 @@ export function unconfirmedBackup(
   if (formerNamespaceUid === undefined || spec.source) return unconfirmed;
   const directory = repositoryDirectory({ name: metadata.namespace ?? '', uid: formerNamespaceUid });
   const source = { directory, tag: metadata.uid ?? '', startTime: status.startTime };
-  return { ...unconfirmed, spec: { ...spec, source } };
+  // An imported backup must have no hooks.
+  const { hooks: _hooks, ...settings } = spec;
+  return { ...unconfirmed, spec: { ...settings, source } };
 }

@@ -8,6 +8,7 @@ import type {
   VolumeBackupSchedule,
   VolumeSnapshot,
 } from '../resources.ts';
+import { isDataMissing, isUnconfirmed } from '../storage/volume-names.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { byConditions, byStandardConditions } from './conditions.ts';
 import type { Related } from './related.ts';
@@ -25,6 +26,7 @@ export function claimHealth(claim: PersistentVolumeClaim, { objects, nowMs }: Re
   });
   const known =
     byConditions(status, {
+      'Confirmed=Unknown': 'Unknown',
       'Degraded=True/Unavailable': 'Unavailable',
       'ProvisioningFailed=True': 'Unavailable',
     }) ??
@@ -47,7 +49,16 @@ export function claimHealth(claim: PersistentVolumeClaim, { objects, nowMs }: Re
         health('Progressing', 'Pending', 'the claim has no volume yet'));
 }
 
-export function volumeHealth({ status }: PersistentVolume): Health {
+export function volumeHealth(volume: PersistentVolume): Health {
+  if (isDataMissing(volume))
+    return health('Failed', 'DataMissing', "the volume's data is missing from its node");
+  if (isUnconfirmed(volume))
+    return health(
+      'Unknown',
+      'Unconfirmed',
+      'the volume was restored from a backup, and its node has not confirmed it',
+    );
+  const { status } = volume;
   const { phase = 'Pending', reason = phase, message, lastPhaseTransitionTime } = status;
   const states = {
     Pending: 'Progressing',

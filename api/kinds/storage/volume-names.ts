@@ -97,6 +97,24 @@ export const hasDataAnnotation = 'gantry.dev/has-data';
  */
 export const dataMissingAnnotation = 'gantry.dev/data-missing';
 
+/**
+ * The annotation on a local volume that `gantry restore` has put back. The node's agent removes it when it has looked
+ * for the volume's data.
+ */
+export const unconfirmedAnnotation = 'gantry.dev/unconfirmed';
+/** The condition on a claim whose volume has that annotation. Its status is always Unknown. */
+export const confirmedCondition = 'Confirmed';
+
+export function isUnconfirmed({ metadata }: { metadata: ObjectMeta }): boolean {
+  return metadata.annotations?.[unconfirmedAnnotation] !== undefined;
+}
+
+/**
+ * The annotation on a volume whose directory `gantry down` has kept from an earlier cluster. Gantry did not provision
+ * it in this cluster, but may move its data into a provisioned volume.
+ */
+export const keptVolumeAnnotation = 'gantry.dev/kept-volume';
+
 /** Returns the node affinity that pins a volume to one node. */
 export function affinityTo(node: string): VolumeAffinity {
   const requirement = { key: hostnameLabel, operator: 'In' as const, values: [node] };

@@ -13,7 +13,12 @@ import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { gpuLabels } from '../../kinds/nodes/gpus.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
-import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
+import {
+  dataMissingAnnotation,
+  hasDataAnnotation,
+  nodeOfVolume,
+  unconfirmedAnnotation,
+} from '../../kinds/storage/volume-names.ts';
 import { reportedSizeAnnotations, usedBytesAnnotation } from '../../kinds/storage/volume-size.ts';
 import { serviceSigner } from '../../kinds/tasks/service-identity.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -202,7 +207,12 @@ function volumeDenialReason(
   return `a node may only change the finalizers and the annotations ${reportedAnnotations.join(', ')} of its PersistentVolumes`;
 }
 
-const reportedAnnotations = [hasDataAnnotation, dataMissingAnnotation, ...reportedSizeAnnotations];
+const reportedAnnotations = [
+  hasDataAnnotation,
+  dataMissingAnnotation,
+  unconfirmedAnnotation,
+  ...reportedSizeAnnotations,
+];
 
 function withoutDataAnnotations(volume?: AnyObject): AnyObject | undefined {
   const annotations = Object.fromEntries(

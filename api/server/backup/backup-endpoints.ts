@@ -1,24 +1,26 @@
 /**
  * The backup and restore endpoints. `GET /backup` returns the contents of the store as one file. `POST
- * /restore` restores such a file; with `?dryRun=All` it only reports what would change. Both require cluster
- * administrator permissions.
+ * /restore` restores such a file, and `POST /restore-namespace?name=NAME` one namespace of it; with `?dryRun=All`
+ * they only report what would change. All require cluster administrator permissions.
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';
+import type { VolumeBackup } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type Backup, type BackupEntry, readBackup, writeBackup } from '../../meta/backup-file.ts';
-import { timestamp } from '../../meta/object-meta.ts';
+import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { flagOf } from '../../meta/query-values.ts';
+import type { RestoreReport } from '../../meta/restore-report.ts';
 import type { Backend } from '../call.ts';
 import { isDryRun } from '../http/parameters.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
-import { versionPrefix } from '../objects/keys.ts';
+import { kindId, storeKey, versionPrefix } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
 import type { User } from '../user.ts';
-import type { Step } from './decide-restore.ts';
 import { decryptEntries } from './decrypt-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
+import type { RestorePlan } from './restore-plan.ts';
 
 /** The maximum size of an uploaded backup file, in its compressed form. */
 const maxFileBytes = 1024 ** 3;
@@ -30,21 +32,30 @@ interface RestoreRequest {
 }
 
 /**
- * Handles `POST /restore`. Throws ApiError BadRequest, before changing anything, if the file is not a
+ * Handles both paths of a restore. Throws ApiError BadRequest, before changing anything, if the file is not a
  * complete backup.
  */
 export async function handleRestore(
   backend: Backend,
   { request, query, user }: RestoreRequest,
+  scope: 'cluster' | 'namespace',
 ): Promise<ApiResponse> {
   if (request.method !== 'POST') throw methodNotAllowed(request.method);
   const isTrial = isDryRun(query.getAll('dryRun'));
   const withoutSecrets = flagOf(query, 'withoutSecrets');
-  const backup = await decryptEntries(backend, await readBackup(await fileOf(request)), { withoutSecrets });
-  if (isTrial) return jsonResponse(200, report(backup, await planRestore(backend, backup)));
+  const namespace = scope === 'namespace' ? (query.get('name') ?? '') : undefined;
+  const backup = await decryptEntries(backend, await readBackup(await fileOf(request)), {
+    withoutSecrets,
+    namespace,
+  });
+  if (isTrial)
+    return jsonResponse(200, report(backup, await planRestore(backend, backup, namespace), namespace));
   const { time, revision } = backup;
-  backend.logger.warn({ user: user.name, time, revision }, 'restoring a backup');
-  return jsonResponse(200, report(backup, await restore(backend, backup)));
+  backend.logger.warn({ user: user.name, time, revision, namespace }, 'restoring a backup');
+  return jsonResponse(
+    200,
+    report(backup, await restore(backend, backup, { user: user.name, namespace }), namespace),
+  );
 }
 
 export async function handleBackup(
@@ -81,11 +92,35 @@ async function fileOf(request: ApiRequest): Promise<Buffer> {
 }
 
 /** Returns the response body of a restore: the backup's metadata and the list of user-visible changes. */
-function report({ time, cluster, revision, entries }: Backup, steps: readonly Step[]): object {
-  const changes = steps.flatMap(({ reportedChange }) => {
-    if (!reportedChange) return [];
-    const { kind, metadata } = reportedChange.object;
-    return [{ effect: reportedChange.effect, kind, namespace: metadata.namespace, name: metadata.name }];
-  });
-  return { time, cluster, revision, entries: entries.length, changes };
+function report(
+  { time, cluster, revision, entries }: Backup,
+  plan: RestorePlan,
+  namespace?: string,
+): RestoreReport {
+  const { exceptions, warnings } = plan;
+  const namespaceKey = namespace && storeKey(names.Namespace, namespace);
+  const saved = entries.find(({ key }) => key === namespaceKey);
+  const namespaceUid = saved && (JSON.parse(saved.value.toString()) as AnyObject).metadata.uid;
+  const volumeBackups = plan
+    .revived<VolumeBackup>(kindId(names.VolumeBackup))
+    .filter(({ object }) => object.status.phase === 'Unknown')
+    .map(
+      ({
+        object: {
+          metadata: { namespace = '', name, uid = '' },
+          spec,
+        },
+      }) => ({ namespace, name, targetName: spec.targetName, tag: spec.source?.tag ?? uid }),
+    );
+  return {
+    time,
+    cluster,
+    revision,
+    entries: entries.length,
+    changes: plan.changes(),
+    exceptions,
+    warnings,
+    volumeBackups,
+    namespaceUid,
+  };
 }

@@ -15,6 +15,8 @@ export interface DecryptOptions {
    * skipped Secret stays unchanged.
    */
   withoutSecrets: boolean;
+  /** The only namespace that is restored. The Secrets of others need no key. */
+  namespace?: string | undefined;
 }
 
 /**
@@ -23,9 +25,12 @@ export interface DecryptOptions {
  */
 export async function decryptEntries(
   { secretKeys, store }: Pick<Backend, 'secretKeys' | 'store'>,
-  { entries, ...head }: Backup,
-  { withoutSecrets }: DecryptOptions,
+  { entries: all, ...head }: Backup,
+  { withoutSecrets, namespace }: DecryptOptions,
 ): Promise<Backup> {
+  const isNeeded = ({ key, value }: BackupEntry): boolean =>
+    namespace === undefined || encryptionKeyIdOf(value) === undefined || key.split('/').at(-2) === namespace;
+  const entries = all.filter(isNeeded);
   const sealed = entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []);
   await secretKeys?.find([...new Set(sealed)]);
   const opened = entries.map(({ key, value }) => ({ key, value: openedBy(secretKeys, { key, value }) }));

@@ -16,8 +16,8 @@ export interface Entry {
   modRevision: number;
 }
 
-/** A store entry that holds an API object, together with the parsed object. */
-export interface Item extends Entry {
+/** The parsed object of a store entry. */
+export interface Item extends Omit<Entry, 'value'> {
   kindId: string;
   object: AnyObject;
 }
@@ -56,7 +56,7 @@ export class RegistryState {
         continue;
       }
       const object = JSON.parse(value.toString()) as AnyObject;
-      const item = { key, value, modRevision, kindId: parsed.kindId, object };
+      const item = { key, modRevision, kindId: parsed.kindId, object };
       this.objects.set(key, item);
       if (object.metadata.uid !== undefined) this.#byUid.set(object.metadata.uid, item);
     }
@@ -73,6 +73,22 @@ export class RegistryState {
   withUid(uid: string): Item | undefined {
     return this.#byUid.get(uid);
   }
+
+  ofKind(kind: string): Item[] {
+    return [...this.objects.values()].filter((item) => item.kindId === kind);
+  }
+
+  delete({ key, object }: Item): void {
+    this.objects.delete(key);
+    this.#byUid.delete(object.metadata.uid ?? '');
+  }
+
+  replace(item: Item, object: AnyObject): void {
+    const next = { ...item, object };
+    this.#byUid.delete(item.object.metadata.uid ?? '');
+    this.objects.set(item.key, next);
+    if (object.metadata.uid !== undefined) this.#byUid.set(object.metadata.uid, next);
+  }
 }
 
 /** The store key of the kube-system namespace, whose UID identifies the cluster. */
@@ -85,4 +101,9 @@ export const clusterKey = `${registryPrefix}${kindId(names.Namespace)}/kube-syst
 export function ownerUidOf({ object }: Item): string | undefined {
   const { ownerReferences = [] } = object.metadata;
   return (ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0])?.uid;
+}
+
+/** Takes the record of an allocated IP address or port, and returns the store key of the object that holds it. */
+export function holderOf({ value }: Pick<Entry, 'value'>): string {
+  return JSON.parse(value.toString()) as string;
 }

@@ -1,19 +1,42 @@
 /**
- * Restores the history of objects, meaning their previous versions (writes/versions.ts), from a backup. This
- * is needed only when restoring into a new cluster, because the original cluster still has this history.
+ * Maintains the history of objects, meaning their previous versions (writes/versions.ts), during a restore. A new
+ * cluster gets the history from the backup. The original cluster still has it, and records the restore's own changes.
  *
  * Versions are written oldest first, so that the newest ones are retained if an object exceeds the limit on
  * stored versions.
  */
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
-import { versionPrefix } from '../objects/keys.ts';
-import { historyRetentionSeconds, readVersion } from '../writes/versions.ts';
+import type { Backend } from '../call.ts';
+import { kindId, parseStoreKey, versionPrefix } from '../objects/keys.ts';
+import { type Author, historyRetentionSeconds, readVersion, versionOperation } from '../writes/versions.ts';
+import type { RestorePlan } from './restore-plan.ts';
 
 const bytesAtOnce = 512 * 1024;
 const putsAtOnce = 100;
 
 export const isVersion = ({ key }: BackupEntry): boolean => key.startsWith(versionPrefix);
+
+/**
+ * Returns the history records of the plan's changes, so that `gantry history` shows them and `gantry undo` reverts
+ * them. Call this while the cache has the state from before the restore.
+ */
+export function versionsOfChanges(
+  { kinds, cache }: Pick<Backend, 'kinds' | 'cache'>,
+  plan: RestorePlan,
+  author: Author,
+): BackupEntry[] {
+  const stored = new Map(
+    [...kinds.all()].filter(({ kind }) => !kind.viewOf).map(({ kind }) => [kindId(kind), kind]),
+  );
+  return [...plan.writes.values()].flatMap(({ key, kindId: id, object, isRemoval }) => {
+    const [kind, parsed] = [stored.get(id), parseStoreKey(key)];
+    if (!kind || parsed.type !== 'object') return [];
+    const change = { current: cache.kind(kind).get(parsed.key), next: isRemoval ? undefined : object };
+    const operation = versionOperation(kind, change, author);
+    return operation ? [{ key: operation.key, value: operation.value }] : [];
+  });
+}
 
 export async function putVersions(store: Store, versions: readonly BackupEntry[]): Promise<void> {
   if (versions.length === 0) return;

@@ -27,10 +27,12 @@ import type { Backend } from '../call.ts';
 import { kindId, registryPrefix, restoringKey } from '../objects/keys.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
 import { createInitialObjects } from '../reconcilers/bootstrap.ts';
-import { decideRestore, type MarkForDeletion, type Step } from './decide-restore.ts';
+import { decideRestore } from './decide-restore.ts';
 import { keepRevocations } from './keep-revocations.ts';
 import { clusterKey, isTransient, RegistryState } from './registry-state.ts';
-import { isVersion, putVersions } from './restore-versions.ts';
+import type { MarkForDeletion } from './reset-state.ts';
+import type { RestorePlan, Step } from './restore-plan.ts';
+import { isVersion, putVersions, versionsOfChanges } from './restore-versions.ts';
 import { markIfUndispatched } from './undispatched-jobs.ts';
 
 /** The limits of one restore transaction. By default, etcd allows 128 operations and 1.5 MiB. */
@@ -51,7 +53,7 @@ const pollMs = 20;
  */
 const maxRounds = 20;
 
-type RestoreBackend = Pick<Backend, 'store' | 'cache' | 'clock' | 'kinds' | 'logger'>;
+type RestoreBackend = Pick<Backend, 'store' | 'cache' | 'clock' | 'kinds' | 'logger' | 'serviceRanges'>;
 
 /** Returns all store entries that belong in a backup, read at a single revision. */
 export async function storedNow(
@@ -71,41 +73,66 @@ async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<Key
   }
 }
 
-/** Returns the writes that a restore of the backup would make, given the current contents of the store. */
-export async function planRestore(parts: RestoreBackend, { entries }: Backup): Promise<Step[]> {
+/** Plans a restore of the backup, or of one of its namespaces, given the current contents of the store. */
+export async function planRestore(
+  parts: RestoreBackend,
+  { entries }: Backup,
+  namespace?: string,
+): Promise<RestorePlan> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
   const now = new RegistryState(current);
   const saved = entries
     .filter((entry) => !isVersion(entry))
     .map((entry) => markIfUndispatched({ ...entry, modRevision: 0 }));
-  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, deletionMarker(parts));
+  const kinds = new Map<string, AnyKind>();
+  for (const { kind } of parts.kinds.all()) if (!kind.viewOf) kinds.set(kindId(kind), kind);
+  const nowMs = parts.clock.now();
+  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, {
+    end: deletionMarker(kinds, nowMs),
+    hasKind: (id) => kinds.has(id),
+    serviceRanges: parts.serviceRanges,
+    nowMs,
+    namespace,
+  });
 }
 
 /**
  * Restores the backup. Requests that were already in flight can still change the store, so the restore
- * repeats in passes until nothing is left to write. Returns the writes of the first pass, as a summary of
- * what the restore changed. Throws ApiError Conflict if another restore is in progress.
+ * repeats in passes until nothing is left to write. Returns the plan of the first pass, as a summary of
+ * what the restore changed. Throws ApiError Conflict if another restore is in progress, or if writes remain.
  */
-export async function restore(backend: Backend, backup: Backup): Promise<Step[]> {
+export async function restore(
+  backend: Backend,
+  backup: Backup,
+  { user, namespace }: { user: string; namespace: string | undefined },
+): Promise<RestorePlan> {
   const closing = await acquireRestoreLock(backend);
   try {
     const { kv: known } = await backend.store.get(clusterKey);
-    let written: Step[] | undefined;
-    for (let round = 0; round < maxRounds; round++) {
-      const steps = await planRestore(backend, backup);
-      written ??= steps;
-      if (steps.length === 0) break;
-      for (const batch of batchesOf(steps)) await write(backend.store, batch);
+    const first = await planRestore(backend, backup, namespace);
+    const changes = versionsOfChanges(backend, first, {
+      user,
+      manager: 'gantry-restore',
+      nowMs: backend.clock.now(),
+    });
+    for (let [round, steps] = [0, first.steps()]; steps.length > 0; round++) {
+      if (round === maxRounds)
+        throw new ApiError(
+          'Conflict',
+          `the restore is incomplete, because ${steps[0]!.key} keeps changing; run it again`,
+        );
+      // The other writes wait for a later pass, whose plan confirms that all data is protected.
+      const protections = steps.filter(({ isProtection }) => isProtection);
+      for (const batch of batchesOf(protections.length > 0 ? protections : steps))
+        await write(backend.store, batch);
+      steps = (await planRestore(backend, backup, namespace)).steps();
     }
     const { kv: restored } = await backend.store.get(clusterKey);
-    // The objects are now restored. The backup also contains each object's change history. Copy that history
-    // only when restoring into a different cluster, because the original cluster still has it.
-    //
-    // A cluster is identified by the UID of its kube-system Namespace. If the restore changed that UID, the
-    // backup came from a different cluster.
-    if (uidOf(known) !== uidOf(restored)) await putVersions(backend.store, backup.entries.filter(isVersion));
-    return written ?? [];
+    // If the restore changed the UID of kube-system, the backup came from a different cluster.
+    const isNewCluster = uidOf(known) !== uidOf(restored);
+    await putVersions(backend.store, isNewCluster ? backup.entries.filter(isVersion) : changes);
+    return first;
   } finally {
     await closing.open();
     await createInitialObjects(backend);
@@ -185,12 +212,9 @@ function* batchesOf(steps: readonly Step[]): Generator<Step[]> {
 }
 
 /** Returns a function that marks an object for deletion in the same way as a delete request. */
-function deletionMarker({ kinds, clock }: RestoreBackend): MarkForDeletion {
-  const byId = new Map<string, AnyKind>();
-  for (const { kind } of kinds.all()) if (!kind.viewOf) byId.set(kindId(kind), kind);
-  const nowMs = clock.now();
+function deletionMarker(kinds: ReadonlyMap<string, AnyKind>, nowMs: number): MarkForDeletion {
   return ({ kindId: id, object }) => {
-    const kind = byId.get(id);
+    const kind = kinds.get(id);
     if (!kind) return undefined;
     const ending = object.metadata.deletionTimestamp ? object : markDeleted(kind, object, {}, nowMs);
     return isDoneDeleting(ending) ? undefined : ending;

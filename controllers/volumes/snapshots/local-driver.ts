@@ -18,6 +18,7 @@ import { bytesOf, localVolume } from '../../../api/kinds/storage/local-volume.ts
 import {
   holdsSnapshot,
   isDataMissing,
+  isUnconfirmed,
   localProvisioner,
   nodeOfVolume,
 } from '../../../api/kinds/storage/volume-names.ts';
@@ -203,6 +204,8 @@ function referenceTo({ apiVersion, kind, metadata: { name, uid = '' } }: VolumeS
 function lossOf(volume: PersistentVolume, { cache }: Caches): FillState | undefined {
   const node = nodeOfVolume(volume) ?? '';
   if (!cache(Node).get(node)) return failure(`the snapshot was on node ${node}, which no longer exists`);
+  if (isUnconfirmed(volume))
+    return { reason: 'Unconfirmed', message: `node ${node} has not confirmed the restored snapshot` };
   return isDataMissing(volume) ? failure(`the snapshot's data is missing from node ${node}`) : undefined;
 }
 

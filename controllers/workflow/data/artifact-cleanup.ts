@@ -5,6 +5,7 @@
  * Invariant: the files of a step stay while a workflow exists that produced them or took them from the cache.
  */
 import { workflowStepLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { artifactsFinalizer as finalizer } from '../../../api/kinds/names.ts';
 import { ConfigMap, Job, Namespace, PersistentVolumeClaim, Workflow } from '../../../api/kinds/resources.ts';
 import type { StepJobSpec, WorkflowStep } from '../../../api/kinds/workflows/definition.ts';
 import { definitionOf, jobSpecOf, stepsOf } from '../../../api/kinds/workflows/workflow-state.ts';
@@ -19,7 +20,6 @@ import { artifactsAnnotation, deleteEntry } from './step-cache.ts';
 import { scriptJob } from './store-access.ts';
 import { digestOf } from './stored-entries.ts';
 
-const finalizer = 'gantry.dev/delete-artifacts';
 /** Label on a job that deletes artifacts: the name of the deleted workflow. */
 const cleanupLabel = 'gantry.dev/deletes-artifacts-of';
 const maxDirectoriesPerJob = 500;

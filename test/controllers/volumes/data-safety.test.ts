@@ -5,7 +5,8 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { claimHealth } from '../../../api/kinds/health/storage.ts';
 import {
   Event,
   Job,
@@ -16,6 +17,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { localVolume } from '../../../api/kinds/storage/local-volume.ts';
 import { hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { ClaimDirectories } from '../../../nodeagent/volumes/claim-directories.ts';
@@ -108,6 +110,47 @@ it('a claim is Lost while its directory is missing', async () => {
   await restartAgent();
   await claimIs('Bound');
 });
+
+it("a claim is Lost if its volume is outside the node's volume directory, and that data stays", async () => {
+  const { file } = await writtenVolume('Delete');
+  const former = rootDirectory;
+  onTestFinished(() => rmSync(former, { recursive: true }));
+  rootDirectory = mkdtempSync(join(tmpdir(), 'gantry-volumes-'));
+  await restartAgent();
+  await claimIs('Lost');
+  await plane.client.delete(PersistentVolumeClaim, key);
+  await volumeIsGone();
+  expect(existsSync(file)).toBe(true);
+});
+
+it.each([
+  ['Retain', 'Bound'],
+  ['Delete', 'Lost'],
+] as const)(
+  'a restored claim is unknown until its node has looked for the data (policy %s)',
+  async (policy, phase) => {
+    const { name } = await writtenVolume(policy);
+    const chunks: Buffer[] = [];
+    for await (const chunk of plane.client.stream('/backup')) chunks.push(chunk);
+    await plane.client.delete(PersistentVolumeClaim, key);
+    await plane.client.delete(PersistentVolume, { name }).catch(undefinedIfNotFound);
+    await volumeIsGone();
+    await agent.stop();
+    await plane.client.raw('/restore', {
+      method: 'POST',
+      body: Buffer.concat(chunks),
+      contentType: 'application/gzip',
+    });
+    const healthIs = (state: string) =>
+      eventually(`the claim is ${state}`, async () => {
+        return claimHealth(await plane.client.get(PersistentVolumeClaim, key), { nowMs: 0 }).state === state;
+      });
+    await healthIs('Unknown');
+    startAgent();
+    await healthIs(phase === 'Bound' ? 'Healthy' : 'Failed');
+    await claimIs(phase);
+  },
+);
 
 it('a Lost claim is Bound again when an administrator lets its volume start empty', async () => {
   const { name, path } = await writtenVolume('Delete');

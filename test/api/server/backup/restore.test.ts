@@ -1,9 +1,12 @@
 /** Backup and restore of a running cluster, into the same cluster and into a new one. */
 import { afterEach, expect, it } from 'vitest';
-import { names } from '../../../../api/kinds/names.ts';
+import { artifactsFinalizer, names } from '../../../../api/kinds/names.ts';
+import { localVolume } from '../../../../api/kinds/storage/local-volume.ts';
+import { isUnconfirmed } from '../../../../api/kinds/storage/volume-names.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
+import { isReplacement, replacementVolume } from '../../../../controllers/volumes/claim-switch.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { seededRandom } from '../../../../lib/random.ts';
@@ -305,7 +308,8 @@ it('only administrators may back up or restore, because a backup contains all Se
   const server = await start();
   const user = { name: 'eve', groups: ['system:authenticated'] };
   expect((await server.get('/backup', { user })).status).toBe(403);
-  expect((await server.post('/restore', Buffer.alloc(0), { user })).status).toBe(403);
+  for (const path of ['/restore', '/restore-namespace?name=default'])
+    expect((await server.post(path, Buffer.alloc(0), { user })).status).toBe(403);
 });
 
 it.each([
@@ -340,4 +344,159 @@ it.each([
   expect((await server.get(`${system}/secrets/bootstrap-token-after1`)).status).toBe(200);
   for (const node of ['n2', 'n3'])
     expect((await server.get(`${system}/configmaps/removed-node-${node}`)).status).toBe(200);
+});
+
+it('a new cluster counts restored nodes, tasks and volumes as unknown, and repeats no work on volumes', async () => {
+  const old = await start();
+  await addNode(old);
+  const ready = [{ type: 'Ready', status: 'True' }];
+  await old.mergePatch('/api/v1/nodes/n1/status', { status: { conditions: ready } });
+  const { body: web } = await old.post(`${gantry}/jobs`, job('web'));
+  await runTask(old, 'web-0-0', web.metadata);
+  await old.mergePatch(`${gantry}/tasks/web-0-0/status`, { status: { phase: 'Running', conditions: ready } });
+  await old.mergePatch(`${gantry}/jobs/web/status`, { status: { observedGeneration: 1 } });
+  const { body: claim } = await old.post(`${core}/persistentvolumeclaims`, {
+    metadata: { name: 'data' },
+    spec: claimSpec,
+  });
+  const place = { node: 'n1', directory: '/volumes' };
+  for (const volume of [
+    localVolume(claim, { reclaimPolicy: 'Delete' }, place),
+    replacementVolume(claim, { name: 'moved', ...place }),
+  ])
+    expect((await old.post('/api/v1/persistentvolumes', volume)).status).toBe(201);
+  const move = await old.post(`${gantry}/volumemoves`, {
+    metadata: { name: 'data' },
+    spec: { claimName: 'data' },
+  });
+  expect(move.status).toBe(201);
+  const backup = await backupOf(old);
+
+  const fresh = await start(8);
+  await fresh.post('/restore', backup);
+  const read = async (path: string) => (await fresh.get(path)).body;
+  const unknown = expect.arrayContaining([expect.objectContaining({ type: 'Ready', status: 'Unknown' })]);
+  expect((await read('/api/v1/nodes/n1')).status.conditions).toEqual(unknown);
+  const task = await read(`${gantry}/tasks/web-0-0`);
+  expect([task.metadata.deletionTimestamp, task.status]).toMatchObject([
+    undefined,
+    { phase: 'Unknown', conditions: unknown },
+  ]);
+  expect(await read(`${gantry}/jobs/web`)).toMatchObject({
+    metadata: { generation: 1 },
+    status: { observedGeneration: 0 },
+  });
+  const { items: volumes } = await read('/api/v1/persistentvolumes');
+  expect(volumes.map(isUnconfirmed)).toEqual([true, true]);
+  expect([volumes[0].spec.persistentVolumeReclaimPolicy, isReplacement(volumes[0])]).toEqual([
+    'Retain',
+    false,
+  ]);
+  expect((await read(`${gantry}/volumemoves`)).items).toEqual([]);
+  expect((await fresh.post('/restore', backup)).body.changes).toEqual([]);
+});
+
+it('a restore into a new cluster keeps the claims that this cluster has', async () => {
+  const backup = await backupOf(await start());
+  const fresh = await start(8);
+  await fresh.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+  const path = '/api/v1/namespaces/shop/persistentvolumeclaims';
+  await fresh.post(path, { metadata: { name: 'data' }, spec: claimSpec });
+  expect((await fresh.post('/restore', backup)).body.exceptions).toMatchObject([
+    { effect: 'keep', name: 'data' },
+  ]);
+  expect((await fresh.get(`${path}/data`)).status).toBe(200);
+  expect((await fresh.get('/api/v1/namespaces/shop')).status).toBe(200);
+});
+
+it('a restore into a cluster with another Service range warns, and moves the Services into that range', async () => {
+  const old = await start();
+  await old.post(`${core}/services`, { metadata: { name: 'web' }, spec: { ports: [{ port: 80 }] } });
+  const backup = await backupOf(old);
+  const fresh = await TestServer.start({ random: seededRandom(8), serviceCidr: '10.200.0.0/24' });
+  servers.push(fresh);
+  const { warnings } = (await fresh.post('/restore', backup)).body;
+  expect(warnings).toEqual([
+    expect.stringContaining('range 10.96.0.0/16, but this cluster has 10.200.0.0/24'),
+  ]);
+  const { clusterIP } = (await fresh.get(`${core}/services/web`)).body.spec;
+  expect(clusterIP).toMatch(/^10\.200\.0\./);
+  const taken = await fresh.post(`${core}/services`, {
+    metadata: { name: 'next' },
+    spec: { clusterIP, ports: [{ port: 80 }] },
+  });
+  expect(taken.status).toBe(422);
+  expect((await fresh.post('/restore', backup)).body.changes).toEqual([]);
+});
+
+it('the restore of a namespace takes no address or port from a Service of another', async () => {
+  const server = await start();
+  const service = (spec: object) => ({
+    metadata: { name: 'web' },
+    spec: { type: 'NodePort', ports: [{ port: 80 }], ...spec },
+  });
+  const { body: own } = await server.post(`${core}/services`, service({}));
+  const backup = await backupOf(server);
+  await server.delete(`${core}/services/web`);
+  const { clusterIP, ports } = own.spec;
+  const others = '/api/v1/namespaces/kube-public/services';
+  await server.post(others, service({ clusterIP, ports }));
+  const path = '/restore-namespace?name=default';
+  expect((await server.post(path, backup)).body.message).toContain(
+    `needs the node port ${ports[0].nodePort}`,
+  );
+  await server.delete(`${others}/web`);
+  await server.post(others, service({ clusterIP }));
+  expect((await server.post(path, backup)).body.changes).toMatchObject([
+    { detail: expect.stringContaining('its cluster IP becomes') },
+  ]);
+  expect((await server.get(`${core}/services/web`)).body.spec.clusterIP).not.toBe(clusterIP);
+  expect((await server.get(`${others}/web`)).body.spec.clusterIP).toBe(clusterIP);
+  expect((await server.post(path, backup)).body.changes).toEqual([]);
+});
+
+it('a restore keeps stored images, the settings of shared storage and the artifacts of the workflows that it removes', async () => {
+  const server = await start();
+  const [images, shared] = [`${gantry}/storedimages`, '/api/v1/namespaces/kube-system/configmaps'];
+  await server.post(shared, settings('shared-storage', 'old'));
+  const backup = await backupOf(server);
+  await server.mergePatch(`${shared}/shared-storage`, { data: { text: 'new' } });
+  await server.post(images, { metadata: { name: 'shop' }, repository: 'shop' });
+  const steps = [{ name: 'one', job: { template: job('').spec.template } }];
+  const workflow = await server.post(`${gantry}/workflows`, {
+    metadata: { name: 'late', finalizers: [artifactsFinalizer] },
+    spec: { steps },
+  });
+  expect(workflow.status, workflow.body.message).toBe(201);
+  expect((await server.post('/restore', backup)).body.changes).toMatchObject([
+    { name: 'late', detail: 'its artifacts stay in their store' },
+  ]);
+  expect((await server.get(`${gantry}/workflows/late`)).status).toBe(404);
+  expect((await server.get(`${images}/shop`)).status).toBe(200);
+  expect((await server.get(`${shared}/shared-storage`)).body.data).toEqual({ text: 'new' });
+});
+
+it('a restore that is interrupted after any write protects the claims when it is repeated', async () => {
+  for (let allowed = 1; allowed <= 3; allowed++) {
+    const server = await start();
+    const backup = await backupOf(server);
+    const { name, uid } = (await server.post(`${gantry}/jobs`, job('late'))).body.metadata;
+    const ownerReferences = [{ apiVersion: 'gantry.dev/v1', kind: 'Job', name, uid }];
+    await server.post(`${core}/persistentvolumeclaims`, {
+      metadata: { name, ownerReferences },
+      spec: claimSpec,
+    });
+    const transact = server.store.transact.bind(server.store);
+    let writes = 0;
+    server.store.transact = (request) =>
+      ++writes > allowed ? Promise.reject(new Error('killed')) : transact(request);
+    await server.post('/restore', backup);
+    server.store.transact = transact;
+    const isOwned = async () =>
+      (await server.get(`${core}/persistentvolumeclaims/late`)).body.metadata.ownerReferences !== undefined;
+    const hasOwner = async () => (await server.get(`${gantry}/jobs/late`)).status === 200;
+    expect([await isOwned(), await hasOwner()]).toEqual([allowed < 2, allowed < 3]);
+    await server.post('/restore', backup);
+    expect([await isOwned(), await hasOwner()]).toEqual([false, false]);
+  }
 });

@@ -1,7 +1,4 @@
-/**
- * `gantry backup` writes the contents of the cluster's store to a file, and `gantry restore` restores from
- * that file. Both go through the API server and work while the cluster is running.
- */
+/** `gantry backup` writes the contents of the cluster's store to a file, through the API server of a running cluster. */
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
@@ -11,8 +8,6 @@ import { encryptionKeyIdOf } from '../../api/meta/encryption-header.ts';
 import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
-import { age } from '../../lib/terminal/age.ts';
-import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { backUpAllClaims, expireSeries, seriesLabel } from '../../operations/volumes/back-up.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
@@ -28,10 +23,6 @@ export interface BackupOptions {
  * chronological order. Files with other names are never deleted from the backup directory.
  */
 const scheduledName = /^gantry-\d{8}T\d{6}Z\.backup$/;
-/** The restore timeout. It is long because restoring a large cluster is slow. */
-const restoreDeadlineMs = 600_000;
-/** The maximum number of changes that the restore preview lists. */
-const maxRows = 200;
 
 export const backup: CommandFunction<BackupOptions> = async (context, [target = ''], { keep, volumes }) => {
   if (keep === undefined) {
@@ -98,66 +89,4 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
 function explained(error: unknown, directory: string): unknown {
   const { code } = error as NodeJS.ErrnoException;
   return code === 'ENOENT' ? new UsageError(`directory ${JSON.stringify(directory)} does not exist`) : error;
-}
-
-export interface RestoreOptions {
-  yes?: boolean;
-  withoutSecrets?: boolean;
-}
-
-interface Report {
-  time: string;
-  changes: Change[];
-}
-
-interface Change {
-  effect: 'put back' | 'change' | 'remove' | 'end';
-  kind: string;
-  namespace?: string;
-  name: string;
-}
-
-export const restore: CommandFunction<RestoreOptions> = async (
-  context,
-  [file = ''],
-  { yes, withoutSecrets },
-) => {
-  const { io, clock } = context;
-  const { client } = await context.session();
-  const body = await readFile(file).catch((error: unknown) => {
-    throw new UsageError(`cannot read the backup file: ${messageOf(error)}`);
-  });
-  await readBackup(body);
-  const call = { method: 'POST', body, contentType: 'application/gzip', deadlineMs: restoreDeadlineMs };
-  const path = `/restore?withoutSecrets=${withoutSecrets ?? false}`;
-  const plan = (await client.raw(`${path}&dryRun=All`, call)) as Report;
-  const since = age(plan.time, clock.now());
-  if (plan.changes.length === 0) {
-    io.out(`Nothing to restore: the cluster matches the backup taken ${since} ago.\n`);
-    return 0;
-  }
-  io.out(`The backup was taken ${since} ago. Restoring it makes these changes:\n\n${rowsOf(plan.changes)}\n`);
-  if (!yes) {
-    io.out("Nothing was changed. Run 'gantry restore --yes' to restore the backup.\n");
-    return 0;
-  }
-  await client.raw(path, call);
-  io.out('The backup was restored.\n');
-  if (plan.changes.some(({ effect, kind }) => effect === 'put back' && kind === 'VolumeBackup'))
-    io.out(
-      "It includes volume backups. To get the data of lost machines back, run 'gantry remove NODE' for each, and then 'gantry volume restore --lost -A'.\n",
-    );
-  return 0;
-};
-
-function rowsOf(changes: readonly Change[]): string {
-  const rows = changes
-    .slice(0, maxRows)
-    .map(({ effect, kind, namespace, name }) => [
-      `  ${effect}`,
-      kind,
-      namespace === undefined ? name : `${namespace}/${name}`,
-    ]);
-  const more = changes.length - rows.length;
-  return formatTable(rows) + (more > 0 ? `  … and ${more} more\n` : '');
 }

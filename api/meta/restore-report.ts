@@ -1,0 +1,34 @@
+/** The requests and the response with which a backup file is restored. The API server and its clients share these. */
+
+export const restorePath = '/restore';
+/** An older API server would ignore a parameter and restore the whole cluster, so one namespace has its own path. */
+export const namespaceRestorePath = '/restore-namespace';
+
+/** `keep` leaves an existing object as it is, and `skip` leaves out an object of the backup. */
+export type RestoreEffect = 'put back' | 'change' | 'remove' | 'end' | 'keep' | 'skip';
+
+export interface RestoreChange {
+  effect: RestoreEffect;
+  kind: string;
+  namespace?: string | undefined;
+  name: string;
+  /** The reason for the effect, or what controllers do as a result. */
+  detail?: string | undefined;
+}
+
+export interface RestoreReport {
+  /** The time, the cluster and the store revision of the backup. */
+  time: string;
+  cluster: string;
+  revision: number;
+  entries: number;
+  changes: RestoreChange[];
+  /** The objects that differ from the backup afterwards. Older API servers omit this field and the next. */
+  exceptions?: RestoreChange[];
+  /** The settings of the cluster that differ from those of the backup. */
+  warnings?: string[];
+  /** The VolumeBackups that are put back, each with the tag of its data in its target. */
+  volumeBackups?: { namespace: string; name: string; targetName: string; tag: string }[];
+  /** The UID that the restored namespace has in the backup. */
+  namespaceUid?: string | undefined;
+}

@@ -1,0 +1,156 @@
+/**
+ * Identifies the objects that describe stored data, and those without which the data cannot be read. They record what
+ * is on the disks and in the backup targets now, so no restore deletes them or resets them to the backup.
+ * Pure functions.
+ */
+import { isJsonObject, sameJson } from '../../../lib/json.ts';
+import { imageRegistry } from '../../kinds/images/registry-names.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
+import type { BackupTarget, PersistentVolumeClaim, Task } from '../../kinds/resources.ts';
+import { isEphemeral } from '../../kinds/storage/move-rules.ts';
+import { roleLabel, sharedStorage } from '../../kinds/storage/shared-storage.ts';
+import { isDataTask } from '../../kinds/storage/volume-names.ts';
+import { kindId, storeKey } from '../objects/keys.ts';
+import type { Item, RegistryState } from './registry-state.ts';
+import type { RestorePlan } from './restore-plan.ts';
+
+const claims = kindId(names.PersistentVolumeClaim);
+const volumes = kindId(names.PersistentVolume);
+const targets = kindId(names.BackupTarget);
+const images = kindId(names.StoredImage);
+const backups = kindId(names.VolumeBackup);
+const snapshots = kindId(names.VolumeSnapshot);
+const tasks = kindId(names.Task);
+
+const dataKinds = new Set([
+  claims,
+  volumes,
+  snapshots,
+  kindId(names.VolumeSnapshotContent),
+  backups,
+  targets,
+  images,
+]);
+/** Their staging claims and new volumes are kept, so the operations must be able to finish and clean up. */
+const operationKinds = new Set([names.VolumeMove, names.VolumeRestore].map(kindId));
+
+const systemSecret = (name: string): string => storeKey(names.Secret, `${systemNamespace}/${name}`);
+const registryKeys = [names.Secret, names.Job].map((kind) =>
+  storeKey(kind, `${imageRegistry.namespace}/${imageRegistry.name}`),
+);
+
+export class KeptObjects {
+  readonly #now: RegistryState;
+  /** The Secrets that kept objects need, by store key, each with the reason. */
+  readonly #secrets = new Map<string, string>();
+  /** The namespaces and classes of kept objects, by store key. A restore may change them, but not delete them. */
+  readonly #inUse = new Set<string>();
+
+  constructor(now: RegistryState) {
+    this.#now = now;
+    for (const item of now.objects.values()) {
+      const { metadata, spec = {} } = item.object;
+      for (const [key, why] of neededSecrets(item)) this.#secrets.set(key, why);
+      if (!dataKinds.has(item.kindId)) continue;
+      for (const [kind, name] of [
+        [names.Namespace, metadata.namespace],
+        [names.StorageClass, spec['storageClassName']],
+        [names.VolumeSnapshotClass, spec['volumeSnapshotClassName']],
+      ] as const)
+        if (typeof name === 'string') this.#inUse.add(storeKey(kind, name));
+    }
+  }
+
+  /** Reports whether a restore leaves an existing object as it is. */
+  has(item: Item): boolean {
+    return (
+      dataKinds.has(item.kindId) ||
+      operationKinds.has(item.kindId) ||
+      this.#secrets.has(item.key) ||
+      registryKeys.includes(item.key) ||
+      isSharedStoragePart(item) ||
+      (item.kindId === tasks && isDataTask(item.object))
+    );
+  }
+
+  isInUse({ key }: Item): boolean {
+    return this.#inUse.has(key);
+  }
+
+  /** Reports whether backups or images are stored under the UID of an existing namespace, which must then stay. */
+  needsUid(namespace: string): boolean {
+    const stored = [...this.#now.ofKind(backups), ...this.#now.ofKind(images)];
+    const isStoredThere = ({ object }: Item): boolean =>
+      object.metadata.namespace === namespace && object.spec?.['source'] === undefined;
+    return stored.some(isStoredThere);
+  }
+
+  /** Reports in the plan how a kept object differs from `old`, its version in the backup. */
+  explain(item: Item, old: Item | undefined, plan: RestorePlan): void {
+    const difference = this.#differenceOf(item, old);
+    if (difference !== undefined) plan.except('keep', item.object, difference);
+  }
+
+  #differenceOf(item: Item, old: Item | undefined): string | undefined {
+    const [present, saved] = [item.object, old?.object];
+    const secretUse = this.#secrets.get(item.key);
+    if (secretUse) return sameJson(present['data'], saved?.['data']) ? undefined : secretUse;
+    if (item.kindId === targets && saved && !sameJson(present.spec, saved.spec)) {
+      const { directory, s3 } = (saved as BackupTarget).spec;
+      return `in the backup, this name refers to ${directory?.path ?? s3?.url}; to use that, add it under another name`;
+    }
+    if (item.kindId === images && saved && !sameJson(present['versions'], saved['versions']))
+      return 'its versions and tags stay as they are in the registry';
+    if (![claims, snapshots, targets, images].includes(item.kindId)) return undefined;
+    if (item.kindId === claims && isEphemeral(present as PersistentVolumeClaim)) return undefined;
+    if (!saved) return 'created since the backup; it keeps its data';
+    return item.kindId === claims
+      ? claimDifference(present as PersistentVolumeClaim, saved as PersistentVolumeClaim)
+      : undefined;
+  }
+}
+
+function claimDifference(present: PersistentVolumeClaim, saved: PersistentVolumeClaim): string | undefined {
+  const { namespace, name, uid } = present.metadata;
+  if (uid !== saved.metadata.uid)
+    return `recreated since the backup, so it may not hold the earlier data; to replace its data, run 'gantry volume restore -n ${namespace} ${name}'`;
+  const [size, savedSize] = [present, saved].map(({ spec }) => spec.resources.requests['storage']);
+  const isMoved = saved.spec.volumeName !== undefined && saved.spec.volumeName !== present.spec.volumeName;
+  const changes = [
+    ...(isMoved ? [`moved to volume ${present.spec.volumeName}`] : []),
+    ...(size === savedSize ? [] : [`expanded from ${savedSize} to ${size}`]),
+  ];
+  return changes.length > 0 ? `${changes.join(' and ')} since the backup` : undefined;
+}
+
+function neededSecrets({ key, kindId: kind, object }: Item): [string, string][] {
+  const { metadata, spec = {} } = object;
+  if (kind === targets)
+    return [
+      [systemSecret(String(spec['secretName'])), `it holds the password of BackupTarget ${metadata.name}`],
+    ];
+  // The Secret of a deleted target may hold the only copy of the password.
+  if (key.startsWith(systemSecret('backup-target-')))
+    return [[key, 'it holds the password of a backup target']];
+  if (kind === tasks && isDataTask(object))
+    return ((object as Task).spec.volumes ?? []).flatMap(({ secret }): [string, string][] =>
+      secret ? [[systemSecret(secret.secretName), `task ${metadata.name} uses it to copy data`]] : [],
+    );
+  if (kind !== volumes) return [];
+  const sourceFields = Object.values(spec).filter(isJsonObject).flatMap(Object.entries);
+  return sourceFields
+    .filter(([field, reference]) => /secretRef$/i.test(field) && isJsonObject(reference))
+    .map(([, { namespace, name }]) => [
+      storeKey(names.Secret, `${namespace}/${name}`),
+      `PersistentVolume ${metadata.name} is mounted with it`,
+    ]);
+}
+
+/** Earlier settings of shared storage name other monitors and nodes, and its controller would delete their data. */
+export function isSharedStoragePart({ object: { metadata } }: Item): boolean {
+  const { namespace, name, labels } = metadata;
+  const partNames = [sharedStorage.name, `${sharedStorage.name}-join`, `gantry:${sharedStorage.name}`];
+  const hasRole = labels?.[roleLabel] !== undefined;
+  if (namespace === undefined) return hasRole || name === `gantry:${sharedStorage.name}`;
+  return namespace === sharedStorage.namespace && (hasRole || partNames.includes(name));
+}

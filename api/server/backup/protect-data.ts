@@ -1,0 +1,221 @@
+/**
+ * Predicts what controllers do once a restore has changed the desired state, and adds the writes that keep them from
+ * deleting data. Pure, apart from changing the plan.
+ *
+ * Invariant: no restore leads to the deletion of a volume's data or of a volume backup.
+ */
+import { scheduleLabel } from '../../kinds/backups/backup-names.ts';
+import { backupsAtRisk } from '../../kinds/backups/retention-changes.ts';
+import {
+  autoscalerTargetOf,
+  claimsScaledAway,
+  retainWhenScaledAnnotation,
+} from '../../kinds/jobs/scaled-claims.ts';
+import { artifactsFinalizer, names } from '../../kinds/names.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  VolumeBackup,
+  VolumeBackupSchedule,
+} from '../../kinds/resources.ts';
+import { type AnyObject, type KubeObject, keyOf, type ObjectMeta } from '../../meta/object-meta.ts';
+import { kindId, storeKey } from '../objects/keys.ts';
+import { isDoneDeleting } from '../objects/object-lifecycle.ts';
+import type { KeptObjects } from './kept-objects.ts';
+import { type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
+import type { Placed, RestorePlan } from './restore-plan.ts';
+
+const claims = kindId(names.PersistentVolumeClaim);
+const backups = kindId(names.VolumeBackup);
+const tasks = kindId(names.Task);
+const builtInKinds = new Set(Object.values(names).map(kindId));
+
+export function protectData(
+  plan: RestorePlan,
+  { saved, kept }: { saved: RegistryState; kept: KeptObjects },
+): void {
+  for (const item of plan.now.objects.values()) if (kept.has(item)) detachFromEndingOwners(item, plan);
+  retainScaledClaims(plan);
+  for (const claim of plan.now.ofKind(claims)) retainVolumeOfOwnedClaim(claim, plan);
+  exemptBackupsFromRetention(plan);
+  keepArtifacts(plan);
+  for (const item of [...plan.now.ofKind(claims), ...plan.now.ofKind(backups)])
+    if (isDeletionUndone(item, saved, plan)) cancelDeletion(item, plan);
+}
+
+const nameOf = ({ kind, metadata }: KubeObject): string => `${kind} ${metadata.name}`;
+
+function withMetadata<T extends KubeObject>(object: T, changes: Partial<ObjectMeta>): T {
+  return { ...object, metadata: { ...object.metadata, ...changes } };
+}
+
+function inNamespace<T extends KubeObject>(all: readonly Placed<T>[]): (of: KubeObject) => T[] {
+  const groups = new Map<string | undefined, T[]>();
+  for (const { object } of all) {
+    const { namespace } = object.metadata;
+    if (!groups.has(namespace)) groups.set(namespace, []);
+    groups.get(namespace)!.push(object);
+  }
+  return ({ metadata }) => groups.get(metadata.namespace) ?? [];
+}
+
+/**
+ * Keeps the garbage collector from deleting an object with its owners. The claim of an ephemeral volume stays
+ * attached, because a later task of the same name could not start while that claim exists.
+ */
+function detachFromEndingOwners(item: Item, plan: RestorePlan): void {
+  const { ownerReferences: before = [], ...metadata } = item.object.metadata;
+  const ending = before.filter(({ uid }) => {
+    const owner = plan.now.withUid(uid);
+    return owner && plan.ends(owner) && !(owner.kindId === tasks && item.kindId === claims);
+  });
+  if (ending.length === 0) return;
+  const ownerReferences = before.filter((owner) => !ending.includes(owner));
+  plan.protect(
+    item,
+    { ...item.object, metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata },
+    `kept with its data, although its owner ${ending[0]!.kind} ${ending[0]!.name} is deleted`,
+  );
+}
+
+function retainScaledClaims(plan: RestorePlan): void {
+  const claimsBeside = inNamespace(plan.now.ofKind(claims));
+  const retained = new Set<KubeObject>();
+  for (const { key, object, isRemoval } of [...plan.writes.values()]) {
+    const present = plan.now.objects.get(key);
+    if (isRemoval || object.metadata.deletionTimestamp || (present && !plan.changesSpec(present))) continue;
+    const target = autoscalerTargetOf(object);
+    const workloadKey = target ? storeKey(target.kind, `${object.metadata.namespace}/${target.name}`) : key;
+    const workload = plan.now.objects.has(workloadKey) ? plan.after(workloadKey) : undefined;
+    if (!workload) continue;
+    for (const claim of claimsScaledAway(workload, claimsBeside(workload), target?.minReplicas)) {
+      if (retained.has(claim)) continue;
+      retained.add(claim);
+      const claimKey = storeKey(names.PersistentVolumeClaim, keyOf(claim));
+      const latest = plan.after(claimKey)!;
+      const annotations = { ...latest.metadata.annotations, [retainWhenScaledAnnotation]: 'true' };
+      plan.protect(
+        { key: claimKey, kindId: claims, object: latest },
+        withMetadata(latest, { annotations }),
+        `kept with its data, although ${nameOf(workload)} has whenScaled: Delete and may be scaled down; it gets the annotation ${retainWhenScaledAnnotation}`,
+      );
+    }
+  }
+}
+
+/** Returns the object's controller, the controller of that, and so on. */
+function ownersOf(item: Item, now: RegistryState): Item[] {
+  const owners: Item[] = [];
+  for (let next = now.withUid(ownerUidOf(item) ?? ''); next && !owners.includes(next); ) {
+    owners.push(next);
+    next = now.withUid(ownerUidOf(next) ?? '');
+  }
+  return owners;
+}
+
+/** Returns why the claim may be deleted after the restore, in a way that the restore cannot prevent. */
+function threatTo(claim: Item, plan: RestorePlan): string | undefined {
+  const owners = ownersOf(claim, plan.now);
+  const [owner] = owners;
+  if (!owner || owner.object.metadata.deletionTimestamp) return undefined;
+  const name = `claim ${keyOf(claim.object)}`;
+  if (owner.kindId === tasks)
+    return owners.some((one) => plan.ends(one) || plan.changesSpec(one))
+      ? `the ephemeral ${name} is deleted when task ${owner.object.metadata.name} ends`
+      : undefined;
+  const custom = owners.find((one) => !builtInKinds.has(one.kindId) && plan.changesSpec(one));
+  return custom && !plan.ends(owner)
+    ? `the operator of ${nameOf(custom.object)} may delete ${name}`
+    : undefined;
+}
+
+function retainVolumeOfOwnedClaim(claim: Item, plan: RestorePlan): void {
+  const { volumeName = '' } = (claim.object as PersistentVolumeClaim).spec;
+  const item = plan.now.objects.get(storeKey(names.PersistentVolume, volumeName));
+  const threat = item && threatTo(claim, plan);
+  const volume = item && plan.after<PersistentVolume>(item.key);
+  if (!threat || !volume || volume.spec.claimRef?.uid !== claim.object.metadata.uid) return;
+  if (volume.spec.persistentVolumeReclaimPolicy !== 'Delete') return;
+  const retained = { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: 'Retain' } };
+  plan.protect(item, retained, `its reclaim policy becomes Retain, because ${threat}`);
+}
+
+function exemptBackupsFromRetention(plan: RestorePlan): void {
+  const backupsBeside = inNamespace(plan.allAfter<VolumeBackup>(backups));
+  for (const { key, object: next } of plan.allAfter<VolumeBackupSchedule>(
+    kindId(names.VolumeBackupSchedule),
+  )) {
+    if (!plan.writes.has(key) || next.metadata.deletionTimestamp) continue;
+    const own = backupsBeside(next).filter(
+      ({ metadata }) => metadata.labels?.[scheduleLabel] === next.metadata.name,
+    );
+    // Backups that all come from the file were within this retention when the file was written.
+    if (!own.some(({ metadata }) => plan.now.withUid(metadata.uid ?? ''))) continue;
+    const present = plan.now.objects.get(key)?.object as VolumeBackupSchedule | undefined;
+    for (const backup of backupsAtRisk({ present, next }, own)) {
+      const { [scheduleLabel]: _schedule, ...labels } = backup.metadata.labels ?? {};
+      plan.protect(
+        { key: storeKey(names.VolumeBackup, keyOf(backup)), kindId: backups, object: backup },
+        withMetadata(backup, { labels }),
+        `kept until you delete it, because the restored retention of ${nameOf(next)} could expire it`,
+      );
+    }
+  }
+}
+
+/** The finalizer of a deleted workflow would delete the workflow's files from a volume or a bucket. */
+function keepArtifacts(plan: RestorePlan): void {
+  for (const item of plan.now.ofKind(kindId(names.Workflow))) {
+    const write = plan.writes.get(item.key);
+    const { finalizers = [], deletionTimestamp } = write?.object.metadata ?? {};
+    if (!write || write.isRemoval || item.object.metadata.deletionTimestamp) continue;
+    if (!deletionTimestamp || !finalizers.includes(artifactsFinalizer)) continue;
+    const object: AnyObject = withMetadata(write.object, {
+      finalizers: finalizers.filter((name) => name !== artifactsFinalizer),
+    });
+    const detail = 'its artifacts stay in their store';
+    plan.writes.set(item.key, {
+      ...write,
+      object,
+      detail,
+      effect: 'remove',
+      isRemoval: isDoneDeleting(object),
+    });
+  }
+}
+
+/**
+ * Reports whether a terminating claim or backup is wanted again. A backup that is deleted with its namespace keeps
+ * its data only as long as that namespace is terminating.
+ */
+function isDeletionUndone(item: Item, saved: RegistryState, plan: RestorePlan): boolean {
+  const { namespace = '', uid, deletionTimestamp } = item.object.metadata;
+  if (deletionTimestamp === undefined) return false;
+  const namespaceKey = storeKey(names.Namespace, namespace);
+  if (plan.now.objects.get(namespaceKey)?.object.metadata.deletionTimestamp)
+    return plan.writes.has(namespaceKey) && !plan.after(namespaceKey)?.metadata.deletionTimestamp;
+  const old = saved.objects.get(item.key)?.object.metadata;
+  return (
+    item.kindId === claims &&
+    old?.uid === uid &&
+    !old?.deletionTimestamp &&
+    !old?.ownerReferences?.some(({ kind }) => kind === names.Task.kind)
+  );
+}
+
+function cancelDeletion(item: Item, plan: RestorePlan): void {
+  const object = plan.after(item.key)!;
+  const {
+    deletionTimestamp: _time,
+    deletionGracePeriodSeconds: _grace,
+    ownerReferences: owners = [],
+    ...rest
+  } = object.metadata;
+  // An owner that is gone or terminating would have the object deleted again.
+  const ownerReferences = owners.filter(({ uid }) => {
+    const owner = plan.now.withUid(uid);
+    return owner && !plan.after(owner.key)?.metadata.deletionTimestamp && !plan.ends(owner);
+  });
+  const metadata = ownerReferences.length > 0 ? { ...rest, ownerReferences } : rest;
+  plan.protect(item, { ...object, metadata }, 'its deletion is cancelled');
+}

@@ -1,0 +1,85 @@
+/**
+ * Plans the restore of a backup from another cluster, which this cluster replaces. Everything is written, including
+ * tasks, so nodes that still run those tasks keep them running. The nodes that have joined this cluster stay, and so
+ * does the data that it holds.
+ */
+import { sameJson } from '../../../lib/json.ts';
+import { names } from '../../kinds/names.ts';
+import type { Node } from '../../kinds/resources.ts';
+import { isDataTask } from '../../kinds/storage/volume-names.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { isAllocationKey, kindId } from '../objects/keys.ts';
+import { type Entry, type Item, ownerUidOf } from './registry-state.ts';
+import { isFinished, type MarkForDeletion, type RestoreFacts } from './reset-state.ts';
+import type { RestorePlan } from './restore-plan.ts';
+
+const nodes = kindId(names.Node);
+const tasks = kindId(names.Task);
+const serviceRanges = kindId(names.ServiceCIDR);
+
+export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFacts): void {
+  const { now } = plan;
+  // The restore replaces the records of the nodes' resources, so no task of this cluster can stay.
+  const isKept = (item: Item): boolean =>
+    (kept.has(item) && item.kindId !== tasks) || item.kindId === serviceRanges;
+  for (const old of saved.objects.values()) {
+    const item = now.objects.get(old.key);
+    if (item && isKept(item)) continue;
+    const object = item && old.kindId === nodes ? joinedAgain(old, item) : orEnded(old, end);
+    if (item && sameJson(item.object, object)) continue;
+    const effect = item ? 'change' : 'put back';
+    plan.put(old, object, ownerUidOf(old) === undefined ? effect : undefined);
+  }
+  for (const item of now.objects.values())
+    if (!saved.objects.has(item.key) && item.kindId !== nodes && !isKept(item) && !kept.isInUse(item))
+      plan.remove(item, 'remove');
+  releaseTakenRanges(plan);
+  const records = new Map(saved.records);
+  for (const record of now.records.values())
+    if (isAllocationKey(record.key))
+      records.set(record.key, withPresentVolumes(record, saved.records.get(record.key)));
+  plan.replaceRecords([...now.records.values()], records);
+}
+
+/** The agent has set up the machine's network for the task range that it has in this cluster. */
+function joinedAgain(old: Item, { object }: Item): AnyObject {
+  const { podCIDR, podCIDRs } = (object as Node).spec;
+  return {
+    ...old.object,
+    metadata: { ...old.object.metadata, uid: object.metadata.uid },
+    spec: { ...old.object.spec, ...(podCIDR && { podCIDR }), ...(podCIDRs && { podCIDRs }) },
+    ...(object.status === undefined ? {} : { status: object.status }),
+  };
+}
+
+/** Two nodes with one task range would each route their own tasks' traffic to the other. */
+function releaseTakenRanges(plan: RestorePlan): void {
+  const joined = new Map(plan.now.ofKind(nodes).map(({ object }) => [object.spec?.['podCIDR'], object]));
+  for (const { key, object } of plan.revived(nodes)) {
+    const { podCIDR, podCIDRs: _ranges, ...spec } = object.spec ?? {};
+    const other = podCIDR === undefined ? undefined : joined.get(podCIDR);
+    if (other)
+      plan.amend(
+        key,
+        { ...object, spec } as AnyObject,
+        `it loses its task range ${podCIDR}, which node ${other.metadata.name} has now`,
+      );
+  }
+}
+
+/**
+ * Marks an unfinished task for deletion if its work must not run twice. Another task may have taken over from one
+ * with `runPolicy: AtMostOnce`, and a data task would overwrite a volume that has been in use since.
+ */
+function orEnded(item: Item, end: MarkForDeletion): AnyObject {
+  const { object } = item;
+  const runsOnce = object.spec?.['runPolicy'] === 'AtMostOnce' || isDataTask(object);
+  return (item.kindId === tasks && runsOnce && !isFinished(item) && end(item)) || object;
+}
+
+/** Returns a node's allocation record from the backup, with the disk space of the volumes that the node has now. */
+function withPresentVolumes(present: Entry, saved: Entry | undefined): Entry {
+  const [{ volumes }, old] = [present, saved].map((record) => JSON.parse(record?.value.toString() ?? '{}'));
+  const merged = volumes ? { ...old, volumes: { ...old.volumes, ...volumes } } : old;
+  return { ...present, value: Buffer.from(JSON.stringify(merged)) };
+}

@@ -1,0 +1,70 @@
+/** Formats what a restore would change, together with what the backup targets hold. Pure functions. */
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { RestoreChange, RestoreReport } from '../../api/meta/restore-report.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { TargetSurvey } from '../../operations/volumes/restored-backups.ts';
+
+/** The maximum number of rows for objects that are only put back. All other changes are listed in full. */
+const maxPlainRows = 200;
+
+export function previewText(
+  { changes, exceptions = [] }: RestoreReport,
+  { namespace, since }: { namespace: string | undefined; since: string },
+): string {
+  const subject = namespace === undefined ? 'the cluster' : `namespace ${namespace}`;
+  const what = namespace === undefined ? 'it' : `only ${subject}`;
+  const matches = exceptions.length === 0 ? 'matches' : 'otherwise matches';
+  const main =
+    changes.length === 0
+      ? `Nothing to restore: ${subject} ${matches} the backup taken ${since} ago.\n`
+      : `The backup was taken ${since} ago. Restoring ${what} makes these changes:\n\n${rowsOf(changes)}\n`;
+  return exceptions.length === 0
+    ? main
+    : `${main}These objects are not reset to the backup:\n\n${rowsOf(exceptions)}\n`;
+}
+
+function rowsOf(changes: readonly RestoreChange[]): string {
+  let plainRows = 0;
+  const shown = changes.filter(
+    ({ effect, detail }) => effect !== 'put back' || detail || ++plainRows <= maxPlainRows,
+  );
+  const rows = shown.map(({ effect, kind, detail, ...metadata }) => [
+    `  ${effect}`,
+    kind,
+    keyOf({ metadata }),
+    ...(detail === undefined ? [] : [detail]),
+  ]);
+  const more = changes.length - shown.length;
+  return formatTable(rows) + (more > 0 ? `  … and ${more} more objects are put back\n` : '');
+}
+
+/** Returns the report with a note on each VolumeBackup whose data its target no longer holds. */
+export function withPrunedBackups(report: RestoreReport, { backups }: TargetSurvey): RestoreReport {
+  const tags = new Map([...backups].map(([target, held]) => [target, new Set(held.map(({ tag }) => tag))]));
+  const pruned = new Map(
+    (report.volumeBackups ?? [])
+      .filter(({ targetName, tag }) => tags.get(targetName)?.has(tag) === false)
+      .map((backup) => [keyOf({ metadata: backup }), backup.targetName]),
+  );
+  const changes = report.changes.map((change) => {
+    const target = change.kind === 'VolumeBackup' ? pruned.get(keyOf({ metadata: change })) : undefined;
+    return target === undefined
+      ? change
+      : { ...change, detail: `target ${target} no longer holds its data, so it becomes Missing` };
+  });
+  return { ...report, changes };
+}
+
+/** Names the backup from which each of these claims is restored if it is Lost. */
+export function claimSourcesText(claims: readonly string[], directory: string, survey: TargetSurvey): string {
+  if (claims.length === 0) return '';
+  const held = [...survey.backups]
+    .flatMap(([target, backups]) => backups.map((backup) => ({ ...backup, target })))
+    .filter((backup) => backup.directory === directory)
+    .sort((left, right) => right.startTime.localeCompare(left.startTime));
+  const rows = claims.map((claim) => {
+    const newest = held.find(({ claimName }) => claimName === claim);
+    return [`  ${claim}`, newest ? `${newest.startTime}, in target ${newest.target}` : 'no backup was found'];
+  });
+  return `A claim whose node does not have its data is restored from its newest backup:\n\n${formatTable(rows)}\n`;
+}
