@@ -284,6 +284,10 @@ const writeRows: readonly CommandRow[] = [
     flags: [
       { flags: '--to <version>', description: 'version to revert to, such as v3; see gantry history' },
       { flags: '--to-revision <revision>', description: 'same as --to' },
+      {
+        flags: '--dry-run',
+        description: 'show what would change, also for volumes and backups, and change nothing',
+      },
     ],
     examples: '  gantry undo job/web\n  gantry undo job/web --to v3',
     load: async () => (await import('./history/history.ts')).undo,

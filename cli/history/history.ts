@@ -136,14 +136,15 @@ function editOf(
 export interface UndoOptions {
   to?: string;
   toRevision?: string;
+  dryRun?: boolean;
 }
 
-export const undo: CommandFunction<UndoOptions> = async (context, args, { to, toRevision = to }) => {
+export const undo: CommandFunction<UndoOptions> = async (context, args, { to, toRevision = to, dryRun }) => {
   const session = await context.session();
   const objects = await namedObjects(args, session);
   return eachReported(context, objects, async (located) => {
-    const result = await undoChange(session.client, located, toRevision);
-    context.io.out(printable(`${undoMessage(located, result)}\n`, context.io));
+    const result = await undoChange(session.client, located, { toRevision, dryRun });
+    context.io.out(printable(`${undoMessage(located, result, dryRun ? ' (dry run)' : '')}\n`, context.io));
   });
 };
 

@@ -95,6 +95,10 @@ export const jobRows: readonly CommandRow[] = [
         flags: '--to-revision <number>',
         description: 'revision to roll back to; see gantry rollout history',
       },
+      {
+        flags: '--dry-run',
+        description: 'show what would change, also for volumes and backups, and change nothing',
+      },
     ],
     examples: '  gantry rollout undo deploy/web\n  gantry rollout undo deploy/web --to-revision 3',
     load: async () => (await import('./rollout-history.ts')).rolloutUndo,

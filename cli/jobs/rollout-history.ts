@@ -48,7 +48,11 @@ export const rolloutHistory: CommandFunction<{ revision?: string }> = async (con
   });
 };
 
-export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (context, args, options) => {
+export const rolloutUndo: CommandFunction<{ toRevision?: string; dryRun?: boolean }> = async (
+  context,
+  args,
+  options,
+) => {
   const session = await context.session();
   const objects = await rolloutTargets(args, session);
   if (objects.every(usesObjectHistory)) return undo(context, args, options);
@@ -57,11 +61,12 @@ export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (cont
       'cannot roll back Gantry jobs together with other kinds of workload; run one command for the jobs and another for the rest',
     );
   return eachReported(context, objects, async (located) => {
-    const { revision, changed } = await rollBack(session.client, located, options.toRevision);
+    const { revision, changed, notes } = await rollBack(session.client, located, options);
     const done = changed
       ? `rolled back to revision ${revision}`
       : `is already at revision ${revision}; nothing to roll back`;
-    context.io.out(`${nameOf(located)} ${done}\n`);
+    const lines = [`${nameOf(located)} ${done}${options.dryRun ? ' (dry run)' : ''}`, ...notes];
+    context.io.out(printable(`${lines.join('\n  ')}\n`, context.io));
   });
 };
 

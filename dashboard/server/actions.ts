@@ -73,7 +73,7 @@ const ofEveryKind: Actions = {
   undo: {
     verb: 'update',
     run: async ({ client }, object, { revision }) =>
-      undoMessage(object, await undoChange(client, object, revision)),
+      undoMessage(object, await undoChange(client, object, { toRevision: revision })),
   },
   delete: { verb: 'delete', run: remove },
 };

@@ -2,6 +2,7 @@
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
+import { ephemeralVolumeNotes, whyDataNeeds } from '../history/undo-safety.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { applyManager } from './apply-objects.ts';
 import { type AppliedObject, decideRollback, whyKept } from './decide-rollback.ts';
@@ -62,6 +63,13 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
   const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   if (!live || live.metadata.uid !== object.metadata.uid || live.metadata.deletionTimestamp)
     return unwritten('skipped: it was deleted after the apply');
+  const need = await whyDataNeeds(client, {
+    resource,
+    key: live.metadata,
+    now: live,
+    wanted: one.before ?? live,
+  });
+  if (need) return unwritten(`kept: ${need}`);
   const { patch, keptFields, conflicts } = decideRollback({
     before: verb === 'unchanged' ? object : one.before!,
     applied: object,
@@ -83,7 +91,10 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
   return {
     resource,
     object,
-    outcome: `rolled back${exceptions}`,
+    outcome: [
+      `rolled back${exceptions}`,
+      ...ephemeralVolumeNotes({ now: live, wanted: one.before ?? object }),
+    ].join('; '),
     write: { verb: 'patch', resource, key: live.metadata, patch: { type: 'merge', body } },
   };
 }

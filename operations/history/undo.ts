@@ -2,10 +2,9 @@
  * Restores an earlier version of an object. For a job, the ConfigMaps and Secrets that it used at the time
  * are restored too.
  */
-import { PersistentVolume } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import type { Client, Write } from '../../client/client.ts';
+import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
   awaitsSettings,
@@ -19,6 +18,14 @@ import { shownName } from '../objects/resource-names.ts';
 import { changeText } from './change-summary.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
+import { keepsAnnotations, planConsequences } from './undo-safety.ts';
+
+export interface UndoRequest {
+  /** A version number (`v3`) or a store revision (`1234`). By default, the last change is undone. */
+  toRevision?: string | undefined;
+  /** Has the API server validate the undo, and changes nothing. */
+  dryRun?: boolean | undefined;
+}
 
 export type UndoResult = {
   /**
@@ -26,6 +33,8 @@ export type UndoResult = {
    * along with the job.
    */
   settings: readonly string[];
+  /** What the undo means for volumes and backups. */
+  notes: readonly string[];
 } & (
   | { outcome: 'recreated'; revision: string | undefined }
   /**
@@ -35,11 +44,12 @@ export type UndoResult = {
   | { outcome: 'updated'; change: string }
 );
 
-/**
- * Restores an object to an earlier version. `toRevision` is either a version number (`v3`) or a store
- * revision (`1234`). By default, the last change is undone.
- */
-export async function undoChange(client: Client, located: Located, toRevision?: string): Promise<UndoResult> {
+/** Restores an object to an earlier version. Throws ApiError Conflict if that would lose data (undo-safety.ts). */
+export async function undoChange(
+  client: Client,
+  located: Located,
+  { toRevision, dryRun }: UndoRequest = {},
+): Promise<UndoResult> {
   const versions = versionsOf(client, located);
   const next = async (): Promise<Version | undefined> => (await versions.next()).value ?? undefined;
   const now = (await next())?.object;
@@ -51,57 +61,67 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
   const earlier =
     toRevision === undefined ? await next() : { object: await chosenVersion(client, located, toRevision) };
   if (!earlier) throw new ApiError('NotFound', `no earlier version of ${nameOf(located)} is recorded`);
+  if (!earlier.object && !now)
+    throw new ApiError(
+      'NotFound',
+      `${nameOf(located)} does not exist, and its history has no version to bring back; a backup file may have it`,
+    );
   if (!earlier.object)
     throw new ApiError(
       'Conflict',
       `the last change created ${nameOf(located)}; use 'gantry delete' to undo that`,
     );
   const wanted = isJob(located) ? await asItRan(client, located, earlier.object) : earlier.object;
-  refuseReclaim(located, { now, wanted });
-  const { status: _status, metadata, ...content } = wanted;
-  const { name, namespace, labels, ownerReferences } = metadata;
+  const { protections, notes } = await planConsequences(client, { ...located, now, wanted });
   const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
-  const annotations = back ? { ...metadata.annotations, ...back.annotations } : metadata.annotations;
-  const settings = back?.descriptions ?? [];
-  const { resource } = located;
-  if (!now) {
-    // Do not restore finalizers, because the saved version may date from when the object was being deleted.
-    // Controllers add their finalizers again.
-    const own = { name, namespace, labels, annotations, ownerReferences };
-    await write(client, { verb: 'create', resource, draft: { ...content, metadata: own } }, back);
-    return { outcome: 'recreated', revision: metadata.resourceVersion, settings };
+  const own = ownWrite(located, { now, wanted }, back);
+  // An undo that the API server refuses must leave the claims and the backups as they are.
+  if (dryRun || protections.length > 0) await write(client, [own, ...(back?.writes ?? [])], true);
+  if (!dryRun) {
+    for (const { resource, object, patch } of protections)
+      await client
+        .patch(resource, object.metadata, patch, { fieldManager: 'gantry' })
+        .catch(undefinedIfNotFound);
+    await write(client, [own, ...(back?.writes ?? [])], false);
   }
-  const restored = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };
-  await write(client, { verb: 'update', resource, object: restored }, back);
-  return { outcome: 'updated', change: changeText(now, wanted), settings };
+  const common = { settings: back?.descriptions ?? [], notes };
+  return now
+    ? { outcome: 'updated', change: changeText(now, wanted), ...common }
+    : { outcome: 'recreated', revision: wanted.metadata.resourceVersion, ...common };
 }
 
-export function undoMessage(located: Located, result: UndoResult): string {
+function ownWrite(
+  located: Located,
+  { now, wanted }: { now: AnyObject | undefined; wanted: AnyObject },
+  back: SettingsRestore | undefined,
+): Write {
+  const { resource } = located;
+  const { status: _status, metadata, ...content } = wanted;
+  const { name, namespace, labels, ownerReferences } = metadata;
+  const { annotations: base } = now && keepsAnnotations(located) ? now.metadata : metadata;
+  const annotations = back ? { ...base, ...back.annotations } : base;
+  if (now) {
+    const object = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };
+    return { verb: 'update', resource, object };
+  }
+  // Do not restore finalizers, because the saved version may date from when the object was being deleted.
+  // Controllers add their finalizers again.
+  const draft = { ...content, metadata: { name, namespace, labels, annotations, ownerReferences } };
+  return { verb: 'create', resource, draft };
+}
+
+/** `suffix` follows the first line. Each note gets a line of its own. */
+export function undoMessage(located: Located, result: UndoResult, suffix = ''): string {
+  return [outcomeText(located, result) + suffix, ...result.notes].join('\n  ');
+}
+
+function outcomeText(located: Located, result: UndoResult): string {
   const name = nameOf(located);
   const together = result.settings.length > 0 ? `, with ${result.settings.join(', ')}` : '';
   if (result.outcome === 'recreated') return `${name} recreated from revision ${result.revision}${together}`;
   if (result.change === '' && together === '')
     return `${name} already matches the version to restore; nothing was changed`;
   return `${name} reverted: ${result.change}${together}`;
-}
-
-/**
- * Rejects an undo that would set a PersistentVolume's reclaim policy to Delete. Undo shows no preview, so it
- * cannot count as consent to delete data.
- */
-function refuseReclaim(
-  located: Located,
-  { now, wanted }: { now: AnyObject | undefined; wanted: AnyObject },
-): void {
-  const { kind, group } = located.resource;
-  const deletes = (volume?: AnyObject): boolean =>
-    volume?.spec?.['persistentVolumeReclaimPolicy'] === 'Delete';
-  if (kind !== PersistentVolume.kind || group !== PersistentVolume.group || !deletes(wanted) || deletes(now))
-    return;
-  throw new ApiError(
-    'Conflict',
-    `undo would set the reclaim policy of ${nameOf(located)} to Delete, so its data would be deleted once no claim is bound to it; if you want that, set spec.persistentVolumeReclaimPolicy yourself`,
-  );
 }
 
 /**
@@ -126,9 +146,9 @@ async function asItRan(client: Client, located: Located, job: AnyObject): Promis
  * Writes an object's earlier version back to the API server. Any ConfigMaps and Secrets that are rolled back
  * with it are written in the same transaction.
  */
-async function write(client: Client, own: Write, back: SettingsRestore | undefined): Promise<void> {
-  const by = { fieldManager: 'gantry' };
-  if (back && back.writes.length > 0) await client.transact([own, ...back.writes], by);
+async function write(client: Client, [own, ...others]: [Write, ...Write[]], dryRun: boolean): Promise<void> {
+  const by: WriteParameters = { fieldManager: 'gantry', ...(dryRun && { dryRun }) };
+  if (others.length > 0) await client.transact([own, ...others], by);
   else if (own.verb === 'create') await client.create(own.resource, own.draft, by);
   else if (own.verb === 'update') await client.update(own.resource, own.object, by);
 }

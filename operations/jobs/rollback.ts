@@ -16,6 +16,7 @@ import {
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
+import { ephemeralVolumeNotes } from '../history/undo-safety.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 
@@ -32,6 +33,8 @@ export interface Rollback {
    * Whether the rollback changed the workload. False if the workload was already at the requested revision.
    */
   changed: boolean;
+  /** What the rollback means for volumes. It changes only the template, so no persistent claim is affected. */
+  notes: string[];
 }
 
 /**
@@ -41,7 +44,7 @@ export interface Rollback {
 export async function rollBack(
   client: Client,
   located: Located,
-  wanted: string | undefined,
+  { toRevision: wanted, dryRun }: { toRevision?: string | undefined; dryRun?: boolean | undefined },
 ): Promise<Rollback> {
   const { resource, key } = located;
   const owner = await client.get(resource, key);
@@ -51,9 +54,13 @@ export async function rollBack(
   const version =
     wanted === undefined || wanted === '0' ? versions.at(-2) : findRevision(versions, wanted, located);
   if (!version) throw new ApiError('NotFound', `${nameOf(located)} has no previous revision`);
-  if (version === versions.at(-1)) return { revision: version.number, changed: false };
-  await client.patch(resource, key, patchTo(version), { fieldManager: 'gantry' });
-  return { revision: version.number, changed: true };
+  if (version === versions.at(-1)) return { revision: version.number, changed: false, notes: [] };
+  const patched = await client.patch(resource, key, patchTo(version), { fieldManager: 'gantry', dryRun });
+  return {
+    revision: version.number,
+    changed: true,
+    notes: ephemeralVolumeNotes({ now: owner, wanted: patched }),
+  };
 }
 
 function patchTo({ object, template }: WorkloadRevision): Patch {

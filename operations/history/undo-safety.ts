@@ -1,0 +1,229 @@
+/**
+ * Compares an undo with the data that exists now, before anything is written. An undo has no confirmation step, so it
+ * cannot count as consent to delete data.
+ *
+ * Invariant: no undo leads to the deletion of a persistent claim, a snapshot, a backup or a backup's password.
+ */
+
+import { scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
+import { backupsAtRisk } from '../../api/kinds/backups/retention-changes.ts';
+import {
+  autoscalerTargetOf,
+  claimsScaledAway,
+  deletesClaimsWhenScaled,
+  retainWhenScaledAnnotation,
+} from '../../api/kinds/jobs/scaled-claims.ts';
+import { type KindNames, systemNamespace } from '../../api/kinds/names.ts';
+import {
+  BackupTarget,
+  ConfigMap,
+  Job,
+  Namespace,
+  NodeMaintenance,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  type Resource,
+  Secret,
+  StatefulSet,
+  VolumeBackup,
+  VolumeBackupSchedule,
+  VolumeMove,
+  VolumeRestore,
+  VolumeSnapshot,
+  VolumeSnapshotContent,
+} from '../../api/kinds/resources.ts';
+import { sharedStorage } from '../../api/kinds/storage/shared-storage.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { valueAt } from '../../api/meta/field-path.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client, Patch } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
+import type { Located } from '../objects/object-source.ts';
+import { shownName } from '../objects/resource-names.ts';
+
+export interface Rewind extends Located {
+  /** The object as it is, or undefined if it was deleted. */
+  now: AnyObject | undefined;
+  wanted: AnyObject;
+}
+
+/** A change of another object that must be made before the undo. */
+export interface Protection {
+  resource: Resource<KubeObject>;
+  object: KubeObject;
+  patch: Patch;
+}
+
+export interface Consequences {
+  protections: Protection[];
+  /** What else happens, or does not, as sentences for the user. */
+  notes: string[];
+}
+
+const isOf = ({ resource }: Located, { kind, group }: Pick<KindNames, 'kind' | 'group'>): boolean =>
+  resource.kind === kind && resource.group === group;
+
+/** Throws ApiError Conflict if the undo would lose data, or would not bring back what was deleted. */
+export async function planConsequences(client: Client, rewind: Rewind): Promise<Consequences> {
+  const refusal = recreationRefusal(rewind) ?? storageRefusal(rewind);
+  if (refusal !== undefined) throw new ApiError('Conflict', refusal);
+  const need = await whyDataNeeds(client, rewind);
+  if (need !== undefined) throw new ApiError('Conflict', `cannot revert ${nameOf(rewind)}, because ${need}`);
+  const parts = [await scaledClaims(client, rewind), await expiringBackups(client, rewind)];
+  return {
+    protections: parts.flatMap(({ protections }) => protections),
+    notes: [
+      ...parts.flatMap(({ notes }) => notes),
+      ...ephemeralVolumeNotes(rewind),
+      ...recreationNotes(rewind),
+    ],
+  };
+}
+
+/** Annotations of claims and volumes record the state of the data, so an undo keeps the present ones. */
+export function keepsAnnotations(located: Located): boolean {
+  return isOf(located, PersistentVolume) || isOf(located, PersistentVolumeClaim);
+}
+
+const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);
+
+function recreationRefusal(rewind: Rewind): string | undefined {
+  if (rewind.now) return undefined;
+  const { wanted, key } = rewind;
+  const cannot = `undo cannot bring back ${nameOf(rewind)}, because creating it again would`;
+  if (isOf(rewind, VolumeBackup))
+    return `${cannot} take a new backup; if its target still has the data, run 'gantry volume backup-target --import -n ${key.namespace}'`;
+  const takesSnapshot =
+    (isOf(rewind, VolumeSnapshot) && valueAt(wanted, 'spec.source.persistentVolumeClaimName')) ||
+    (isOf(rewind, VolumeSnapshotContent) && valueAt(wanted, 'spec.source.volumeHandle'));
+  if (takesSnapshot) return `${cannot} take a new snapshot of the present data`;
+  if (isOf(rewind, VolumeRestore))
+    return `${cannot} replace the present data of its claim; if you want that, run 'gantry volume restore'`;
+  if (isOf(rewind, VolumeMove))
+    return `${cannot} start a new move; if you want that, run 'gantry volume move'`;
+  return undefined;
+}
+
+function storageRefusal(rewind: Rewind): string | undefined {
+  const { now, wanted } = rewind;
+  const name = nameOf(rewind);
+  const becomesDelete = (field: string): boolean =>
+    wanted.spec?.[field] === 'Delete' && now?.spec?.[field] !== 'Delete';
+  if (isOf(rewind, PersistentVolume) && becomesDelete('persistentVolumeReclaimPolicy'))
+    return `undo would set the reclaim policy of ${name} to Delete, so its data would be deleted once no claim is bound to it; if you want that, set spec.persistentVolumeReclaimPolicy yourself`;
+  if (isOf(rewind, VolumeSnapshotContent) && becomesDelete('deletionPolicy'))
+    return `undo would set the deletion policy of ${name} to Delete, so its data would be deleted with its snapshot; if you want that, set spec.deletionPolicy yourself`;
+  const isRebound = now && !sameJson(now.spec?.['claimRef'], wanted.spec?.['claimRef']);
+  if (
+    isOf(rewind, PersistentVolume) &&
+    isRebound &&
+    wanted.spec?.['persistentVolumeReclaimPolicy'] === 'Delete'
+  )
+    return `undo would take ${name} from its claim, and its reclaim policy would then delete its data`;
+  return undefined;
+}
+
+/** Returns why an earlier version of a ConfigMap or a Secret would make stored data unreadable, if it would. */
+export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<string | undefined> {
+  const { now, wanted, key } = rewind;
+  if (!now || key.namespace !== systemNamespace) return undefined;
+  if (isOf(rewind, ConfigMap) && key.name === sharedStorage.name)
+    return "it lists the present monitors of shared storage; use 'gantry storage' to change it";
+  const field = `data.${targetSecretKeys.password}`;
+  if (!isOf(rewind, Secret) || valueAt(now, field) === valueAt(wanted, field)) return undefined;
+  const { items } = await client.list(BackupTarget).catch((error: unknown) => {
+    // A user who may edit the Secrets of kube-system need not be allowed to read targets.
+    if (hasReason(error, 'Forbidden')) return { items: [] };
+    throw error;
+  });
+  const target = items.find(
+    ({ spec, status }) => spec.secretName === key.name && isConditionTrue(status.conditions, 'Ready'),
+  );
+  return target && `its present password opens the backups in backuptarget/${target.metadata.name}`;
+}
+
+const none: Consequences = { protections: [], notes: [] };
+
+function metadataPatches(
+  resource: Resource<KubeObject>,
+  objects: readonly KubeObject[],
+  metadata: object,
+): Protection[] {
+  return objects.map((object) => ({ resource, object, patch: { type: 'merge', body: { metadata } } }));
+}
+
+async function scaledClaims(
+  client: Client,
+  { now, wanted, key: { namespace } }: Rewind,
+): Promise<Consequences> {
+  if (sameJson(now?.spec, wanted.spec)) return none;
+  const target = autoscalerTargetOf(wanted);
+  const resource = (target?.kind.kind === Job.kind ? Job : StatefulSet) as Resource<AnyObject>;
+  const workload = target
+    ? await client.get(resource, { namespace, name: target.name }).catch(undefinedIfNotFound)
+    : now && wanted;
+  if (!workload || !deletesClaimsWhenScaled(workload)) return none;
+  const { items } = await client.list(PersistentVolumeClaim, { namespace });
+  const claims = claimsScaledAway(workload, items, target?.minReplicas);
+  return {
+    protections: metadataPatches(PersistentVolumeClaim, claims, {
+      annotations: { [retainWhenScaledAnnotation]: 'true' },
+    }),
+    notes: claims.map(
+      ({ metadata }) =>
+        `persistentvolumeclaim/${metadata.name} is kept with its data despite whenScaled: Delete; it gets the annotation ${retainWhenScaledAnnotation}`,
+    ),
+  };
+}
+
+async function expiringBackups(client: Client, rewind: Rewind): Promise<Consequences> {
+  if (!isOf(rewind, VolumeBackupSchedule)) return none;
+  const [present, next] = [rewind.now, rewind.wanted] as [
+    VolumeBackupSchedule | undefined,
+    VolumeBackupSchedule,
+  ];
+  const { items } = await client.list(VolumeBackup, { namespace: rewind.key.namespace });
+  const backups = backupsAtRisk({ present, next }, items);
+  return {
+    protections: metadataPatches(VolumeBackup, backups, { labels: { [scheduleLabel]: null } }),
+    notes: backups.map(
+      ({ metadata }) =>
+        `volumebackup/${metadata.name} is kept until you delete it, because the earlier retention could expire it`,
+    ),
+  };
+}
+
+/** Names the volumes that live only as long as the tasks that a change of the template or the replicas ends. */
+export function ephemeralVolumeNotes({ now, wanted }: Pick<Rewind, 'now' | 'wanted'>): string[] {
+  const [present = {}, next = {}] = [now?.spec, wanted.spec];
+  const endsTasks =
+    !sameJson(present['template'], next['template']) ||
+    Number(next['replicas']) < Number(present['replicas']);
+  const volumes = valueAt(present, 'template.spec.volumes') as
+    | { name: string; ephemeral?: object }[]
+    | undefined;
+  return (volumes ?? [])
+    .filter(({ ephemeral }) => endsTasks && ephemeral)
+    .map(
+      ({ name }) =>
+        `the claims of the ephemeral volume "${name}" are deleted with the tasks that end, as in any update`,
+    );
+}
+
+function recreationNotes(rewind: Rewind): string[] {
+  const { now, wanted, key } = rewind;
+  if (now) return [];
+  if (isOf(rewind, Namespace))
+    return [
+      `the namespace is empty; to get its objects and volumes back, run 'gantry restore FILE --namespace ${key.name}'`,
+    ];
+  if (isOf(rewind, NodeMaintenance))
+    return ['the maintenance starts from the beginning, and updates its nodes again'];
+  const volume = isOf(rewind, PersistentVolumeClaim) && wanted.spec?.['volumeName'];
+  return volume
+    ? [
+        `the claim has no data yet; it waits for volume ${volume}, which exists only if it was retained. To restore a backup, run 'gantry volume restore -n ${key.namespace} ${key.name}'`,
+      ]
+    : [];
+}

@@ -1,0 +1,172 @@
+/** Tests that `gantry restore` and `gantry undo` make no controller delete data, with those controllers running. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  ConfigMap,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StatefulSet,
+  Task,
+} from '../../api/kinds/resources.ts';
+import { onClock } from '../../cluster/testing/test-cluster.ts';
+import { ControlPlane } from '../controllers/control-plane.ts';
+import { type CommandLine, commandLine } from './command-line.ts';
+
+let line: CommandLine;
+let plane: ControlPlane;
+let directory: string;
+let file: string;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'gantry-restore-'));
+  file = join(directory, 'a.backup');
+  line = await commandLine();
+  plane = ControlPlane.around(line.cluster);
+  await plane.addNode('n1');
+  const allocatable = { 'ephemeral-storage': '100Gi' };
+  const body = { status: { volumeDirectory: '/volumes', volumeTypes: ['ephemeral'], allocatable } };
+  await plane.client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
+  await line.gantry('label node/n1 kubernetes.io/hostname=n1');
+  plane.startControllers(undefined, {
+    clock: line.cluster.clock,
+    random: line.cluster.random,
+    isChosen: (name) => /^(job|stateful-set|garbage-collector|claims|volumes|ephemeral-volumes)$/.test(name),
+  });
+});
+afterEach(async () => {
+  await onClock(line.cluster.clock, plane.stopControllers());
+  await line.stop();
+  rmSync(directory, { recursive: true });
+});
+
+/** Lets the controllers work, while tasks start and stop as they would on a node. */
+async function converge(): Promise<void> {
+  for (let round = 0; round < 8; round++) {
+    await line.cluster.clock.advance(1000);
+    for (const { metadata, spec, status } of await plane.tasks()) {
+      const binds = [{ ...key(metadata.name), node: 'n1' }];
+      if (metadata.deletionTimestamp) await plane.end(metadata.name);
+      else if (spec.nodeName === undefined) await plane.client.commit({ mode: 'Incremental', binds });
+      else if (status.phase === 'Pending') await plane.report([metadata.name], 'Running');
+    }
+  }
+}
+
+async function succeed(words: string, stdin?: string): Promise<string> {
+  const { code, out, err } = await line.gantry(words, stdin === undefined ? {} : { stdin });
+  expect(code, err).toBe(0);
+  await converge();
+  return out;
+}
+
+const claimSpec = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}';
+const statefulSet = (spec: string, pod = ''): string =>
+  `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: w}, spec: {selector: {matchLabels: {app: w}}, template: {metadata: {labels: {app: w}}, spec: {containers: [{name: main, image: db}], ${pod}}}, ${spec}}}`;
+const withClaims = (replicas: number, policy: string): string =>
+  statefulSet(
+    `replicas: ${replicas}, persistentVolumeClaimRetentionPolicy: {${policy}}, volumeClaimTemplates: [{metadata: {name: data}, spec: ${claimSpec}}]`,
+  );
+const withEphemeral = (replicas: number): string =>
+  statefulSet(
+    `replicas: ${replicas}`,
+    `volumes: [{name: tmp, ephemeral: {volumeClaimTemplate: {spec: ${claimSpec}}}}]`,
+  );
+
+const liveClaims = async (): Promise<string[]> =>
+  (await plane.client.list(PersistentVolumeClaim)).items
+    .filter(({ metadata }) => !metadata.deletionTimestamp)
+    .map(({ metadata }) => metadata.name);
+const liveVolumes = async (): Promise<PersistentVolume[]> =>
+  (await plane.client.list(PersistentVolume)).items.filter(({ metadata }) => !metadata.deletionTimestamp);
+const key = (name: string) => ({ namespace: 'default', name });
+
+describe.each([
+  ['restore', () => `restore ${file}`, () => `restore ${file} --yes`],
+  ['undo', () => 'undo sts/w --dry-run', () => 'undo sts/w'],
+])('%s of a StatefulSet', (_command, preview, perform) => {
+  it.each([
+    ['has', 'whenScaled: Delete'],
+    ['gets back', 'whenScaled: Retain'],
+  ])(
+    'that %s whenScaled: Delete keeps the claims of the replicas that go, and says so first',
+    async (_how, policy) => {
+      await succeed('apply -f -', withClaims(1, 'whenScaled: Delete'));
+      await succeed(`backup ${file}`);
+      await succeed('apply -f -', withClaims(2, policy));
+      const { uid } = (await plane.client.get(Task, key('w-0'))).metadata;
+      expect(await succeed(preview())).toMatch(/data-w-1 .*kept with its data/);
+      expect(
+        (await plane.client.get(PersistentVolumeClaim, key('data-w-1'))).metadata.annotations,
+      ).not.toHaveProperty(['gantry.dev/retain-when-scaled']);
+      await succeed(perform());
+      expect((await plane.client.get(StatefulSet, key('w'))).spec.replicas).toBe(1);
+      expect(await plane.tasks()).toMatchObject([{ metadata: { uid }, status: { phase: 'Running' } }]);
+      expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
+      expect(await liveVolumes()).toHaveLength(2);
+    },
+  );
+});
+
+it('a scale-down that the user asks for still deletes claims', async () => {
+  await succeed('apply -f -', withClaims(2, 'whenScaled: Delete'));
+  await succeed('scale sts/w --replicas 1');
+  expect(await liveClaims()).toEqual(['data-w-0']);
+});
+
+it('a restore that deletes a StatefulSet with whenDeleted: Delete keeps its claims', async () => {
+  await succeed(`backup ${file}`);
+  await succeed('apply -f -', withClaims(1, 'whenDeleted: Delete'));
+  expect(await succeed(`restore ${file} --yes`)).toMatch(/data-w-0 +kept with its data, although its owner/);
+  expect([await plane.taskNames(), await liveClaims()]).toEqual([[], ['data-w-0']]);
+  expect(await succeed(`restore ${file}`)).toMatch(
+    /^Nothing to restore[\s\S]*keep +PersistentVolumeClaim +default\/data-w-0/,
+  );
+});
+
+it('a restore retains the volumes of the ephemeral claims that go with its tasks', async () => {
+  await succeed(`backup ${file}`);
+  await succeed('apply -f -', withEphemeral(1));
+  expect([await liveClaims(), (await liveVolumes()).length]).toEqual([['w-0-tmp'], 1]);
+  expect(await succeed(`restore ${file} --yes`)).toContain(
+    'becomes Retain, because the ephemeral claim default/w-0-tmp',
+  );
+  expect(await liveClaims()).toEqual([]);
+  expect(await liveVolumes()).toMatchObject([{ status: { phase: 'Released' } }]);
+});
+
+it('an undo names the ephemeral volumes that go with its tasks', async () => {
+  await succeed('apply -f -', withEphemeral(1));
+  await succeed('apply -f -', withEphemeral(1).replace('image: db', 'image: other'));
+  for (const command of ['undo', 'rollout undo'])
+    expect(await succeed(`${command} sts/w --dry-run`)).toMatch(
+      /\(dry run\)\n {2}the claims of the ephemeral volume "tmp"/,
+    );
+  expect((await plane.client.get(StatefulSet, key('w'))).spec.template.spec.containers[0]?.image).toBe(
+    'other',
+  );
+});
+
+it('a restore cancels the deletion of a claim that a task still mounts', async () => {
+  await succeed('apply -f -', withClaims(1, ''));
+  await succeed(`backup ${file}`);
+  await succeed('delete pvc/data-w-0 --wait=false');
+  expect(await succeed(`restore ${file} --yes`)).toContain('its deletion is cancelled');
+  await succeed('scale sts/w --replicas 0');
+  expect(await liveClaims()).toEqual(['data-w-0']);
+});
+
+it('undo reverts what a restore has changed or removed', async () => {
+  await plane.client.create(ConfigMap, { metadata: key('changed'), data: { text: 'old' } });
+  await succeed(`backup ${file}`);
+  await plane.client.patch(ConfigMap, key('changed'), { type: 'merge', body: { data: { text: 'new' } } });
+  await plane.client.create(ConfigMap, { metadata: key('late'), data: { text: 'new' } });
+  await succeed(`restore ${file} --yes`);
+  await succeed('undo configmap/changed configmap/late');
+  expect((await plane.client.list(ConfigMap, { namespace: 'default' })).items).toMatchObject([
+    { data: { text: 'new' } },
+    { data: { text: 'new' } },
+  ]);
+});

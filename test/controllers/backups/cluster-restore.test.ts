@@ -1,0 +1,262 @@
+/** What `gantry restore` and `gantry undo` do to volume backups, and the restore of one namespace with its volumes. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  BackupTarget,
+  ConfigMap,
+  Namespace,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  RoleBinding,
+  Secret,
+  VolumeBackup,
+  VolumeBackupSchedule,
+} from '../../../api/kinds/resources.ts';
+import {
+  dataMissingAnnotation,
+  hasDataAnnotation,
+  isUnconfirmed,
+  unconfirmedAnnotation,
+} from '../../../api/kinds/storage/volume-names.ts';
+import { found } from '../../../controllers/found.ts';
+import { reconcileNamespace } from '../../../controllers/namespace/namespace.ts';
+import { ControlPlane } from '../control-plane.ts';
+import { BackupWorld, namespace } from './world.ts';
+
+let world: BackupWorld;
+let directory: string;
+let file: string;
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'gantry-restore-'));
+  file = join(directory, 'a.backup');
+  world = await BackupWorld.start();
+});
+afterEach(async () => {
+  await world.stop();
+  rmSync(directory, { recursive: true });
+});
+
+const gantry = (words: string) => world.line.gantry(words);
+const phases = async () =>
+  Object.fromEntries((await world.backups()).map(({ metadata, status }) => [metadata.name, status.phase]));
+const merge = (body: Record<string, unknown>) => ({ type: 'merge', body }) as const;
+
+async function backUp(name: string, spec: object = {}): Promise<void> {
+  await world.createBackup(name, spec);
+  await world.resultOf(name);
+  await world.pass(2000);
+}
+
+async function deleteBackup(name: string): Promise<void> {
+  await world.client.delete(VolumeBackup, { namespace, name });
+  await world.until(async () => !(name in (await phases())));
+}
+
+it('a restore does not revive a pruned backup as completed, and its preview says so', async () => {
+  await backUp('one');
+  await backUp('two');
+  await gantry(`backup ${file}`);
+  await deleteBackup('two');
+  expect((await gantry(`restore ${file}`)).out).toMatch(/shop\/two +target default no longer holds its data/);
+  await gantry(`restore ${file} --yes`);
+  await world.until(async () => (await phases())['two'] !== 'Unknown');
+  expect(await phases()).toEqual({ one: 'Completed', two: 'Missing' });
+});
+
+it('a restore keeps a newer target and its password, and undo does not replace that password', async () => {
+  await gantry(`backup ${file}`);
+  await gantry('volume backup-target /mnt/late --target late');
+  await backUp('one', { targetName: 'late' });
+  const key = { namespace: 'kube-system', name: 'backup-target-late' };
+  const { data } = await world.client.get(Secret, key);
+  expect((await gantry(`restore ${file} --yes`)).out).toMatch(
+    /keep +Secret +kube-system\/backup-target-late +it holds the password/,
+  );
+  expect((await world.client.get(Secret, key)).data).toEqual(data);
+  expect((await world.client.list(BackupTarget)).items).toHaveLength(2);
+
+  await world.client.patch(Secret, key, merge({ data: { password: btoa('the right one') } }));
+  await world.pass(5000);
+  expect((await gantry('undo -n kube-system secret/backup-target-late')).err).toContain(
+    'its present password opens the backups',
+  );
+});
+
+it('undo does not claim to bring back a deleted backup', async () => {
+  await backUp('one');
+  await deleteBackup('one');
+  expect(await world.gantry('undo volumebackup/one')).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/would take a new backup.*--import -n shop/),
+  });
+  expect(await phases()).toEqual({});
+});
+
+it.each([
+  ['restore', () => `restore ${file} --yes`],
+  ['undo', () => 'undo -n shop volumebackupschedule/nightly'],
+])('%s of a shorter retention expires no backup', async (_command, words) => {
+  const metadata = { namespace, name: 'nightly' };
+  await world.client.create(VolumeBackupSchedule, {
+    metadata,
+    spec: { schedule: '@every 1m', retention: { last: 1 } },
+  });
+  await gantry(`backup ${file}`);
+  await world.client.patch(VolumeBackupSchedule, metadata, merge({ spec: { retention: { last: 5 } } }));
+  for (let minute = 0; minute < 3; minute++) await world.pass(60_000);
+  await world.pass(5000);
+  const before = await phases();
+  expect(Object.values(before)).toEqual(['Completed', 'Completed', 'Completed']);
+  expect((await gantry(words())).out.match(/kept until you delete it/g)).toHaveLength(2);
+  await world.pass(10_000);
+  expect((await world.client.get(VolumeBackupSchedule, metadata)).spec.retention.last).toBe(1);
+  expect(await phases()).toEqual(before);
+});
+
+it('volume restore --lost fails while a restored claim is unconfirmed', async () => {
+  const { volumeName: name = '' } = (await world.claim()).spec;
+  await world.client.patch(
+    PersistentVolume,
+    { name },
+    merge({ metadata: { annotations: { [unconfirmedAnnotation]: 'true' } } }),
+  );
+  await world.pass();
+  expect(await gantry('volume restore --lost -A')).toMatchObject({
+    code: 1,
+    out: '',
+    err: expect.stringMatching(/shop\/data: .*node n1 has not confirmed its data/),
+  });
+});
+
+describe('the restore of one namespace', () => {
+  const other = { namespace: 'default', name: 'other' };
+  const volumes = async () => (await world.client.list(PersistentVolume)).items;
+
+  /** Deletes the namespace as its controller does. The agent removes the volumes that are reclaimed. */
+  async function deleteNamespace(): Promise<void> {
+    const { client } = world;
+    await client.delete(Namespace, { name: namespace });
+    const { cluster } = world.line;
+    const context = { client: ControlPlane.around(cluster).controllersClient(), clock: cluster.clock };
+    const ending = () => found(() => client.get(Namespace, { name: namespace }));
+    for (let round = 0; round < 4; round++) {
+      const present = await ending();
+      if (present) await reconcileNamespace(present, context);
+      await world.pass(1000);
+    }
+    expect(await ending()).toBeUndefined();
+    for (const { metadata } of await volumes())
+      if (metadata.deletionTimestamp)
+        await client.patch(PersistentVolume, metadata, merge({ metadata: { finalizers: null } }));
+  }
+
+  /** Restores the namespace, while the agent reports that it does not have the restored volumes. */
+  async function restoreNamespace(): ReturnType<typeof gantry> {
+    const annotations = {
+      [unconfirmedAnnotation]: null,
+      [hasDataAnnotation]: 'true',
+      [dataMissingAnnotation]: 'true',
+    };
+    let agent: Promise<void> | undefined;
+    const report = async (): Promise<void> => {
+      for (const { metadata } of (await volumes()).filter(isUnconfirmed))
+        await world.client.patch(PersistentVolume, metadata, merge({ metadata: { annotations } }));
+    };
+    const onOut = (soFar: string): void => {
+      if (soFar.includes('were restored')) agent ??= report();
+    };
+    const result = await world.line.gantry(`restore ${file} --namespace shop --yes`, { onOut });
+    await agent;
+    return result;
+  }
+
+  beforeEach(async () => {
+    await world.client.create(ConfigMap, { metadata: other, data: { text: 'old' } });
+    await world.client.create(ConfigMap, { metadata: { namespace, name: 'own' } });
+    await backUp('one');
+    await gantry(`backup ${file}`);
+    await world.client.patch(ConfigMap, other, merge({ data: { text: 'new' } }));
+  });
+
+  it.each([false, true])(
+    'uses a backup that is newer than the file (namespace recreated: %s)',
+    async (isRecreated) => {
+      await backUp('two');
+      const { metadata, status } = await world.client.get(VolumeBackup, { namespace, name: 'two' });
+      await deleteNamespace();
+      if (isRecreated) {
+        await world.client.create(Namespace, { metadata: { name: namespace } });
+        await world.addClaim('fresh');
+        await backUp('three', { claimName: 'fresh' });
+      }
+      expect((await gantry(`restore ${file} -n shop`)).out).toContain(
+        `data   ${status.startTime}, in target default`,
+      );
+      expect(await restoreNamespace()).toMatchObject({
+        code: 0,
+        out: expect.stringContaining('data restored from backup two'),
+      });
+      expect(JSON.stringify(world.started.at(-1)?.spec.containers)).toContain(metadata.uid);
+      await world.until(async () => (await world.claim()).status.phase === 'Bound');
+      expect(await phases()).toEqual({
+        one: 'Completed',
+        two: 'Completed',
+        ...(isRecreated && { three: 'Completed' }),
+      });
+      expect((await world.client.list(ConfigMap, { namespace })).items).toHaveLength(1);
+      expect((await world.client.get(ConfigMap, other)).data).toEqual({ text: 'new' });
+      expect((await restoreNamespace()).out).toMatch(/^Nothing to restore: namespace shop/);
+    },
+  );
+
+  it('uses a retained volume, also if the claim was moved to it after the backup', async () => {
+    expect((await world.gantry('volume restore data')).code).toBe(0);
+    const { volumeName = '' } = (await world.claim()).spec;
+    await world.client.patch(
+      PersistentVolume,
+      { name: volumeName },
+      merge({ spec: { persistentVolumeReclaimPolicy: 'Retain', capacity: { storage: '2Gi' } } }),
+    );
+    await deleteNamespace();
+    const { code, out } = await restoreNamespace();
+    expect([code, out]).toEqual([0, expect.stringContaining(`it gets its volume ${volumeName} back`)]);
+    await world.pass(1000);
+    expect(await world.claim()).toMatchObject({
+      spec: { volumeName, resources: { requests: { storage: '2Gi' } } },
+      status: { phase: 'Bound' },
+    });
+    expect(await volumes()).toMatchObject([{ status: { phase: 'Bound' } }]);
+  });
+
+  it('does not fall back to an older backup while a target cannot be read, and continues when it is repeated', async () => {
+    await deleteNamespace();
+    world.faults.set('backup-listing', 'TargetUnreachable: the disk is not mounted');
+    expect(await restoreNamespace()).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('may hold a newer backup'),
+    });
+    expect((await world.client.get(PersistentVolumeClaim, { namespace, name: 'data' })).status.phase).toBe(
+      'Lost',
+    );
+    world.faults.clear();
+    expect(await restoreNamespace()).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('restored from backup one'),
+    });
+  });
+
+  it('is refused for a namespace that the file lacks, and for a user who administers only that namespace', async () => {
+    expect((await gantry(`restore ${file} -n shp --yes`)).err).toContain('the backup has no namespace "shp"');
+    await world.client.create(RoleBinding, {
+      metadata: { namespace, name: 'eve' },
+      roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'admin' },
+      subjects: [{ kind: 'User', name: 'eve' }],
+    });
+    const user = { name: 'eve', groups: ['system:authenticated'] };
+    expect((await world.line.gantry(`restore ${file} -n shop --yes`, { user })).err).toMatch(
+      /forbidden|cannot/i,
+    );
+  });
+});
