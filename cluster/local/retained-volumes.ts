@@ -14,7 +14,7 @@ import { mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
-import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
+import { affinityTo, keptVolumeAnnotation, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -29,6 +29,10 @@ import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
 import { imageFileOf, mountOfImage, removeImage, withImage } from '../../nodeagent/volumes/volume-image.ts';
 import { clusterNameFlag } from '../cluster-names.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
+
+const convertHint = `The claims then use these directories, so they have no size limit and cannot be expanded. To make one an ordinary volume again:
+  gantry volume convert CLAIM
+`;
 
 export interface NodeVolume extends StoredVolume {
   node: string;
@@ -75,7 +79,7 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   }
   const up = `gantry up${clusterNameFlag(home.name)} --agent-flag allow-host-path=${directory}:rw`;
   const again = kept.some(({ spec }) => spec?.claimRef)
-    ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
+    ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n${convertHint}`
     : `To use the data again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
 }
@@ -122,7 +126,7 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
     {
       apiVersion: 'v1',
       kind: 'PersistentVolume',
-      metadata: { name },
+      metadata: { name, annotations: { [keptVolumeAnnotation]: 'true' } },
       spec: {
         accessModes,
         capacity,

@@ -7,7 +7,7 @@ import { isUnpopulated } from './data-source.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
 import type { VolumeMove } from './volume-move.ts';
-import { holdsSnapshot, isDataMissing, isProvisioned } from './volume-names.ts';
+import { holdsSnapshot, isDataMissing, isProvisioned, keptVolumeAnnotation } from './volume-names.ts';
 
 /** The condition in which the scheduler reports whether a move's tasks can run on its target node. */
 export const tasksFitCondition = 'TasksFit';
@@ -28,7 +28,9 @@ export function whyNotMovable(
 ): string | undefined {
   if (claim.metadata.deletionTimestamp !== undefined) return 'is being deleted';
   if (!volume || volume.spec.claimRef?.uid !== claim.metadata.uid) return 'has no volume';
-  if (!isProvisioned(volume)) return 'has a volume that the provisioner gantry.dev/local did not create';
+  const isKept = volume.spec.local && volume.metadata.annotations?.[keptVolumeAnnotation] === 'true';
+  if (!isProvisioned(volume) && !isKept)
+    return 'has a volume that the provisioner gantry.dev/local did not create';
   if (isDataMissing(volume)) return 'has lost its data';
   return isEphemeral(claim) ? 'is deleted with its task' : undefined;
 }

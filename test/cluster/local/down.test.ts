@@ -2,7 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { PersistentVolume } from '../../../api/kinds/resources.ts';
+import { PersistentVolume, type PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
+import { whyNotMovable } from '../../../api/kinds/storage/move-rules.ts';
 import { mergeContext } from '../../../client/access/kubeconfig-file.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
 import { type ClusterHome, clusterHome, createHome } from '../../../cluster/local/cluster-home.ts';
@@ -70,8 +71,11 @@ it('keeps the data of volumes outside the cluster, with a manifest that a new cl
   const line = await commandLine();
   onTestFinished(() => line.stop());
   expect(await line.gantry(['apply', '-f', directory])).toMatchObject({ code: 0, err: '' });
-  const { spec } = await line.cluster.client.get(PersistentVolume, { name: 'pvc-1' });
-  expect(spec).toMatchObject({ local: { path }, claimRef: { namespace: 'shop', name: 'data' } });
+  const volume = await line.cluster.client.get(PersistentVolume, { name: 'pvc-1' });
+  expect(volume.spec).toMatchObject({ local: { path }, claimRef: { namespace: 'shop', name: 'data' } });
+  expect(printed).toMatch(/no size limit and cannot be expanded.*\n {2}gantry volume convert/);
+  const claim = { metadata: { name: 'data' } } as PersistentVolumeClaim;
+  expect(whyNotMovable(claim, volume)).toBeUndefined();
 });
 
 it('deletes the data of volumes with --delete-volumes, and leaves it in place with --keep-data', async () => {
