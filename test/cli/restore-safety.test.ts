@@ -44,7 +44,7 @@ afterEach(async () => {
 
 /** Lets the controllers work, while tasks start and stop as they would on a node. */
 async function converge(): Promise<void> {
-  for (let round = 0; round < 8; round++) {
+  for (let round = 0; round < 12; round++) {
     await line.cluster.clock.advance(1000);
     for (const { metadata, spec, status } of await plane.tasks()) {
       const binds = [{ ...key(metadata.name), node: 'n1' }];
@@ -135,6 +135,17 @@ it('a restore retains the volumes of the ephemeral claims that go with its tasks
   );
   expect(await liveClaims()).toEqual([]);
   expect(await liveVolumes()).toMatchObject([{ status: { phase: 'Released' } }]);
+});
+
+it('a restore that resets an autoscaler protects the claims of its target', async () => {
+  const autoscaler = (max: number): string =>
+    `{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, metadata: {name: w}, spec: {maxReplicas: ${max}, scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: w}}}`;
+  await succeed('apply -f -', `${withClaims(2, 'whenScaled: Delete')}\n---\n${autoscaler(1)}`);
+  await succeed(`backup ${file}`);
+  await succeed('apply -f -', autoscaler(2));
+  await succeed(`restore ${file} --yes`);
+  await succeed('scale sts/w --replicas 1');
+  expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
 });
 
 it('an undo names the ephemeral volumes that go with its tasks', async () => {

@@ -18,16 +18,19 @@ import type {
   VolumeBackup,
   VolumeBackupSchedule,
 } from '../../kinds/resources.ts';
+import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
+import { valueAt } from '../../meta/field-path.ts';
 import { type AnyObject, type KubeObject, keyOf, type ObjectMeta } from '../../meta/object-meta.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { isDoneDeleting } from '../objects/object-lifecycle.ts';
 import type { KeptObjects } from './kept-objects.ts';
 import { type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
-import type { Placed, RestorePlan } from './restore-plan.ts';
+import type { Placed, PlannedWrite, RestorePlan } from './restore-plan.ts';
 
 const claims = kindId(names.PersistentVolumeClaim);
 const backups = kindId(names.VolumeBackup);
 const tasks = kindId(names.Task);
+const autoscalers = kindId(names.HorizontalPodAutoscaler);
 const builtInKinds = new Set(Object.values(names).map(kindId));
 
 export function protectData(
@@ -113,6 +116,27 @@ function ownersOf(item: Item, now: RegistryState): Item[] {
   return owners;
 }
 
+/** Reports whether the restore may lead to the end of a task. `chain` is the task, followed by its owners. */
+function mayEndTask(chain: readonly Item[], plan: RestorePlan): boolean {
+  const { metadata } = chain[0]!.object;
+  const followsChangedSettings = [...parseConfigPins(metadata).keys()].some((pinned) => {
+    const [kind, name] = pinned.split('/');
+    return plan.writes.has(
+      storeKey(kind === 'secret' ? names.Secret : names.ConfigMap, `${metadata.namespace}/${name}`),
+    );
+  });
+  const isScaledBy = ({ kindId: kind, object, isRemoval }: PlannedWrite): boolean =>
+    kind === autoscalers &&
+    !isRemoval &&
+    object.metadata.namespace === metadata.namespace &&
+    chain.some((one) => one.object.metadata.name === valueAt(object, 'spec.scaleTargetRef.name'));
+  return (
+    followsChangedSettings ||
+    chain.some((one) => plan.ends(one) || plan.changesSpec(one)) ||
+    [...plan.writes.values()].some(isScaledBy)
+  );
+}
+
 /** Returns why the claim may be deleted after the restore, in a way that the restore cannot prevent. */
 function threatTo(claim: Item, plan: RestorePlan): string | undefined {
   const owners = ownersOf(claim, plan.now);
@@ -120,7 +144,7 @@ function threatTo(claim: Item, plan: RestorePlan): string | undefined {
   if (!owner || owner.object.metadata.deletionTimestamp) return undefined;
   const name = `claim ${keyOf(claim.object)}`;
   if (owner.kindId === tasks)
-    return owners.some((one) => plan.ends(one) || plan.changesSpec(one))
+    return mayEndTask(owners, plan)
       ? `the ephemeral ${name} is deleted when task ${owner.object.metadata.name} ends`
       : undefined;
   const custom = owners.find((one) => !builtInKinds.has(one.kindId) && plan.changesSpec(one));
