@@ -5,45 +5,36 @@
  */
 import { join } from 'node:path';
 import { repositoryOf } from '../../api/kinds/images/registry-names.ts';
-import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { formatReference, type ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { requestNode } from '../../client/transport/node-request.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { buildah, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
 import { findOnNodes, findStored, type NodeImage } from './cluster-images.ts';
-import type { BaseImage } from './dockerfile.ts';
+import { inspectImage } from './local-images.ts';
 import { qualifiedName, withRegistryLogin } from './registry-access.ts';
+import type { LocalImage } from './stage.ts';
 
 export interface BaseRequest extends ToolRequest {
   /** Whether to check registries for newer versions of base images that are in the cache. */
   pull?: boolean;
-  /** The platform to build for, such as `linux/arm64`. Defaults to that of this machine. */
-  platform?: string;
 }
 
-/** Fetches the images that are in the cluster, and returns the flags that point buildah to each image. */
-export async function baseImageFlags(request: BaseRequest, images: readonly BaseImage[]): Promise<string[]> {
-  const sources = new Map<string, string>();
-  for (const { written, image, line } of images) {
-    const name = parseReference(image);
-    if (!name && image.includes('$')) continue;
-    if (!name)
-      throw new ApiError(
-        'BadRequest',
-        `line ${line} of the Dockerfile: ${JSON.stringify(image)} is not a valid image name`,
-      );
-    const source = sources.get(image) ?? (await sourceOf(request, name));
-    // Older versions of buildah look the name up before they substitute variables, and newer ones after.
-    sources.set(written, source).set(image, source);
-  }
-  return [...sources].map(([name, source]) => `--build-context=${name}=docker-image://${source}`);
+interface PlatformRequest extends BaseRequest {
+  platform: string;
 }
 
-export function platformFlags({ platform }: BaseRequest): string[] {
-  return platform === undefined ? [] : [`--platform=${platform}`];
+/** Returns a function that adds an image to the cache. Within one build, a name always gives the same image. */
+export function baseImages(request: BaseRequest): (name: ImageName, platform: string) => Promise<LocalImage> {
+  const images = new Map<string, Promise<LocalImage>>();
+  return (name, platform) => {
+    const key = `${formatReference(name)} ${platform}`;
+    if (!images.has(key)) images.set(key, imageOf({ ...request, platform }, name));
+    return images.get(key)!;
+  };
 }
 
-async function sourceOf(request: BaseRequest, name: ImageName): Promise<string> {
+async function imageOf(request: PlatformRequest, name: ImageName): Promise<LocalImage> {
   const { image, version } = await findStored(request, name);
   if (version && !(image?.mirror && request.pull)) {
     const pinned = { ...name, digest: version.digest };
@@ -58,31 +49,40 @@ async function sourceOf(request: BaseRequest, name: ImageName): Promise<string> 
       'NotFound',
       `${failure}: the namespace stores ${image.repository}, but not this version; see 'gantry image list'`,
     );
-  if (request.pull) {
-    const args = ['pull', '--policy=always', ...platformFlags(request), qualifiedName(name)];
-    await buildah(request, { args, failure, onLine: request.onOutput });
-  }
-  return qualifiedName(name);
+  const known = request.pull
+    ? undefined
+    : await inspectImage(request, qualifiedName(name)).catch(() => undefined);
+  // The cache has one image for each name, which a build for another platform may have pulled.
+  if (known && `${request.platform}/`.startsWith(`${known.platform}/`)) return known;
+  const args = ['pull', '--policy=always', `--platform=${request.platform}`, qualifiedName(name)];
+  return inspectImage(request, await buildah(request, { args, failure, onLine: request.onOutput }));
 }
 
-/** Returns the image's name in the cache. `fetch` adds the image to the cache, and returns its ID. */
+/** `fetch` adds the image to the cache, and returns its ID. */
 async function cached(
-  request: BaseRequest,
+  request: PlatformRequest,
   name: ImageName & { digest: string },
   fetch: () => Promise<string>,
-): Promise<string> {
-  const tag = [name.digest.slice(-32), ...(request.platform?.split('/') ?? [])].join('-');
+): Promise<LocalImage> {
+  const tag = [name.digest.slice(-32), ...request.platform.split('/')].join('-');
   const local = `localhost/cluster/${repositoryOf(name)}:${tag}`;
+  const known = await inspectImage(request, local).catch(() => undefined);
+  if (known) return known;
   const failure = `cannot add ${formatReference(name)} to the build cache`;
-  const id = await buildah(request, { args: ['images', '--quiet', local], failure }).catch(() => '');
-  if (id === '') await buildah(request, { args: ['tag', await fetch(), local], failure });
-  return local;
+  await buildah(request, { args: ['tag', await fetch(), local], failure });
+  return inspectImage(request, local);
 }
 
-function pullStored(request: BaseRequest, name: ImageName): Promise<string> {
+function pullStored(request: PlatformRequest, name: ImageName): Promise<string> {
   return withRegistryLogin(request, ({ urlOf, flags, env }) =>
     buildah(request, {
-      args: ['pull', '--quiet', ...flags.map((flag) => `--${flag}`), ...platformFlags(request), urlOf(name)],
+      args: [
+        'pull',
+        '--quiet',
+        ...flags.map((flag) => `--${flag}`),
+        `--platform=${request.platform}`,
+        urlOf(name),
+      ],
       env,
       failure: `cannot pull the base image ${formatReference(name)} from the cluster`,
     }),

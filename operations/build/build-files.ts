@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
+import { type IgnoreRule, parseDockerignore } from './dockerignore.ts';
 
 export interface BuildSource {
   /** The directory whose files the Dockerfile can copy. */
@@ -15,7 +16,7 @@ export interface BuildSource {
 
 export interface BuildFiles {
   dockerfile: string;
-  ignored: string;
+  ignoreRules: IgnoreRule[];
 }
 
 /** Throws ApiError BadRequest with the path of a missing or unreadable file. */
@@ -28,10 +29,9 @@ export async function readBuildFiles({ context, dockerfile }: BuildSource): Prom
     join(context, '.dockerignore'),
     join(context, '.containerignore'),
   ].find(existsSync);
-  const patterns = ignoreFile === undefined ? [] : (await readText(ignoreFile)).split('\n');
   return {
     dockerfile: 'path' in source ? await readText(source.path) : source.text,
-    ignored: patterns.map((pattern) => pattern.trim()).join('\n'),
+    ignoreRules: ignoreFile === undefined ? [] : parseDockerignore(await readText(ignoreFile), ignoreFile),
   };
 }
 

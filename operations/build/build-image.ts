@@ -1,31 +1,26 @@
 /** Builds a Dockerfile with buildah on this machine, and stores the image in a namespace of the cluster. */
 import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type BaseRequest, baseImageFlags, platformFlags } from './base-images.ts';
-import { type BuildFiles, type BuildSource, readBuildFiles } from './build-files.ts';
-import { buildah, withPrivateDirectory } from './build-tools.ts';
+import { type BaseRequest, baseImages } from './base-images.ts';
+import { readBuildFiles } from './build-files.ts';
+import { buildah } from './build-tools.ts';
 import { findStored, requireReference } from './cluster-images.ts';
-import { baseImagesOf, firstHeredocLine } from './dockerfile.ts';
+import { buildLocally, type LocalBuildRequest } from './local-build.ts';
 import { hasContent, preparePush, withRegistryLogin } from './registry-access.ts';
 
 /** A value for `RUN --mount=type=secret`, from a file or from an environment variable. */
 export type BuildSecret = { id: string; file: string } | { id: string; env: string };
 
-export interface BuildRequest extends BaseRequest, BuildSource {
+export interface BuildRequest
+  extends BaseRequest,
+    Omit<LocalBuildRequest, 'name' | 'secretFlags' | 'imageOf'> {
   /** The image's names, such as `shop:2`. At least one is required. */
   tags: readonly string[];
-  buildArgs?: Readonly<Record<string, string>>;
-  /** The stage to build. Defaults to the last one. */
-  target?: string;
-  labels?: Readonly<Record<string, string>>;
   secrets?: readonly BuildSecret[];
-  noCache?: boolean;
-  /** The network of `RUN` instructions. Defaults to `host`. */
-  network?: 'host' | 'none';
 }
 
 export interface BuiltImage {
@@ -40,13 +35,16 @@ export async function buildImage(request: BuildRequest): Promise<BuiltImage> {
   const names = request.tags.map(parseTag);
   const [first, ...others] = names;
   if (!first) throw new ApiError('BadRequest', 'the image needs a name, such as shop:2');
-  const flags = buildFlags(request);
+  const secretFlags = (request.secrets ?? []).map((secret) => secretFlag(secret, request.env));
   const files = await readBuildFiles(request);
   // The registry starts while the build runs. The first failure stops the other activity.
   const failed = new AbortController();
   const linked = { ...request, signal: AbortSignal.any([request.signal, failed.signal]) };
   setMaxListeners(0, linked.signal);
-  const building = runBuild(linked, files, flags);
+  const building = buildLocally(
+    { ...linked, name: formatReference(first), secretFlags, imageOf: baseImages(linked) },
+    files,
+  );
   const activities = [building, ...names.map((name) => preparePush(linked, name))];
   await Promise.all(activities.map((activity) => activity.catch((error: unknown) => failed.abort(error))));
   failed.signal.throwIfAborted();
@@ -62,24 +60,6 @@ function parseTag(text: string): ImageName {
   throw new ApiError('BadRequest', `the name of a new image cannot have a digest: ${text}`);
 }
 
-function buildFlags(request: BuildRequest): string[] {
-  const { buildArgs = {}, labels = {}, secrets = [], target, noCache, network = 'host', env } = request;
-  return [
-    // The OCI format would drop SHELL, HEALTHCHECK and ONBUILD.
-    '--format=docker',
-    '--layers',
-    '--force-rm',
-    '--pull=missing',
-    `--network=${network}`,
-    ...platformFlags(request),
-    ...(noCache ? ['--no-cache'] : []),
-    ...(target === undefined ? [] : [`--target=${target}`]),
-    ...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name}=${value}`),
-    ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
-    ...secrets.map((secret) => secretFlag(secret, env)),
-  ];
-}
-
 function secretFlag(secret: BuildSecret, env: BuildRequest['env']): string {
   const invalid = (problem: string): ApiError =>
     new ApiError('BadRequest', `secret ${JSON.stringify(secret.id)}: ${problem}`);
@@ -89,46 +69,7 @@ function secretFlag(secret: BuildSecret, env: BuildRequest['env']): string {
   const source = 'file' in secret ? `src=${secret.file}` : `env=${secret.env}`;
   if (`${secret.id}${source}`.includes(','))
     throw invalid('buildah does not allow a comma in its ID or path');
-  return `--secret=id=${secret.id},${source}`;
-}
-
-/** Returns the image's ID, which is the digest of its configuration. */
-async function runBuild(
-  request: BuildRequest,
-  { dockerfile, ignored }: BuildFiles,
-  flags: string[],
-): Promise<string> {
-  await requireHeredocSupport(request, dockerfile);
-  const bases = await baseImageFlags(request, baseImagesOf(dockerfile, request.buildArgs ?? {}));
-  return withPrivateDirectory(async (directory) => {
-    const path = (name: string): string => join(directory, name);
-    await writeFile(path('Dockerfile'), dockerfile);
-    await writeFile(path('ignored'), ignored);
-    const files = [
-      `--file=${path('Dockerfile')}`,
-      `--ignorefile=${path('ignored')}`,
-      `--iidfile=${path('id')}`,
-    ];
-    await buildah(request, {
-      args: ['build', ...flags, ...bases, ...files, resolve(request.context)],
-      failure: `cannot build ${request.tags[0]}`,
-      onLine: request.onOutput,
-    });
-    return `sha256:${(await readFile(path('id'), 'utf8')).trim().slice(-64)}`;
-  });
-}
-
-/** An older buildah would run the lines of a here-document as instructions. */
-async function requireHeredocSupport(request: BuildRequest, dockerfile: string): Promise<void> {
-  const line = firstHeredocLine(dockerfile);
-  if (line === undefined) return;
-  const output = await buildah(request, { args: ['--version'], failure: 'cannot run buildah' });
-  const [, minor] = /version 1\.(\d+)/.exec(output) ?? [];
-  if (Number(minor) < 33)
-    throw new ApiError(
-      'BadRequest',
-      `line ${line} of the Dockerfile: here-documents need buildah 1.33, and this machine has 1.${minor}; upgrade it, or move the text into a file`,
-    );
+  return `id=${secret.id},${source}`;
 }
 
 /** Returns the digest of the stored manifest. */

@@ -29,10 +29,10 @@ export interface ToolRun {
   /** Starts the error message, such as `cannot push shop:2`. */
   failure: string;
   env?: BuildTools['env'];
-  onLine?: (line: string) => void;
+  onLine?: (line: string, stream: 'stdout' | 'stderr') => void;
 }
 
-type Runner = Pick<ToolRequest, 'env' | 'cacheDirectory' | 'signal'>;
+export type Runner = Pick<ToolRequest, 'env' | 'cacheDirectory' | 'signal'>;
 
 /** Returns the last line of standard output. Throws ApiError BadRequest with buildah's own error. */
 export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
@@ -73,7 +73,7 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
     let [last, error] = ['', ''];
     for await (const line of child.iterable({ from })) {
       // The caller reports buildah's error, without the Go values in these lines.
-      if (!/^Error: building at STEP |&imagebuilder\.Step\{/.test(line)) run.onLine?.(line);
+      if (!/^Error: building at STEP |&imagebuilder\.Step\{/.test(line)) run.onLine?.(line, from);
       if (line.trim() !== '') last = line;
       if (from === 'stderr' && line.startsWith('Error: ')) error = line;
     }
@@ -99,12 +99,17 @@ function errorText(line: string): string {
 }
 
 /** Runs `work` with a directory that only the user can read, and deletes the directory afterwards. */
-export async function withPrivateDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
-  const directory = await mkdtemp(join(tmpdir(), 'gantry-build-'));
+export async function withPrivateDirectory<T>(
+  work: (directory: string) => Promise<T>,
+  parent: string = tmpdir(),
+): Promise<T> {
+  const directory = await mkdtemp(join(parent, 'gantry-build-'));
   try {
     return await work(directory);
   } finally {
-    await rm(directory, { recursive: true, force: true });
+    const remove = (): Promise<void> => rm(directory, { recursive: true, force: true });
+    // The copy of a build context can have read-only directories.
+    await remove().catch(() => execa('chmod', ['-R', 'u+rwX', directory], { reject: false }).then(remove));
   }
 }
 

@@ -1,92 +1,161 @@
-/** Finds the images that a Dockerfile builds on. buildah interprets everything else. Pure functions. */
+/** Splits a Dockerfile into instructions by BuildKit's rules. Variables stay as they are written. Pure functions. */
+import { ApiError } from '../../api/meta/api-error.ts';
 
-export interface BaseImage {
-  /** The reference as the Dockerfile has it, such as `node:${VERSION}`. */
-  written: string;
-  /** The reference after the substitution of build arguments. */
-  image: string;
-  line: number;
+export interface Heredoc {
+  name: string;
+  /** The lines between the instruction and the delimiter. */
+  text: string;
+  /** `<<-EOF` removes leading tabs. */
+  stripsTabs: boolean;
+  /** `<<"EOF"` keeps variables as they are. */
+  isQuoted: boolean;
 }
 
-interface Instruction {
+export interface Instruction {
+  /** In upper case. */
   keyword: string;
-  words: string[];
   line: number;
-  hasHeredoc: boolean;
+  /** The whole instruction on one line. */
+  written: string;
+  /** The leading words such as `--from=build`, without their quotes. */
+  flags: string[];
+  /** The text after the flags. */
+  rest: string;
+  /** Set if `rest` is a JSON list of strings. */
+  list?: string[] | undefined;
+  heredocs: Heredoc[];
 }
 
-/** Returns the images in `FROM`, `COPY --from` and `RUN --mount=from=`, without stages and `scratch`. */
-export function baseImagesOf(dockerfile: string, buildArgs: Readonly<Record<string, string>>): BaseImage[] {
-  const variables = new Map<string, string>();
-  const stages = new Set(['scratch']);
-  const images: BaseImage[] = [];
-  let isInStage = false;
-  for (const { keyword, words, line } of instructionsOf(dockerfile)) {
-    const add = (written: string | undefined): void => {
-      if (written === undefined) return;
-      const image = substitute(written, variables);
-      if (!stages.has(image.toLowerCase()) && !/^\d+$/.test(image)) images.push({ written, image, line });
-    };
-    const flagCount = words.findIndex((word) => !word.startsWith('--'));
-    if (keyword === 'ARG' && !isInStage)
-      for (const [name = '', ...value] of words.map((word) => word.split('='))) {
-        if (Object.hasOwn(buildArgs, name)) variables.set(name, buildArgs[name]!);
-        else if (value.length > 0) variables.set(name, substitute(value.join('='), variables));
-      }
-    if (keyword === 'FROM') {
-      const [image, _as, stage] = words.slice(flagCount);
-      add(image);
-      if (stage !== undefined) stages.add(stage.toLowerCase());
-      isInStage = true;
-    }
-    if (keyword === 'COPY' || keyword === 'RUN')
-      for (const flag of words.slice(0, flagCount)) add(/^--(?:mount=(?:.*,)?)?from=([^,]+)/.exec(flag)?.[1]);
-  }
-  return images;
+export interface Dockerfile {
+  /** The character that continues a line and escapes the next character. */
+  escape: string;
+  instructions: Instruction[];
 }
 
-/** Returns the line of the first instruction with a here-document, such as `RUN <<EOF`. */
-export function firstHeredocLine(dockerfile: string): number | undefined {
-  return instructionsOf(dockerfile).find(({ hasHeredoc }) => hasHeredoc)?.line;
+const keywords = new Set(
+  'ADD ARG CMD COPY ENTRYPOINT ENV EXPOSE FROM HEALTHCHECK LABEL MAINTAINER ONBUILD RUN SHELL STOPSIGNAL USER VOLUME WORKDIR'.split(
+    ' ',
+  ),
+);
+
+export function errorAtLine(line: number, problem: string): ApiError {
+  return new ApiError('BadRequest', `line ${line} of the Dockerfile: ${problem}`);
 }
 
-function instructionsOf(dockerfile: string): Instruction[] {
-  const continuation = /^(?:#.*=.*\r?\n)*#\s*escape\s*=\s*`/i.test(dockerfile) ? '`' : '\\';
-  const lines = dockerfile.split('\n').map((line) => line.trimEnd());
+/** Throws ApiError BadRequest. */
+export function parseDockerfile(text: string): Dockerfile {
+  const lines = text.split(/\r?\n/);
+  const mark = escapeCharacterOf(lines);
   const instructions: Instruction[] = [];
-  let [text, line] = ['', 0];
+  let [joined, line] = ['', 0];
   for (let index = 0; index < lines.length; index++) {
-    if (/^\s*(#|$)/.test(lines[index]!)) continue;
-    if (text === '') line = index + 1;
-    text += lines[index];
-    if (text.endsWith(continuation)) {
-      text = text.slice(0, -1);
+    const current = lines[index]!;
+    const isBlank = /^\s*(#|$)/.test(current);
+    if (!isBlank && joined === '') line = index + 1;
+    const trimmed = current.trimEnd();
+    const continues = isBlank || (trimmed.endsWith(mark) && !trimmed.endsWith(mark + mark));
+    if (!isBlank) joined += continues ? trimmed.slice(0, -1) : current;
+    if (joined.trim() === '' || (continues && index < lines.length - 1)) continue;
+    const instruction = parseInstruction(joined, line);
+    index = readHeredocs(instruction, lines, index);
+    instructions.push(instruction);
+    joined = '';
+  }
+  return { escape: mark, instructions };
+}
+
+/** Reads the directives at the top of the file. */
+function escapeCharacterOf(lines: readonly string[]): string {
+  let mark = '\\';
+  for (const [index, line] of lines.entries()) {
+    const [, name, value = ''] = /^\s*#\s*(syntax|escape|check)\s*=\s*(\S+)/i.exec(line) ?? [];
+    if (name === undefined) break;
+    if (/syntax/i.test(name) && !/(^|\/)docker\/dockerfile(-upstream)?($|[:@])/.test(value))
+      throw errorAtLine(
+        index + 1,
+        `the frontend ${value} needs BuildKit; only docker/dockerfile is supported`,
+      );
+    if (/escape/i.test(name)) mark = value;
+    if (mark !== '\\' && mark !== '`') throw errorAtLine(index + 1, 'the escape character must be \\ or `');
+  }
+  return mark;
+}
+
+/** Parses an instruction whose lines are already joined. Throws ApiError BadRequest. */
+export function parseInstruction(text: string, line: number): Instruction {
+  const written = text.trim();
+  const first = written.split(/\s/, 1)[0]!;
+  const keyword = first.toUpperCase();
+  if (!keywords.has(keyword)) throw errorAtLine(line, `unknown instruction ${first.slice(0, 50)}`);
+  const flags: string[] = [];
+  let rest = written.slice(first.length).trimStart();
+  for (const word of splitWords(rest)) {
+    if (!word.startsWith('--')) break;
+    rest = rest.slice(word.length).trimStart();
+    if (word === '--') break;
+    flags.push(withoutQuotes(word));
+  }
+  const isReset = rest === '' && (keyword === 'CMD' || keyword === 'ENTRYPOINT');
+  return { keyword, line, written, flags, rest, list: isReset ? [] : listOf(rest), heredocs: [] };
+}
+
+/** Splits at white space outside of quotes. The words keep their quotes and escape characters. */
+export function splitWords(text: string, mark = '\\'): string[] {
+  const words: string[] = [];
+  let [word, quote] = ['', ''];
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at]!;
+    if (quote === '' && /\s/.test(character)) {
+      if (word !== '') words.push(word);
+      word = '';
       continue;
     }
-    const [keyword = '', ...words] = text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
-    const last = index;
-    for (const delimiter of words.flatMap((word) => /^<<-?["']?(\w+)["']?$/.exec(word)?.[1] ?? []))
-      index = Math.max(
-        index,
-        lines.findIndex((each, at) => at > index && each.trim() === delimiter),
-      );
-    instructions.push({ keyword: keyword.toUpperCase(), words, line, hasHeredoc: index > last });
-    text = '';
+    word += character;
+    if (character === mark && quote !== "'") word += text[++at] ?? '';
+    else if (character === quote) quote = '';
+    else if (quote === '' && `"'`.includes(character)) quote = character;
   }
-  return instructions;
+  return word === '' ? words : [...words, word];
 }
 
-/** A variable without a known value stays, because it may be one that buildah defines, such as TARGETARCH. */
-function substitute(word: string, variables: ReadonlyMap<string, string>): string {
-  return word
-    .replace(/["']/g, '')
-    .replace(
-      /\$(?:(\w+)|\{(\w+)(?::([-+])([^{}$]*))?\})/g,
-      (whole: string, ...[plain, braced, operator, other = '']: (string | undefined)[]) => {
-        const value = variables.get(plain ?? braced ?? '');
-        if (operator === '-') return value || other;
-        if (operator === '+') return value ? other : '';
-        return value ?? whole;
-      },
-    );
+function withoutQuotes(word: string): string {
+  return word.replace(/\\(.)|"([^"]*)"|'([^']*)'/g, '$1$2$3');
+}
+
+function listOf(text: string): string[] | undefined {
+  if (!text.startsWith('[')) return undefined;
+  try {
+    const list = JSON.parse(text) as unknown[];
+    return list.every((item) => typeof item === 'string') ? list : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Adds the instruction's here-documents, which start after `lines[index]`. Returns the index of their last line. */
+function readHeredocs(instruction: Instruction, lines: readonly string[], index: number): number {
+  const { keyword, rest, list, line } = instruction;
+  if (list || !['RUN', 'COPY', 'ADD', 'ONBUILD'].includes(keyword)) return index;
+  const words = splitWords(rest);
+  let last = index;
+  for (const [position, word] of words.entries()) {
+    const [, dash, attached] = /^\d*<<(-?)([^<]*)$/.exec(word) ?? [];
+    const delimiter = attached === '' ? words[position + 1] : attached;
+    if (delimiter === undefined) continue;
+    const name = withoutQuotes(delimiter);
+    let end = last + 1;
+    while (end < lines.length && (dash ? lines[end]!.replace(/^\t+/, '') : lines[end]) !== name) end++;
+    // With a space, this may be the operator in `$(( 1 << 2 ))`.
+    if (end === lines.length && attached === '') continue;
+    if (end === lines.length) throw errorAtLine(line, `the here-document has no closing line ${name}`);
+    const text = lines.slice(last + 1, end).map((each) => `${each}\n`);
+    instruction.heredocs.push({
+      name,
+      text: text.join(''),
+      stripsTabs: dash === '-',
+      isQuoted: name !== delimiter,
+    });
+    last = end;
+  }
+  return last;
 }

@@ -1,0 +1,116 @@
+/**
+ * Builds a Dockerfile into the build cache. buildah gets one stage at a time, with literal values, and refers to other
+ * stages and images only by their IDs.
+ *
+ * Invariant: whatever a step reads is part of its text or of a copied file, and so of buildah's cache key.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { BuildFiles, BuildSource } from './build-files.ts';
+import { buildStage, type StageRequest } from './build-stage.ts';
+import { buildah, type Runner, withPrivateDirectory } from './build-tools.ts';
+import { type GuardedStage, guardStages } from './buildah-differences.ts';
+import { type ContextFilter, copyContext, isWithin, listContext } from './context-files.ts';
+import { errorAtLine, parseDockerfile } from './dockerfile.ts';
+import { type EvaluationRequest, evaluateDockerfile } from './evaluate.ts';
+import { flagOf, isUrl, type LocalImage, newStep, type Stage, type Step, triggersOf } from './stage.ts';
+
+export interface LocalBuildRequest extends StageRequest, BuildSource, EvaluationRequest {
+  labels?: Readonly<Record<string, string>>;
+}
+
+/** Returns the image's ID, which is the digest of its configuration. Throws ApiError. */
+export async function buildLocally(request: LocalBuildRequest, files: BuildFiles): Promise<string> {
+  const { cacheDirectory, network = 'host', labels = {}, signal } = request;
+  const target = await evaluateDockerfile(parseDockerfile(files.dockerfile), request);
+  const labelWords = Object.entries(labels).map((pair) => pair.join('='));
+  if (labelWords.length > 0) target.steps.push(newStep('LABEL', labelWords, target));
+  const stages = guardStages({
+    target,
+    network,
+    noCache: request.noCache ?? false,
+    minorVersion: await minorVersionOf(request),
+    generation: await generationOf(request),
+  });
+  const filter = { context: resolve(request.context), rules: files.ignoreRules, cacheDirectory, signal };
+  // A copy of the context can be too large for /tmp.
+  return withPrivateDirectory(
+    async (directory) => {
+      const context = await prepareContext(stages, filter, join(directory, 'context'));
+      const ids = new Map<Stage | LocalImage, string>();
+      for (const stage of stages)
+        ids.set(stage.stage, await buildStage(stage, { request, directory, context, ids }));
+      return `sha256:${ids.get(target)}`;
+    },
+    join(cacheDirectory, 'tmp'),
+  );
+}
+
+async function minorVersionOf(runner: Runner): Promise<number> {
+  const output = await buildah(runner, { args: ['--version'], failure: 'cannot run buildah' });
+  const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
+  if (Number(major) > 1) return Number.POSITIVE_INFINITY;
+  if (Number(minor) >= 28) return Number(minor);
+  throw new ApiError('BadRequest', `builds need buildah 1.28 or newer, and this machine has: ${output}`);
+}
+
+/** Returns a value that changes with each build of this context that does not use the cache. */
+async function generationOf({
+  cacheDirectory,
+  context,
+  noCache,
+}: LocalBuildRequest): Promise<string | undefined> {
+  const path = join(
+    cacheDirectory,
+    'tmp',
+    'generations',
+    createHash('sha256').update(resolve(context)).digest('hex'),
+  );
+  if (!noCache) return readFile(path, 'utf8').catch(() => undefined);
+  const generation = randomBytes(8).toString('hex');
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, generation);
+  return generation;
+}
+
+/** Returns the directory that buildah reads. */
+async function prepareContext(
+  stages: readonly GuardedStage[],
+  filter: Omit<ContextFilter, 'sources'>,
+  copy: string,
+): Promise<string> {
+  const copies = stages
+    .filter(({ stage }) => !stage.files)
+    .flatMap(({ steps }) => steps.filter(readsContext));
+  const pathsOf = ({ words }: Step): string[] => words.slice(0, -1).filter((source) => !isUrl(source));
+  const hasTriggers = stages.some(({ stage }) => triggersOf(stage.base).length > 0);
+  const request = { ...filter, sources: hasTriggers ? ['.'] : copies.flatMap(pathsOf) };
+  try {
+    const files = await listContext(request);
+    for (const { path } of files.filter(({ type, stats }) => type === 'file' && stats.mode & 0o6000)) {
+      const step = copies.find(
+        (each) => !flagOf(each, 'chmod') && pathsOf(each).some((source) => isWithin(path, source)),
+      );
+      if (step)
+        throw errorAtLine(
+          step.line,
+          `buildah would remove the setuid or setgid bit of ${path}; set the mode with --chmod, or exclude the file in .dockerignore`,
+        );
+    }
+    if (filter.rules.length === 0) return filter.context;
+    await copyContext(files, request, copy);
+    return copy;
+  } catch (error) {
+    filter.signal.throwIfAborted();
+    throw error instanceof ApiError
+      ? error
+      : new ApiError('BadRequest', `cannot read the build context: ${messageOf(error)}`);
+  }
+}
+
+function readsContext(step: Step): boolean {
+  return ['COPY', 'ADD'].includes(step.keyword) && !step.from && !flagOf(step, 'from');
+}

@@ -1,0 +1,80 @@
+/** A Dockerfile after its variables are substituted: stages of literal steps, which refer to the stages they read. */
+import type { Heredoc } from './dockerfile.ts';
+
+/** An image in the build cache. */
+export interface LocalImage {
+  id: string;
+  /** Such as `linux/amd64`, without the variant. */
+  platform: string;
+  env: string[];
+  workdir: string;
+  shell?: string[] | undefined;
+  volumes: string[];
+  ports: string[];
+  /** The `ONBUILD` instructions, without that keyword. */
+  triggers: string[];
+}
+
+export interface Stage {
+  /** What the progress output shows. A stage that Gantry adds has no title, and shows nothing. */
+  title?: string | undefined;
+  line: number;
+  /** Undefined for `scratch`. */
+  base: Stage | LocalImage | undefined;
+  platform: string;
+  steps: Step[];
+  /** File names and contents that replace the build context. */
+  files?: Record<string, string>;
+}
+
+export interface Step {
+  keyword: string;
+  line: number;
+  /** The instruction in the Dockerfile. Undefined for a step that Gantry adds. */
+  written?: string | undefined;
+  /** By name, without `--from` and `--mount`. A flag without a value has `true`. */
+  flags: [name: string, value: string][];
+  /** For ENV, LABEL and ARG, each word is `NAME=VALUE`. For COPY and ADD, the last word is an absolute path. */
+  words: string[];
+  /** Whether the only word is a command line for the shell. */
+  isShellForm?: boolean;
+  shell?: string[] | undefined;
+  from?: Stage | LocalImage | undefined;
+  mounts?: Mount[];
+  heredocs?: Heredoc[];
+  /** For RUN, the variables that ARG has set, and those that the image has. */
+  variables?: { args: ReadonlyMap<string, string>; env: ReadonlyMap<string, string> };
+}
+
+export interface Mount {
+  type: string;
+  from?: Stage | LocalImage | undefined;
+  /** With BuildKit's main name for each option, an absolute `target`, and `ro` as `true` or `false`. */
+  options: Record<string, string>;
+}
+
+export function isStage(source: Stage | LocalImage | undefined): source is Stage {
+  return source !== undefined && 'steps' in source;
+}
+
+/** Returns the triggers that buildah runs at the start of a stage. */
+export function triggersOf(base: Stage['base']): string[] {
+  return isStage(base) ? [] : (base?.triggers ?? []);
+}
+
+export function newStep(keyword: string, words: string[], { line }: { line: number }): Step {
+  return { keyword, line, flags: [], words };
+}
+
+export function flagOf({ flags }: Step, name: string): string | undefined {
+  return flags.findLast((flag) => flag[0] === name)?.[1];
+}
+
+export function isUrl(source: string): boolean {
+  return /^(https?|git|ssh):\/\/|^git@/.test(source);
+}
+
+/** Returns the source of a COPY that matches exactly this path. */
+export function withoutWildcards(path: string): string {
+  return path.replace(/[*?[\\]/g, '[\\$&]');
+}
