@@ -22,6 +22,7 @@ import {
   clashingPorts,
   emptyContext,
   exposedPorts,
+  exposeSteps,
   inExecForm,
   withArguments,
   withCopiedSource,
@@ -72,7 +73,7 @@ const differences: readonly Difference[] = [
   },
   { behavior: 'gives a stage none of the arguments of its base stage', fixedIn: 41, guard: 'evaluate.ts' },
   {
-    behavior: 'rejects substitutions that remove or replace a pattern, and ignores # escape',
+    behavior: 'rejects some substitutions, such as a default without a colon, and ignores # escape in values',
     guard: 'variables.ts',
   },
   { behavior: 'takes a stage name in another case for an image, and pulls it', guard: 'evaluate.ts' },
@@ -106,8 +107,10 @@ const differences: readonly Difference[] = [
   ),
   unsupported('HEALTHCHECK --start-interval', 37, (step) => flagOf(step, 'start-interval')),
   {
-    behavior: 'rejects --link, and flags that have their default value',
+    behavior: 'rejects --link and flags that have their default value, and lets RUN choose any network',
     guard: eachStep((step, _stage, { network }) => {
+      if (network === 'none' && flagOf(step, 'network') === 'host')
+        throw errorAtLine(step.line, 'RUN --network=host is not allowed in a build with --network none');
       const defaults = [
         'link=true',
         'link=false',
@@ -162,10 +165,11 @@ const differences: readonly Difference[] = [
         guarded.baseChanges.push(...inherited.map((path) => `--volume=${path}-`));
       else if (inherited.length > 0 && minorVersion < 37)
         throw needsVersion('a base image with both VOLUME and ONBUILD', line, { fixedIn: 37, minorVersion });
-      moveToEnd(
+      const paths = [...(baseImageOf(target)?.volumes ?? []), ...wordsOf(target, 'VOLUME')];
+      replaceAtEnd(
         guarded,
-        target,
-        newStep('VOLUME', [...(baseImageOf(target)?.volumes ?? []), ...wordsOf(target, 'VOLUME')], target),
+        'VOLUME',
+        guarded.stage === target && paths.length > 0 ? [newStep('VOLUME', paths, target)] : [],
       );
     },
   },
@@ -175,7 +179,8 @@ const differences: readonly Difference[] = [
       const [{ base }, clashing] = [guarded.stage, clashingPorts(target)];
       if (base === baseImageOf(target) && triggersOf(base).length === 0)
         guarded.baseChanges.push(...clashing.map((port) => `--port=${port}-`));
-      moveToEnd(guarded, target, newStep('EXPOSE', [...clashing, ...exposedPorts(target)], target));
+      const ports = guarded.stage === target ? [...clashing, ...exposedPorts(target)] : [];
+      replaceAtEnd(guarded, 'EXPOSE', exposeSteps(ports, target));
     },
   },
   {
@@ -215,10 +220,7 @@ const differences: readonly Difference[] = [
       guarded.skipsCache = triggersOf(base).some((text) => noCache || /^(?!RUN\s).*\$/i.test(text));
       // The evaluation has already put the triggers of a stage into the stages that are built on it.
       const own = guarded.steps.filter(({ keyword }) => keyword === 'ONBUILD');
-      guarded.steps = [
-        ...guarded.steps.filter((step) => !own.includes(step)),
-        ...(guarded.stage === target ? own : []),
-      ];
+      replaceAtEnd(guarded, 'ONBUILD', guarded.stage === target ? own : []);
     },
   },
   unsupported('a here-document in ONBUILD', undefined, ({ heredocs = [] }) => heredocs.length > 0),
@@ -283,10 +285,9 @@ function eachMount(rewrite: (mount: Mount, step: Step, stage: Stage) => Mount): 
   ]);
 }
 
-/** Replaces the instructions of one keyword in all stages with one at the end of the target. */
-function moveToEnd(guarded: GuardedStage, target: Stage, last: Step): void {
-  guarded.steps = guarded.steps.filter(({ keyword }) => keyword !== last.keyword);
-  if (guarded.stage === target && last.words.length > 0) guarded.steps.push(last);
+/** Removes the steps with the keyword, and adds others at the end of the stage. */
+function replaceAtEnd(guarded: GuardedStage, keyword: string, added: readonly Step[]): void {
+  guarded.steps = [...guarded.steps.filter((step) => step.keyword !== keyword), ...added];
 }
 
 function unsupported(

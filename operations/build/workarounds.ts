@@ -1,6 +1,7 @@
 /** Rewrites steps into forms in which buildah gives BuildKit's result. buildah-differences.ts says why. Pure functions. */
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
+import { groupBy } from '../../lib/group-by.ts';
 import { errorAtLine, type Heredoc } from './dockerfile.ts';
 import {
   isStage,
@@ -9,6 +10,7 @@ import {
   newStep,
   type Stage,
   type Step,
+  triggersOf,
   withoutWildcards,
 } from './stage.ts';
 import { withinRoot } from './stage-state.ts';
@@ -53,9 +55,10 @@ export function withCopiedSource(mount: Mount, { line }: Step, { platform }: Sta
     ...others
   } = options;
   const [source, ro] = [withinRoot(written), options['ro'] ?? String(mount.type === 'bind')];
+  if (from && source === '.' && ro === 'true') return { type: 'bind', from, options: { ...others, ro } };
   // buildah mounts an image once for a whole build, so each writable mount needs a different image.
   const unique = ro === 'true' ? [] : [newStep('LABEL', [`mount=${line}${options['target']}`], { line })];
-  if (from && source === '.')
+  if (from && source === '.' && triggersOf(from).length === 0)
     return { type: 'bind', from: { line, platform, base: from, steps: unique }, options: { ...others, ro } };
   const copy = { ...newStep('COPY', [withoutWildcards(source), '/source'], { line }), from };
   const stage = { line, platform, base: undefined, steps: [copy, ...unique] };
@@ -173,6 +176,12 @@ export function portsOf({ words, line }: Step): string[] {
 export function exposedPorts(stage: Stage): string[] {
   const steps = chainOf(stage).flatMap((each) => each.steps);
   return [...new Set(steps.filter(({ keyword }) => keyword === 'EXPOSE').flatMap(portsOf))];
+}
+
+/** A wide range would exceed buildah's line length. All protocols of a port stay in one step. */
+export function exposeSteps(ports: readonly string[], stage: Stage): Step[] {
+  const groups = groupBy(ports, (port) => String(Math.floor(Number.parseInt(port, 10) / 1000)));
+  return [...groups.values()].map((group) => newStep('EXPOSE', group, stage));
 }
 
 /** Returns the ports of the base image that the Dockerfile exposes with another protocol. */

@@ -126,3 +126,10 @@ it('the ID of a cache never reaches buildah, even from a variable of the base im
     ),
   ]);
 });
+
+it("a wide range of ports fits into buildah's lines", async () => {
+  const { lines } = await planned('FROM a\nEXPOSE 10000-20000/udp 10000');
+  expect(lines.join(' ').match(/\d+\/\w+/g)).toHaveLength(10_002);
+  expect(lines[0]).toMatch(/10000\/udp.*10000\/tcp/);
+  expect(Math.max(...lines.map(({ length }) => length))).toBeLessThan(65_000);
+});
