@@ -11,13 +11,13 @@ import { rackLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Plugin } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
-import type { Tally } from '../snapshot/tally.ts';
 import type { Topology } from '../snapshot/topology.ts';
+import { type Spread, spreadOf, vacanciesOf } from './spreading-score.ts';
 
 interface Level {
   topology: Topology;
   /** The number of the job's tasks in each topology domain, such as each rack. */
-  holders: Tally;
+  holders: Spread;
   /**
    * The precomputed score of each topology domain (such as a rack), so that scoring a node is a single
    * lookup. The domain that has the most of the job's tasks scores 0, and a domain that has none scores 1.
@@ -33,7 +33,7 @@ export const domainSpreading = {
     const { job } = task;
     if (job === undefined || snapshot.tasksOfJob(job).most === 0) return undefined;
     const levels = levelsFor(task, snapshot).map((topology): Level => {
-      const holders = snapshot.tasksOfJobIn(job, topology);
+      const holders = spreadOf(task, job, (key) => snapshot.tasksOfJobIn(key, topology));
       return { topology, holders, domainScores: domainScoresOf(topology, holders) };
     });
     return levels.length === 0 ? undefined : levels;
@@ -45,7 +45,8 @@ export const domainSpreading = {
 
   explainScore: (levels, _snapshot, slot) =>
     levels
-      .map(({ topology, holders: { counts, most } }) => {
+      .map(({ topology, holders }) => {
+        const { counts, most } = holders.same;
         const count = counts.get(topology.domainOf[slot]!) ?? 0;
         return `the job has ${count} of its tasks in the same ${topology.key} as this node (fewer is better; the highest count in any topology domain is ${most})`;
       })
@@ -69,9 +70,10 @@ function levelsFor({ job, gang }: SchedulingTask, snapshot: Snapshot): readonly 
     .filter(({ members }) => members.length > 1);
 }
 
-function domainScoresOf({ members }: Topology, { counts, most }: Tally): Float64Array {
+function domainScoresOf({ members }: Topology, spread: Spread): Float64Array {
   const room = new Float64Array(members.length + 1).fill(1);
-  for (const [domain, count] of counts) room[domain + 1] = (most - count) / most;
+  for (const domain of spread.all.counts.keys())
+    room[domain + 1] = vacanciesOf(spread, domain) / spread.same.most;
   return room;
 }
 

@@ -5,7 +5,9 @@
  * Invariant: the per-domain counts equal a full recount. Nodes that belong to no domain are counted together
  * as domain -1.
  */
+import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { HolderTable } from './holder-table.ts';
+import type { Footprint } from './scheduling-task.ts';
 import { RunningTally, type Tally } from './tally.ts';
 import type { Topology } from './topology.ts';
 
@@ -16,6 +18,12 @@ interface Counted {
    */
   asOf: number;
   byDomain: RunningTally;
+}
+
+/** Returns the key under which the tasks of the same job and template are counted. */
+export function versionKeyOf({ job, identity }: Footprint): string | undefined {
+  const hash = identity.labels[templateHashLabel];
+  return job === undefined || hash === undefined ? undefined : `${job} ${hash}`;
 }
 
 export class JobTable {

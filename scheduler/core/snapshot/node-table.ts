@@ -25,7 +25,7 @@ import { CrashRecord } from './crash-record.ts';
 import { DeviceTable } from './device-table.ts';
 import { GpuDemandMix, type TypicalDemand } from './gpu-demand.ts';
 import { PresenceTable, type TaskChange, type TasksWithIdentity } from './identity-counts.ts';
-import { JobTable } from './job-table.ts';
+import { JobTable, versionKeyOf } from './job-table.ts';
 import { MachineTimes } from './machine-join-times.ts';
 import type { NodeFacts } from './node-facts.ts';
 import { byName, type NodeOrder } from './node-order.ts';
@@ -97,6 +97,8 @@ export class NodeTable implements Snapshot {
   readonly #freeSlots: number[] = [];
   readonly #ports = new PortTable();
   readonly #jobs = new JobTable();
+  /** The tasks that are not terminating, by job and by version of a job. */
+  readonly #staying = new JobTable();
   readonly #devices = new DeviceTable();
   readonly #gpuDemand = new GpuDemandMix();
   readonly #presence = new PresenceTable();
@@ -212,11 +214,11 @@ export class NodeTable implements Snapshot {
   }
 
   tasksOfJob(job: string): Tally {
-    return this.#jobs.holders(job);
+    return this.#staying.holders(job);
   }
 
   tasksOfJobIn(job: string, topology: Topology): Tally {
-    return this.#jobs.inDomains(job, topology, this.topologyChanges);
+    return this.#staying.inDomains(job, topology, this.topologyChanges);
   }
 
   get rank(): Int32Array {
@@ -284,6 +286,7 @@ export class NodeTable implements Snapshot {
     for (const resource in taken) this.#columns(resource).use(slot, taken[resource] ?? 0);
     for (const port of ports) this.#ports.take(port, slot);
     this.#jobs.take(job, slot);
+    this.#countStaying(footprint, slot, true);
     if (devices) this.#devices.charge(slot, devices);
     if (gpuDemand && this.#gpuDemand.change(gpuDemand, 1)) this.layout++;
     this.#tasks[slot]!++;
@@ -307,6 +310,7 @@ export class NodeTable implements Snapshot {
     else for (const resource in requests) this.#columns(resource).use(slot, -(requests[resource] ?? 0));
     for (const port of ports) this.#ports.giveBack(port, slot);
     this.#jobs.giveBack(job, slot);
+    if (!ending) this.#countStaying(footprint, slot, false);
     if (devices) this.#devices.discharge(slot, devices);
     if (gpuDemand && this.#gpuDemand.change(gpuDemand, -1)) this.layout++;
     this.#tasks[slot]!--;
@@ -319,13 +323,22 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Records whether a task on the named node is terminating. Topology spreading ignores terminating tasks, so
+   * Records whether a task on the named node is terminating. Spreading ignores terminating tasks, so
    * this also invalidates the node's cached scheduling results.
    *
    * The change does not count as freeing capacity, because a terminating task still holds its resources.
    */
-  markEnding(name: string, { identity }: Footprint, ending: boolean): void {
-    this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
+  markEnding(name: string, footprint: Footprint, ending: boolean): void {
+    const slot = this.#slotFor(name);
+    this.#countStaying(footprint, slot, !ending);
+    this.#touch(slot, { identity: footprint.identity, count: 0, ending: ending ? 1 : -1 });
+  }
+
+  #countStaying(footprint: Footprint, slot: number, isAdded: boolean): void {
+    if (footprint.job === undefined) return;
+    for (const key of [footprint.job, versionKeyOf(footprint)])
+      if (isAdded) this.#staying.take(key, slot);
+      else this.#staying.giveBack(key, slot);
   }
 
   setNamespace(name: string, labels: Labels): void {

@@ -160,7 +160,10 @@ export interface Snapshot {
    */
   portHolders(port: string): Iterable<number>;
   isPortTaken(port: string, slot: number): boolean;
-  /** Returns the number of tasks of a job (`namespace/name`) on each node, by node table row. */
+  /**
+   * Returns the number of tasks of a job (`namespace/name`) on each node, by node table row. Terminating tasks do
+   * not count. With a key from `versionKeyOf`, only the tasks of one template count.
+   */
   tasksOfJob(job: string): Tally;
   /**
    * Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes that lack the
