@@ -6,11 +6,14 @@ import { ApiError } from '../api/meta/api-error.ts';
 
 export type ControllerFilter = (name: string) => boolean;
 
+/** Controllers whose work another one has taken over. The flag still accepts their names. */
+const mergedControllers = ['canary-traffic'];
+
 /** Parses the value of the `--controllers` flag. `known` lists the valid controller names. */
 export function parseControllersFlag(list: string, known: readonly string[]): ControllerFilter {
   const items = list.split(',').map((item) => item.trim());
   const named = items.map((item) => item.replace(/^-/, ''));
-  const unknown = named.find((name) => name !== '*' && !known.includes(name));
+  const unknown = named.find((name) => name !== '*' && ![...known, ...mergedControllers].includes(name));
   if (unknown !== undefined)
     throw new ApiError(
       'BadRequest',

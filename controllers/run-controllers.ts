@@ -54,7 +54,6 @@ import { gatewayController } from './gateway/reconcile.ts';
 import { jobSizeController } from './horizontal-autoscaler/job-size.ts';
 import { autoscalerController } from './horizontal-autoscaler/reconcile.ts';
 import { scaleFromZeroController } from './horizontal-autoscaler/scale-from-zero.ts';
-import { canaryTrafficController } from './ingress/canary-traffic.ts';
 import { ingressDestinationsController } from './ingress/destinations/reconcile.ts';
 import { ingressController } from './ingress/reconcile.ts';
 import { jobController } from './job/reconcile.ts';
@@ -154,7 +153,6 @@ const controllers = (
   ingressDestinationsController(),
   gatewayController(),
   certificatesController(certificates),
-  canaryTrafficController,
   releaseController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
   namespaceController,
   disruptionController,

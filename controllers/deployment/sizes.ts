@@ -161,12 +161,17 @@ export function rollForward(
 export function rollToStage(
   deployment: Deployment,
   sets: ReplicaSets,
-  { stable, replicas, admitted }: { stable: ReplicaSet; replicas: number; admitted: number },
+  {
+    stable,
+    replicas,
+    keepsStable,
+    admitted,
+  }: { stable: ReplicaSet; replicas: number; keepsStable: boolean; admitted: number },
 ): Sizes {
   const total = deployment.spec.replicas;
   const targets = new Map([
     [sets.current, replicas],
-    [stable, total - replicas],
+    [stable, Math.max(total - replicas, keepsStable ? Math.min(1, total) : 0)],
   ]);
   const all = allOf(sets).reverse();
   let free =

@@ -9,7 +9,7 @@ import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import { sameJson } from '../../lib/json.ts';
-import { activeRelease, releasing, stagedReplicas } from '../job/release-step.ts';
+import { activeRelease, currentStep, percentOf, releasing, stagedReplicas } from '../job/release-step.ts';
 import { workloadNameOf } from '../job/replica-sets.ts';
 import { withoutHash } from './revisions.ts';
 import type { ReplicaSets } from './sizes.ts';
@@ -19,6 +19,8 @@ export interface Stage {
   stable: ReplicaSet;
   /** The size that the current ReplicaSet should have. */
   replicas: number;
+  /** Whether the stable ReplicaSet needs a pod for the rest of the traffic, even beyond `spec.replicas`. */
+  keepsStable: boolean;
   release: ReleaseStatus | undefined;
 }
 
@@ -40,6 +42,7 @@ export function stageOf(
     stable && {
       stable,
       release,
+      keepsStable: percentOf(currentStep(job, version) ?? {}) < 100,
       replicas: isKnown ? stagedReplicas(job, deployment.spec.replicas, version) : 0,
     }
   );

@@ -44,6 +44,7 @@ import {
 } from './desired-endpoints.ts';
 import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
+import { whenTrafficLimitChanges, withTrafficShares } from './traffic-shares.ts';
 
 const whenEndpointFieldsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !sameJson(endpointFields(change.old), endpointFields(change.object));
@@ -60,6 +61,7 @@ const concurrency = 16;
 export const endpointsController = controller(Service)
   .owns(EndpointSlice)
   .watches(Task, affectedServices, whenEndpointFieldsChange)
+  .watches(Job, servicesOfJob, whenTrafficLimitChanges)
   .index(Task, bySharedNode, sharedNodeOf)
   .index(Task, labelIndex, labelKeysOf)
   .index(Service, selectorIndex, (service) => selectorKeysOf(service, service.spec.selector))
@@ -73,7 +75,12 @@ export const endpointsController = controller(Service)
   .reconcile(reconcileService);
 
 export const jobEndpointsController = controller(Job)
-  .when((change) => generationChanged(change) || change.object.spec.distributed !== undefined)
+  .when(
+    (change) =>
+      generationChanged(change) ||
+      change.object.spec.distributed !== undefined ||
+      whenTrafficLimitChanges(change),
+  )
   .owns(EndpointSlice)
   .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
   .index(EndpointSlice, byPrefix, prefixesOf)
@@ -115,6 +122,17 @@ function servicesOf(task: Task, caches: Caches): string[] {
   return services.filter((service) => isMember(service, task)).map(keyOf);
 }
 
+function servicesOfJob(job: Job, caches: Caches): string[] {
+  return [
+    ...new Set(
+      caches
+        .cache(Task)
+        .ownedBy(job)
+        .flatMap((task) => servicesOf(task, caches)),
+    ),
+  ];
+}
+
 /** Returns the task fields that affect endpoints. Changes to other fields do not trigger a reconcile. */
 function endpointFields(task: Task): unknown {
   const { metadata, spec, status } = task;
@@ -147,7 +165,10 @@ async function reconcileService(service: Service, { cache, client, events }: Con
     problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is left out of the Service's endpoints: the task uses the host network of node ${task.spec.nodeName}, where that port belongs to a task in another namespace. Declare the port in the container, so that the task is scheduled to a node where the port is free, or set hostNetwork: false`;
     return false;
   };
-  const groups = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
+  const desired = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
+  // Members of a cluster use such a Service to find each other, so it must list all of them.
+  const listsPeers = service.spec.clusterIP === 'None' && service.spec.publishNotReadyAddresses;
+  const groups = listsPeers ? desired : withTrafficShares(desired, tasks, { cache });
   if (problem !== undefined)
     events.record(service, { type: 'Warning', reason: 'ForeignPort', message: problem });
   const slices = cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`);
@@ -174,7 +195,9 @@ async function reconcileJob(job: Job, { cache, client }: Context): Promise<undef
   const labels = { [jobNameLabel]: name, [managedByLabel]: endpointsManager };
   const tasks = hasTaskNames(job) ? cache(Task).ownedBy(job) : [];
   const own = tasks.filter((task) => controllerOf(task)?.uid === uid);
-  const groups = job.spec.distributed ? memberEndpointGroups(own) : desiredJobEndpointGroups(own);
+  const groups = job.spec.distributed
+    ? memberEndpointGroups(own)
+    : withTrafficShares(desiredJobEndpointGroups(own), own, { cache });
   const slices = cache(EndpointSlice).by(byPrefix, `${namespace}/${name}.tasks`);
   const actions = decideEndpoints({ uid, prefix: `${name}.tasks`, labels }, groups, slices);
   await writeSlices({ client, owner: job, labels }, actions);

@@ -112,6 +112,8 @@ export function resolveMirror(
   return {
     copies: {
       servers: servers
+        // The proxy cannot apply weights to mirrored requests.
+        .filter(({ isLimited }) => !isLimited)
         .slice(0, maxMirrorEndpoints)
         .map(({ address, port }) => `${isIPv6(address) ? `[${address}]` : address}:${port}`),
       share: Math.round((numerator / denominator) * 1_000_000),

@@ -6,8 +6,8 @@ import { slicesOfFirstFamily } from '../../api/kinds/services/ip-families.ts';
 import { wakesAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { isInRange, parseRange } from '../../lib/ip-address.ts';
-import { canarySharesOf, weighted } from './canary-shares.ts';
 import type { Problem, Protocol, Server } from './routes.ts';
+import { type NamedServer, weightedServers } from './server-weights.ts';
 
 interface ServiceReference {
   name: string;
@@ -48,10 +48,7 @@ export function resolveBackend(
     );
   }
   const backendProtocol = backendProtocolOf(port.appProtocol, service);
-  const servers = weighted(
-    serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', backendProtocol),
-    canarySharesOf(service),
-  );
+  const servers = serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', backendProtocol);
   // Route to the cluster IP if the job behind the Service is scaled to zero. A connection to that IP scales
   // the job up again, and the connection is held until a task is ready.
   if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
@@ -94,20 +91,29 @@ function serversOf(
   portName: string,
   backendProtocol: BackendProtocol,
 ): ReadonlyMap<string, Server> {
-  const [ready, ending] = [new Map<string, Server>(), new Map<string, Server>()];
+  const [ready, ending] = [new Map<string, NamedServer>(), new Map<string, NamedServer>()];
   for (const { ports, endpoints } of slices) {
     const port = ports.find(({ name }) => name === portName)?.port;
     if (port === undefined) continue;
     for (const endpoint of endpoints) {
       const { ready: isReady = true, serving, terminating } = endpoint.conditions;
-      const [address = ''] = endpoint.addresses;
+      const {
+        addresses: [address = ''],
+        hints,
+      } = endpoint;
       if (!isReachable(address)) continue;
       const servers = isReady ? ready : serving && terminating ? ending : undefined;
       const name = serverName(endpoint, port);
-      if (!servers?.has(name)) servers?.set(name, { address, port, ...backendProtocol });
+      if (!servers?.has(name))
+        servers?.set(name, {
+          name,
+          server: { address, port, ...backendProtocol },
+          ...(hints ? { hints } : {}),
+        });
     }
   }
-  return ready.size > 0 ? ready : ending;
+  const servers = weightedServers([...ready.values()]);
+  return servers.size > 0 ? servers : weightedServers([...ending.values()]);
 }
 
 /**

@@ -23,6 +23,8 @@ export interface Server {
   protocol: Protocol;
   /** The server's weight relative to the backend's other servers, up to 256. Defaults to 1. */
   weight?: number;
+  /** Set for a task of a new version that must not get more than its share of the requests. */
+  isLimited?: true;
   /**
    * For https, the name that the server's certificate must have. The proxy verifies the certificate against
    * the cluster's service CA. If unset, the certificate is not verified.

@@ -21,6 +21,7 @@ import { haveCanaries, heldBack } from './canary.ts';
 import type { Action } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
+import { needsExtraTask } from './traffic-limit.ts';
 
 /**
  * Returns the resources that a queue must set aside for each new task of the job. During a canary update or
@@ -70,11 +71,12 @@ export function surgeOf(job: Job): number {
 
 /**
  * Returns the number of surge tasks that a rolling update needs. It is zero while a canary update waits for
- * promotion.
+ * promotion, unless both versions must run for a single replica.
  */
 function surgeOfUpdate(job: Job): number {
   const { replicas = 0, updatedReplicas = 0 } = job.status;
   const wanted = desiredTaskCount(job);
+  if (needsExtraTask(releasedVersion(job))) return 1;
   if (!isUpdating(job) || (haveCanaries(releasedVersion(job), updatedReplicas) && replicas <= wanted))
     return 0;
   return updateLimits(job, wanted).maxSurge;
@@ -86,7 +88,8 @@ function surgeOfUpdate(job: Job): number {
  */
 export function waitsToSurge(job: Job): boolean {
   const wanted = desiredTaskCount(job);
-  const mustSurge = surgeOfUpdate(job) > 0 && updateLimits(job, wanted).maxUnavailable === 0;
+  const mustSurge =
+    surgeOfUpdate(job) > 0 && (needsExtraTask(job) || updateLimits(job, wanted).maxUnavailable === 0);
   return mustSurge && admittedTasks(job) <= wanted;
 }
 
@@ -140,10 +143,22 @@ export function admittedCondition(job: Job): NewCondition | undefined {
     return waits(
       `Queue ${queue} has not processed this job yet. If this persists, check that the Queue exists.`,
     );
+  const { unschedulable } = job.status.admission ?? {};
+  if (tasks < wanted && unschedulable && tasks >= unschedulable.keptTasks)
+    return {
+      ...waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks: ${unschedulableText(unschedulable)}.`),
+      reason: unschedulable.reason,
+    };
   if (tasks < wanted) return waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks.`);
   if (waitsToSurge(job))
     return waits(`Queue ${queue} has no capacity for the extra task (maxSurge) that the update needs.`);
   return { type, status: 'True', reason: 'Admitted', message: `Queue ${queue} admitted all tasks.` };
+}
+
+export type Unschedulable = NonNullable<NonNullable<Job['status']['admission']>['unschedulable']>;
+
+export function unschedulableText({ message, retryTime }: Unschedulable): string {
+  return `the job gets only idle capacity${retryTime ? ` until ${retryTime}` : ''}, because ${message}`;
 }
 
 export function isQueued(job: Job): boolean {

@@ -13,7 +13,7 @@
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { stagedReplicas } from './release-step.ts';
+import { mostNewTasks, sharedReplicas, stagedReplicas } from './release-step.ts';
 import { templateHash } from './task-template.ts';
 
 /**
@@ -31,8 +31,10 @@ export function isHeldBack(job: Job, index: number): boolean {
 }
 
 function canaryLimit(job: Job): number {
-  const { canary = 0, release } = job.spec.update;
-  return release ? stagedReplicas(job, desiredTaskCount(job)) : canary;
+  const { canary = 0, canaryTraffic, release } = job.spec.update;
+  if (release) return stagedReplicas(job);
+  if (canaryTraffic === undefined || job.spec.type !== 'Service') return canary;
+  return Math.min(canary, mostNewTasks(job, sharedReplicas(job), Number.parseInt(canaryTraffic, 10)));
 }
 
 /**

@@ -31,7 +31,7 @@ import { planPerNode } from './plan-per-node.ts';
 import { planReplicaSets } from './plan-replica-sets.ts';
 import { planService } from './plan-service.ts';
 import { withProblem } from './problem.ts';
-import { stuckAtMs } from './progress.ts';
+import { progressChangesAtMs } from './progress.ts';
 import { revertedTemplate } from './revert.ts';
 import { statusOf } from './status.ts';
 import { factsOf, type TaskFacts } from './task-facts.ts';
@@ -82,7 +82,7 @@ function decideReleased(stored: Job, { tasks, nodes = [] }: JobObservation, nowM
   );
   const wakeAtMs = facts.reduce(
     (first, { changesAtMs }) => earlier(first, changesAtMs),
-    earlier(earlier(plan.wakeAtMs, time.ms), stuckAtMs({ ...job, status })),
+    earlier(earlier(plan.wakeAtMs, time.ms), progressChangesAtMs({ ...job, status }, nowMs)),
   );
   return {
     actions,

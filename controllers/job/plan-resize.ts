@@ -54,7 +54,9 @@ export function planResizes(
   const live = facts.filter((fact) => fact.live && indexes.has(fact.index));
   const alone = [...groupBy(live, ({ index }) => index).values()].filter(({ length }) => length === 1).flat();
   const resizable = new Set(
-    alone.filter((fact) => !fact.updated && canResize(jobFor(job, fact.index), fact, nowMs)),
+    alone.filter(
+      (fact) => !fact.updated && !fact.isLastStable && canResize(jobFor(job, fact.index), fact, nowMs),
+    ),
   );
   // A new size that breaks tasks must not reach all of them, so replacements and unavailable new tasks count too.
   // An unscheduled task does not, because it may be waiting for the capacity that the resizes free.

@@ -3,7 +3,7 @@
  * advances a rolling update by one step.
  *
  * Each task index from 0 to replicas-1 has one live (running or starting) task. It has a second one only
- * during a surge update, or while its task moves to another node.
+ * during a surge update, or while its task moves to another node. stable-tasks.ts describes one exception.
  *
  * Invariants:
  * - An update stops an available task only if at least `replicas - maxUnavailable` indexes remain available.
@@ -33,6 +33,7 @@ import {
   slotsOf,
   type UpdateSlot,
 } from './slots.ts';
+import { keepingStableTask } from './stable-tasks.ts';
 import { checkedForSurplus, surplusClasses, withSurplusClass } from './surplus.ts';
 import type { TaskFacts } from './task-facts.ts';
 
@@ -50,7 +51,8 @@ interface Retrying {
 export function planService(job: Job, facts: readonly TaskFacts[], nowMs: number): Plan {
   const wanted = Math.min(desiredTaskCount(job), admittedTasks(job));
   const indexes = new Set(Array.from({ length: wanted }, (_, at) => firstIndex(job) + at));
-  return planIndexes(job, facts, { indexes, nowMs });
+  const kept = keepingStableTask(job, { indexes, facts });
+  return planIndexes(job, kept.facts, { indexes: kept.indexes, nowMs });
 }
 
 export interface Indexes {
@@ -112,6 +114,7 @@ function beyond(
 ): DeleteTask[] {
   return facts
     .filter(({ own, isTerminating, lost, index }) => own && !isTerminating && !lost && !wanted.has(index))
+    .filter(({ isLastStable }) => !isLastStable)
     .sort((left, right) => right.index - left.index)
     .map((fact) => remove(fact, reason));
 }
@@ -152,7 +155,7 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
       deletions.push(remove(fact, 'Superseded'));
   }
-  if (fresh && old && (fresh.available || !old.mayServe)) {
+  if (fresh && old && !old.isLastStable && (fresh.available || !old.mayServe)) {
     deletions.push(replace(old));
     delete place.old;
   }
@@ -206,6 +209,10 @@ function planUpdate(
   );
   if (outdated.length === 0) return { deletions, retries };
   if (job.spec.identity) outdated.reverse();
+  // The last stable task keeps its surge task waiting, so the tasks that can relieve it get the budget first.
+  outdated.sort(
+    (left, right) => Number(left.old?.isLastStable ?? false) - Number(right.old?.isLastStable ?? false),
+  );
   const budget = updateBudget(job, places);
   for (const { slot, old } of outdated) {
     if (!old) continue;
@@ -213,10 +220,10 @@ function planUpdate(
     // The replacement task may have to wait for a retry backoff. Keep the old task until the backoff ends,
     // because it may be the only task that is serving.
     const isDue = retry.atMs <= nowMs;
-    const { available, mayServe } = old;
+    const { available, mayServe, isLastStable } = old;
     const isMove = old.leaving && (old.updated || onDelete);
-    if (mayServe && budget.surging > 0) budget.surging--;
-    else if (mayServe && isMove) continue;
+    if ((mayServe || isLastStable) && budget.surging > 0) budget.surging--;
+    else if (isLastStable || (mayServe && isMove)) continue;
     else if ((available && budget.unavailable <= 0) || (mayServe && budget.down <= 0)) continue;
     else {
       if (available) budget.unavailable--;

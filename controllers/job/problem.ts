@@ -63,7 +63,12 @@ function hasCrashLoop({ facts, time }: Observed): boolean {
 /** The queue controller writes `status.admission` to every job of an existing queue, even if the job must wait. */
 function queueProblem({ job, status, time }: Observed): Cause | undefined {
   const admitted = conditionOf(status.conditions, 'Admitted');
-  if (admitted?.status !== 'False' || job.status.admission) return undefined;
+  if (admitted?.status !== 'False') return undefined;
+  const { admission } = job.status;
+  // A job that gives way has no pending task that could show the problem.
+  if (admission?.unschedulable && admitted.reason === admission.unschedulable.reason)
+    return { reason: 'Unschedulable', message: admission.unschedulable.message };
+  if (admission) return undefined;
   if (!time.hasPassed(Date.parse(admitted.lastTransitionTime ?? '') + unprocessedGraceMs)) return undefined;
   return {
     reason: notQueuedReason,

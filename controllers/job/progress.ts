@@ -1,7 +1,7 @@
 /**
  * Tracks the rollout progress of a service job. Each progress step restarts the
  * `update.progressDeadlineSeconds` timer. If the timer expires, the rollout is reported as stuck until it
- * progresses again.
+ * progresses again. It is also stuck if its tasks have kept failing for that long (rollout-record.ts).
  */
 import {
   admittedTasks,
@@ -15,18 +15,19 @@ import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { waitsToSurge } from './admission.ts';
 import { awaitsPromotion, haveCanaries } from './canary.ts';
+import { earlier } from './plan.ts';
 import { activeRelease, isStaged, releasing } from './release-step.ts';
 import { revertStateOf } from './revert.ts';
+import { failedRepeatedlyAtMs, nextRecord, probationEndMs, type RolloutCounts } from './rollout-record.ts';
 
 const type = 'Progressing';
 const settledReason = 'NewTasksAvailable';
 const triedOutReason = 'CanariesReady';
 const updatingReason = 'TasksUpdating';
+const never = Number.POSITIVE_INFINITY;
 
-export interface Counts {
+export interface Counts extends RolloutCounts {
   replicas: number;
-  updatedReplicas: number;
-  readyReplicas: number;
   /**
    * The number of available replicas, meaning those that have been ready for at least minReadySeconds. An old
    * task and its replacement count as one replica.
@@ -34,16 +35,11 @@ export interface Counts {
   available: number;
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
-  /**
-   * True if the job has unavailable tasks and every one of them has failed before. When such a task becomes
-   * ready, it has only recovered from a failure. That does not count as rollout progress.
-   */
-  allUnavailableHaveFailed: boolean;
 }
 
 /** The status fields and conditions that report rollout progress. */
 export interface Progress {
-  fields: Pick<Job['status'], 'lastProgressTime' | 'stableTemplate'>;
+  fields: Pick<Job['status'], 'lastProgressTime' | 'rollout' | 'stableTemplate'>;
   conditions: NewCondition[];
 }
 
@@ -55,31 +51,46 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const wait = dependencyWait(job);
   const isReleasing = isStaged(job);
   const isSettled = isServed && !awaitsPromotion(job) && !isReleasing;
-  const hasMoved = job.status.lastProgressTime === undefined || (!isSettled && madeProgress(job, counts));
+  const isRestart = restartsDeadline(job);
+  const { record, hasProgressed } = nextRecord(job, counts, { isRestart, nowMs });
+  const hasMoved =
+    job.status.lastProgressTime === undefined ||
+    (!isSettled && (isRestart || hasProgressed || wasAtRest(job)));
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
-  const lateMs = nowMs - Date.parse(lastProgressTime) - progressSeconds(job) * 1000;
+  const isLate = nowMs >= Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
+  const keepsFailing = counts.latest.failing > 0 && nowMs >= (failedRepeatedlyAtMs(job, record) ?? never);
   const isTriedOut = !isReleasing && available === wanted && haveCanaries(job, updatedReplicas);
-  const isStuck = !isSettled && !isTriedOut && mayProgress(job) && lateMs >= 0;
-  const { stableTemplate, condition: reverted } = revertStateOf(job, { isSettled, isStuck });
-  const { canaryTraffic: traffic } = job.spec.update;
+  const { isStableFailing = false } = record;
+  const hasDeadline = !isSettled && !isTriedOut && mayProgress(job) && !(isReleasing && isStableFailing);
+  const isStuck = hasDeadline && (isLate || keepsFailing);
+  const isProven = isSettled && nowMs >= (probationEndMs(job, record) ?? 0);
+  const { stableTemplate, condition: reverted } = revertStateOf(job, {
+    isSettled: isProven,
+    isStuck: isStuck && !isStableFailing,
+  });
   const hasOldTasks = updatedReplicas < replicas;
   const count =
     hasOldTasks || isTriedOut
       ? `${updatedReplicas} of ${wanted} tasks are up to date.`
       : `${available} of ${wanted} tasks are available.`;
+  const details = isStableFailing
+    ? `${count} The stable version is failing too, so the update is not rolled back.`
+    : keepsFailing
+      ? `${count} The new tasks have crashed or become unready ${record.setbacks?.count} times.`
+      : count;
   const progressing = isSettled
     ? is('True', settledReason, 'All tasks are up to date.')
     : isTriedOut
-      ? is(
-          'True',
-          triedOutReason,
-          `${count} The update is waiting for you to promote it${traffic ? `; the canaries receive ${traffic} of Ingress traffic` : ''}.`,
-        )
+      ? is('True', triedOutReason, `${count} ${promotionText(job, updatedReplicas)}`)
       : isStuck
-        ? is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${count}`)
-        : is('True', updatingReason, count);
+        ? is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${details}`)
+        : is('True', updatingReason, details);
   return {
-    fields: { lastProgressTime, ...(stableTemplate ? { stableTemplate } : {}) },
+    fields: {
+      lastProgressTime,
+      ...(isProven ? {} : { rollout: record }),
+      ...(stableTemplate ? { stableTemplate } : {}),
+    },
     conditions: [
       wait ? is('True', waitingForDependency, wait.message ?? '') : progressing,
       ...(reverted ? [reverted] : []),
@@ -88,28 +99,30 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   };
 }
 
+function promotionText({ spec: { update } }: Job, updatedReplicas: number): string {
+  const waiting = 'The update is waiting for you to promote it';
+  if (!update.canaryTraffic) return `${waiting}.`;
+  return updatedReplicas === 0
+    ? `${waiting}; a single replica can have a canary only as a surge task.`
+    : `${waiting}; the canaries receive ${update.canaryTraffic} of the traffic.`;
+}
+
 function is(status: 'True' | 'False', reason: string, message: string): NewCondition {
   return { type, status, reason, message };
 }
 
-/**
- * Returns whether the progress deadline should restart. It restarts in these cases:
- * - The job's spec has changed.
- * - The job's queue has admitted the job.
- * - The job's dependencies have been met.
- * - A completed rollout has become incomplete.
- * - More tasks are updated or ready than before. Retries of failed tasks do not count.
- */
-function madeProgress(job: Job, counts: Counts): boolean {
-  const { observedGeneration, conditions, updatedReplicas = 0, readyReplicas = 0 } = job.status;
-  const isMore = counts.updatedReplicas > updatedReplicas || counts.readyReplicas > readyReplicas;
-  return (
-    observedGeneration !== job.metadata.generation ||
-    (conditionOf(conditions, 'Admitted')?.status === 'False' && mayProgress(job)) ||
-    [settledReason, triedOutReason].includes(conditionOf(conditions, type)?.reason ?? '') ||
-    (conditionOf(conditions, type)?.reason === waitingForDependency && mayProgress(job)) ||
-    (isMore && !counts.allUnavailableHaveFailed)
-  );
+/** Returns whether the job's spec has changed, its queue has admitted it, or its dependencies have been met. */
+function restartsDeadline(job: Job): boolean {
+  const { observedGeneration, conditions } = job.status;
+  const hasWaited =
+    conditionOf(conditions, 'Admitted')?.status === 'False' ||
+    conditionOf(conditions, type)?.reason === waitingForDependency;
+  return observedGeneration !== job.metadata.generation || (hasWaited && mayProgress(job));
+}
+
+/** Returns whether the rollout was complete, or was waiting for its promotion. No deadline applied then. */
+function wasAtRest({ status }: Job): boolean {
+  return [settledReason, triedOutReason].includes(conditionOf(status.conditions, type)?.reason ?? '');
 }
 
 /** Returns whether the rollout is neither complete, stuck nor waiting. */
@@ -118,14 +131,18 @@ export function isUpdating({ conditions }: Job['status']): boolean {
 }
 
 /**
- * Returns the time at which the job's rollout will exceed its progress deadline, assuming that it makes no
- * further progress. Returns undefined if no rollout is in progress.
+ * Returns the next time at which the rollout's state changes although no task does: when it exceeds its progress
+ * deadline, or when its template becomes the stable one. Returns undefined if there is no such time.
  */
-export function stuckAtMs(job: Job): number | undefined {
-  const { lastProgressTime } = job.status;
-  const isUnderway = isUpdating(job.status) && mayProgress(job);
-  if (!isUnderway || lastProgressTime === undefined) return undefined;
-  return Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
+export function progressChangesAtMs(job: Job, nowMs: number): number | undefined {
+  const { lastProgressTime, rollout } = job.status;
+  const isUnderway = isUpdating(job.status) && mayProgress(job) && lastProgressTime !== undefined;
+  const stuckAtMs = isUnderway
+    ? [Date.parse(lastProgressTime) + progressSeconds(job) * 1000, failedRepeatedlyAtMs(job, rollout)]
+    : [];
+  return [...stuckAtMs, probationEndMs(job, rollout)]
+    .filter((timeMs = 0) => timeMs > nowMs)
+    .reduce(earlier, undefined);
 }
 
 /**

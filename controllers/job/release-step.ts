@@ -5,6 +5,7 @@
  * `status.release` says so for that version.
  */
 import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { admittedTasks, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { isUnderway, releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { ReleasePlan, ReleaseStatus, ReleaseStep } from '../../api/kinds/jobs/staged-release.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -45,14 +46,46 @@ export function stepOf({ steps }: ReleasePlan, step: number): ReleaseStep {
   return steps[Math.min(step, steps.length) - 1] ?? {};
 }
 
-/** Returns how many of `total` tasks should run a staged version now. */
-export function stagedReplicas(job: Job, total: number, version = versionOf(job)): number {
+/** Returns the highest share of traffic that a step gives the new version. A number of tasks sets no limit. */
+export function percentOf({ traffic, replicas }: ReleaseStep): number {
+  return Number.parseInt(traffic ?? (typeof replicas === 'string' ? replicas : '100'), 10);
+}
+
+/** Returns the step that applies to a staged version now. */
+export function currentStep(job: Job, version = versionOf(job)): ReleaseStep | undefined {
   const plan = job.spec.update.release;
-  if (!plan) return 0;
+  if (!plan) return undefined;
   const { phase = plan.startTime ? 'Scheduled' : 'Updating', step = 1 } = activeRelease(job, version) ?? {};
-  if (phase === 'Scheduled' || phase === 'RollingBack') return 0;
-  const { replicas, traffic = 1 } = stepOf(plan, step);
-  return Math.min(total, Math.max(1, resolveCount(replicas ?? traffic, total, 'up')));
+  return phase === 'Scheduled' || phase === 'RollingBack' ? undefined : stepOf(plan, step);
+}
+
+/** Returns the number of replicas that the versions share. A Deployment divides all of its replicas. */
+export function sharedReplicas(job: Job): number {
+  const desired = desiredTaskCount(job);
+  return job.spec.update.replicaSets ? desired : Math.min(desired, admittedTasks(job));
+}
+
+/** Returns how many of `total` tasks should run a staged version now. */
+export function stagedReplicas(job: Job, total = sharedReplicas(job), version = versionOf(job)): number {
+  const step = currentStep(job, version);
+  if (!step) return 0;
+  const { replicas, traffic = 1 } = step;
+  // Tasks that are derived from a share of traffic must be enough to carry it.
+  const count = resolveCount(replicas ?? traffic, total, replicas === undefined ? 'up' : 'down');
+  return Math.min(Math.max(1, count), mostNewTasks(job, total, percentOf(step)));
+}
+
+/**
+ * Returns how many of `total` tasks can run a version that gets `percent` of the traffic. The rest of the traffic
+ * needs a stable task, so a single replica can get the new version only as a surge task.
+ */
+export function mostNewTasks(job: Job, total: number, percent: number): number {
+  if (percent === 100 || total === 0) return total;
+  return total === 1 && canSurge(job) && admittedTasks(job) > 1 ? 1 : total - 1;
+}
+
+export function canSurge({ spec }: Job): boolean {
+  return spec.type === 'Service' && !spec.identity && resolveCount(spec.update.maxSurge, 1, 'up') > 0;
 }
 
 export function releasing(release: ReleaseStatus | undefined): NewCondition {

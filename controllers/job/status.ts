@@ -33,8 +33,10 @@ import type { Outcome } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
 import { type Progress, serviceProgress } from './progress.ts';
 import { isStaged } from './release-step.ts';
+import { versionHealthOf } from './rollout-record.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
+import { needsExtraTask } from './traffic-limit.ts';
 
 type JobStatus = Job['status'];
 
@@ -64,7 +66,8 @@ export function statusOf(input: StatusInput): JobStatus {
             ...withoutMoves(counts, facts),
             available,
             isServed,
-            allUnavailableHaveFailed: allUnavailableHaveFailed(facts),
+            latest: versionHealthOf(facts.filter(({ latest }) => latest)),
+            older: versionHealthOf(facts.filter(({ latest }) => !latest)),
           },
           nowMs,
         );
@@ -272,16 +275,12 @@ function availableCondition(input: StatusInput): NewCondition {
 
 function availableIndexes({ job, facts, places }: StatusInput): number {
   // The indexes of a ReplicaSet can have gaps, and several ReplicaSets use the same indexes.
-  if (job.spec.update.replicaSets)
+  // The two versions of a single replica can have different indexes too.
+  if (job.spec.update.replicaSets || needsExtraTask(job))
     return Math.min(desiredTaskCount(job), facts.filter(({ available }) => available).length);
   const end = firstIndex(job) + desiredTaskCount(job);
   const isWanted = (index: number): boolean => (places ? places.nodes.has(index) : index < end);
   return new Set(
     facts.filter(({ available, index }) => available && isWanted(index)).map(({ index }) => index),
   ).size;
-}
-
-function allUnavailableHaveFailed(facts: readonly TaskFacts[]): boolean {
-  const coming = facts.filter(({ live, available }) => live && !available);
-  return coming.length > 0 && coming.every(({ hasFailed }) => hasFailed);
 }

@@ -87,6 +87,8 @@ export interface TaskFacts {
    * proportional-scaling.ts). This field is true for such a task, unless it has terminated or had a failure.
    */
   kept: boolean;
+  /** Set if the task must keep running, because no other can take the stable version's traffic (stable-tasks.ts). */
+  isLastStable?: true;
   /**
    * The number of container restarts in a live task with restartPolicy OnFailure. With that policy, a failure
    * restarts the container instead of failing the task, so each restart stands for one failed run.

@@ -20,12 +20,14 @@ import {
   withPendingCondition,
 } from '../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { withTraffic } from '../../api/kinds/services/traffic-share.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { isApiRejection } from '../ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
@@ -121,7 +123,9 @@ function endpointNodes(service: Service, { cache }: Caches): Set<string> {
   const ready = slices.flatMap(({ endpoints }) =>
     endpoints.filter(({ conditions }) => conditions.ready !== false),
   );
-  return new Set(ready.flatMap(({ nodeName }) => nodeName ?? []));
+  // A node that has only tasks of a new version may have to refuse the traffic, because it cannot divide it.
+  const byNode = groupBy(ready, ({ nodeName }) => nodeName);
+  return new Set([...byNode].flatMap(([node, own]) => (node && withTraffic(own).length > 0 ? [node] : [])));
 }
 
 /**

@@ -137,6 +137,12 @@ export function standaloneApplicant(task: Task): Applicant {
   };
 }
 
+/** Returns the applicant as it competes if only `keptTasks` of its tasks can be placed. A gang is kept whole. */
+export function givingWay(applicant: Applicant, keptTasks: number): Applicant {
+  const wanted = keptTasks === 0 ? 0 : Math.min(applicant.wanted, Math.max(keptTasks, applicant.minMember));
+  return { ...applicant, wanted, optional: applicant.wanted - wanted };
+}
+
 function wantedNow(job: Job): number {
   if (isFinished(job) || job.metadata.deletionTimestamp !== undefined) return 0;
   if (job.spec.suspend) return 0;

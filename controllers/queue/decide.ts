@@ -9,10 +9,12 @@ import { reservationOf, unitCapacities, unitIn } from '../../api/kinds/reservati
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { controllerOf } from '../../api/meta/object-meta.ts';
 import { resourceList } from '../../api/meta/quantity.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import {
   applicantOf,
+  givingWay,
   isOfFramework,
   launchedOf,
   leftoversOf,
@@ -25,6 +27,7 @@ import { allocateShares } from './fair-share.ts';
 import { queueStatusOf } from './queue-status.ts';
 import { coveragesIn, placedUnits, type QueueContent, uncoveredPart } from './reservation-cover.ts';
 import type { Applicant, Leftover, Shares } from './shares.ts';
+import { isGivingWay, type Placement, problemOfTask, unschedulableOf } from './unschedulable.ts';
 
 /**
  * `settledQueues` predicts the queues' steady state by running the admission algorithm repeatedly. This is
@@ -43,6 +46,8 @@ export interface QueueView {
   preexisting?: readonly Leftover[];
   /** The current time. Past usage and the protection from starvation depend on it. */
   nowMs?: number;
+  /** If unset, the jobs that cannot be placed are those whose status says so. */
+  placement?: Placement | undefined;
 }
 
 export interface QueueDecision {
@@ -58,6 +63,8 @@ export interface QueueDecision {
   preempted: readonly Task[];
   /** The job or standalone task for which the queue keeps capacity free. */
   starving: Job | Task | undefined;
+  /** The standalone tasks that cannot be placed on a node, with the reason. */
+  unschedulable: readonly { task: Task; problem: string }[];
 }
 
 export function decideQueues({
@@ -67,13 +74,29 @@ export function decideQueues({
   tasks,
   preexisting = [],
   nowMs = 0,
+  placement,
 }: QueueView): QueueDecision[] {
   const priorities = prioritiesOf(priorityClasses);
   const tree = new QueueTree(queues);
-  const applicants = jobs.map((job) => ({ job, applicant: applicantOf(job, priorities) }));
+  const tasksByOwner = groupBy(placement ? tasks : [], (task) => controllerOf(task)?.uid);
+  const applicants = jobs.map((job) => {
+    const whole = applicantOf(job, priorities);
+    const own = tasksByOwner.get(job.metadata.uid) ?? [];
+    const unschedulable = placement
+      ? unschedulableOf(job, { tasks: own, priority: whole.priority, placement, nowMs })
+      : job.status.admission?.unschedulable;
+    const givesWay = unschedulable && isGivingWay(unschedulable, nowMs);
+    return { job, unschedulable, applicant: givesWay ? givingWay(whole, unschedulable.keptTasks) : whole };
+  });
   const standalone = tasks
     .filter((task) => isStandalone(task) && !isTerminal(task.status.phase))
-    .map((task) => ({ task, applicant: standaloneApplicant(task) }));
+    .map((task) => {
+      const [whole, problem] = [
+        standaloneApplicant(task),
+        placement && problemOfTask(task, { placement, nowMs }),
+      ];
+      return { task, problem, applicant: problem === undefined ? whole : givingWay(whole, 0) };
+    });
   const all = [...applicants, ...standalone].map(({ applicant }) => applicant);
   for (const { task, applicant } of standalone)
     if (applicant.held === 0) applicant.priority = Math.min(applicant.priority, lowestUser(task, all));
@@ -85,17 +108,24 @@ export function decideQueues({
     tree.queues.map((queue) => {
       const own = members.get(queue.metadata.name) ?? [];
       const admitted = own.reduce((sum, applicant) => sum + countOf(applicant), 0);
-      const wanted = own.reduce((sum, applicant) => sum + applicant.wanted, 0);
+      const wanted = own.reduce((sum, { wanted, optional = 0 }) => sum + wanted + optional, 0);
       return [queue, { admitted, waiting: Math.max(0, wanted - admitted) }];
     }),
   );
   const jobsByQueue = groupBy(applicants, ({ applicant }) => applicant.queue);
   return tree.queues.map((queue) => {
     const own = jobsByQueue.get(queue.metadata.name) ?? [];
-    const admissions = own.map(({ job, applicant: { uid, held, requests } }) => {
+    const admissions = own.map(({ job, unschedulable, applicant: { uid, held, requests } }) => {
       const [count, reserved] = [shares.tasks.get(uid) ?? 0, shares.reserved.get(uid) ?? 0];
       const admission = { tasks: count, held: Math.max(held, count), requests: resourceList(requests) };
-      return { job, admission: reserved > 0 ? { ...admission, reserved } : admission };
+      return {
+        job,
+        admission: {
+          ...admission,
+          ...(reserved > 0 ? { reserved } : {}),
+          ...(unschedulable ? { unschedulable } : {}),
+        },
+      };
     });
     const status = queueStatusOf(queue, { tree, ledger: shares.ledger, counts, nowMs });
     const changed = (by: number): Task[] =>
@@ -108,7 +138,18 @@ export function decideQueues({
     const uid = members.get(queue.metadata.name)?.find((member) => shares.starving.has(member.uid))?.uid;
     const starving =
       uid === undefined ? undefined : [...jobs, ...tasks].find(({ metadata }) => metadata.uid === uid);
-    return { queue, status, admissions, released: changed(1), preempted: changed(-1), starving };
+    const unschedulable = standalone.flatMap(({ task, problem, applicant }) =>
+      problem !== undefined && applicant.queue === queue.metadata.name ? [{ task, problem }] : [],
+    );
+    return {
+      queue,
+      status,
+      admissions,
+      released: changed(1),
+      preempted: changed(-1),
+      starving,
+      unschedulable,
+    };
   });
 }
 
@@ -138,7 +179,7 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
 function sharesOf(
   tree: QueueTree,
   applicants: readonly Applicant[],
-  { jobs, tasks, preexisting, nowMs }: Required<Omit<QueueView, 'queues' | 'priorityClasses'>>,
+  { jobs, tasks, preexisting, nowMs }: Required<Omit<QueueView, 'queues' | 'priorityClasses' | 'placement'>>,
 ): Shares {
   const launched = [...launchedOf(tasks), ...preexisting];
   const competing = new Map(applicants.map((applicant) => [applicant.uid, applicant]));
@@ -174,8 +215,8 @@ function sharesOf(
   const queues = tree.queues.map((queue) => termsOf(queue, tree, nowMs));
   const shares = allocateShares({ queues, jobs: [...competing.values()], leftovers, launched });
   const counts = new Map(shares.tasks);
-  for (const [{ uid, wanted, minMember }, free] of covered) {
-    const count = (counts.get(uid) ?? 0) + Math.min(free, wanted);
+  for (const [{ uid, wanted, optional = 0, minMember }, free] of covered) {
+    const count = Math.min(wanted + optional, (counts.get(uid) ?? 0) + free);
     counts.set(uid, count < minMember ? 0 : count);
   }
   return { ...shares, tasks: counts };
@@ -185,8 +226,9 @@ function sharesOf(
  * Predicts what the queues will have admitted once all preempted tasks have terminated. Assumes that no jobs
  * are added or removed.
  */
-export function settledQueues(view: QueueView): QueueDecision[] {
-  let jobs = view.jobs.map(withTasksEnded);
+export function settledQueues({ placement, ...view }: QueueView): QueueDecision[] {
+  // The rounds do not simulate the tasks of jobs, so only the first can tell which jobs cannot be placed.
+  let jobs = (placement ? withUnschedulable(view, placement) : view.jobs).map(withTasksEnded);
   let tasks = view.tasks.filter(
     (task) => isOfFramework(task) || (isStandalone(task) && task.metadata.deletionTimestamp === undefined),
   );
@@ -211,6 +253,21 @@ export function settledQueues(view: QueueView): QueueDecision[] {
       .filter((task) => !preempted.has(task))
       .map((task) => (released.has(task) ? { ...task, spec: { ...task.spec, schedulingGates: [] } } : task));
   }
+}
+
+function withUnschedulable(view: QueueView, placement: Placement): Job[] {
+  const decided = new Map(
+    decideQueues({ ...view, placement }).flatMap(({ admissions }) =>
+      admissions.map(({ job, admission }) => [job, admission.unschedulable]),
+    ),
+  );
+  return view.jobs.map((job) => {
+    const unschedulable = decided.get(job);
+    const { unschedulable: stored, ...rest } = job.status.admission ?? { tasks: 0, held: 0, requests: {} };
+    if (!unschedulable && !stored) return job;
+    const admission = unschedulable ? { ...rest, unschedulable } : rest;
+    return { ...job, status: { ...job.status, admission } };
+  });
 }
 
 /**

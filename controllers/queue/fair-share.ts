@@ -10,12 +10,13 @@
  * choice of a victim (victims.ts).
  * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
  * preemption rules, unless that would start an endless cycle of preemptions (preemption-cycles.ts).
+ * 5. Tasks that cannot be placed on a node (unschedulable.ts) get the capacity that is still idle.
  *
  * Within a queue, jobs are ordered by priority and then by age. A job that does not fit does not block later
  * jobs, unless it is starving: its queue then holds free capacity for it. The first `minMember` tasks of a gang
  * are admitted together and preempted together.
  *
- * Invariant: everything granted in steps 2 to 4 fits at the same time. Some of the granted capacity may still
+ * Invariant: everything granted in steps 2 to 5 fits at the same time. Some of the granted capacity may still
  * be in use by terminating tasks. That capacity is reserved for the job that it was granted to, so no other
  * job takes it and no further tasks are preempted for that job.
  */
@@ -85,8 +86,8 @@ class ShareAllocator {
     for (const queue of queues) {
       const own = (byQueue.get(queue.name) ?? []).sort(byQueueOrder);
       this.#jobs.set(queue.name, own);
-      for (const { requests, tasks, reserved, wanted } of own)
-        addAmounts(this.#previouslyAdmitted, requests, Math.min(tasks + reserved, wanted));
+      for (const { requests, tasks, reserved, wanted, optional = 0 } of own)
+        addAmounts(this.#previouslyAdmitted, requests, Math.min(tasks + reserved, wanted + optional));
     }
     this.#ledger = new Ledger(queues, this.#previouslyAdmitted);
     chargeAll(this.#ledger, queues, launched);
@@ -100,6 +101,7 @@ class ShareAllocator {
     for (const parent of this.#ledger.parents) this.#divide(parent);
     this.#divide(this.#ledger.root);
     for (const queue of this.#queues) this.#preempt(queue);
+    for (const queue of this.#queues) this.#giveIdle(queue);
     return this.#immediateShares();
   }
 
@@ -125,6 +127,17 @@ class ShareAllocator {
     for (const job of this.#jobsOf(queue)) {
       const wanted = Math.min(job.reserved, job.wanted - this.#countOf(job));
       const count = this.#wholePortion(job, Math.min(wanted, this.#ledger.headroom(queue, job.requests)));
+      if (count > 0) this.#give(queue, job, count);
+    }
+  }
+
+  #giveIdle(queue: QueueTerms): void {
+    for (const job of this.#jobsOf(queue)) {
+      if (!job.optional || this.#countOf(job) < job.wanted) continue;
+      const count = this.#wholePortion(
+        job,
+        Math.min(job.optional, this.#ledger.headroom(queue, job.requests)),
+      );
       if (count > 0) this.#give(queue, job, count);
     }
   }

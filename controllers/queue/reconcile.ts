@@ -12,12 +12,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
+import { isStandalone, queueGate, standaloneLabel, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {
   Framework,
   Job,
   Namespace,
+  Node,
+  NodePool,
+  PersistentVolumeClaim,
   PriorityClass,
   Queue,
   type Resource,
@@ -30,12 +33,20 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
-import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
+import {
+  controller,
+  generationChanged,
+  type Predicate,
+  type ReconcileContext,
+  type Result,
+} from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { statusWrite } from '../writes.ts';
 import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
+import { NodeCapacity } from './node-capacity.ts';
+import type { Placement } from './unschedulable.ts';
 
 /**
  * Maps every watch event to the same key in the controller's work queue, because one reconcile handles all
@@ -53,6 +64,8 @@ const queueIndex = 'queue';
 const unqueuedIndex = 'unqueued';
 /** The maximum number of writes per transaction, including those of the queue and its ancestors. */
 const writesPerTransaction = 100;
+/** How often the controller checks the timeouts of work that waits for a node. */
+const placementPollMs = 30_000;
 
 export const whenItCounts: Predicate<Job> = (change) =>
   change.object.spec.queue !== undefined &&
@@ -87,6 +100,17 @@ function taskFactsOf(task: Task): unknown {
   return [owner?.uid, isTerminal(status.phase), metadata.deletionTimestamp, placement];
 }
 
+const nodeFactsOf = ({ metadata, spec, status }: Node): unknown => [
+  metadata.labels,
+  metadata.deletionTimestamp,
+  spec.taints,
+  status.allocatable,
+  status.devices?.length,
+];
+
+const whenNodeCounts: Predicate<Node> = (change) =>
+  change.type !== 'updated' || !isDeepStrictEqual(nodeFactsOf(change.old), nodeFactsOf(change.object));
+
 export const queueController = controller(Queue)
   .when(() => false)
   .watches(Queue, all)
@@ -94,6 +118,9 @@ export const queueController = controller(Queue)
   .watches(Task, all, (change) => whenTaskCounts(change) || whenUnqueuedChanges(change))
   .watches(Namespace, all)
   .watches(PriorityClass, all)
+  .watches(Node, all, whenNodeCounts)
+  .watches(NodePool, all, generationChanged)
+  .reads(PersistentVolumeClaim)
   .index(Task, queueIndex, byLabel(queueLabel))
   .index(Task, unqueuedIndex, (task) => (isUnqueued(task) ? [task.metadata.namespace ?? ''] : []))
   .options({ name: 'queue', concurrency: 1, gatherMs })
@@ -109,17 +136,44 @@ function factsOf(job: Job): unknown {
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 type Client = Context['client'];
 
-async function reconcileQueues({ cache, client, clock, events }: Context): Promise<undefined> {
+/** The capacity remembers its results, so it is reused while the nodes and pools stay the same. */
+const capacities = new WeakMap<object, { facts: unknown; capacity: NodeCapacity }>();
+
+function placementOf({ cache }: Context): Placement {
+  const [nodes, pools] = [cache(Node).list(), cache(NodePool).list()];
+  const facts = [
+    nodes.map(nodeFactsOf),
+    pools.map(({ metadata, spec }) => [metadata.deletionTimestamp, spec]),
+  ];
+  let known = capacities.get(cache(Node));
+  if (!known || !isDeepStrictEqual(known.facts, facts))
+    capacities.set(cache(Node), (known = { facts, capacity: new NodeCapacity(nodes, pools) }));
+  return {
+    capacity: known.capacity,
+    hasClaim: (namespace, name) => cache(PersistentVolumeClaim).get({ namespace, name }) !== undefined,
+  };
+}
+
+async function reconcileQueues(context: Context): Promise<Result | undefined> {
+  const { cache, client, clock, events } = context;
+  const cached = cache(Queue).list();
+  if (cached.length === 0) return undefined;
   const priorityClasses = cache(PriorityClass).list();
   const tasksIn = (queues: readonly Queue[]): Task[] =>
     queues.flatMap(({ metadata }) => cache(Task).by(queueIndex, metadata.name));
   const preexisting = preexistingOf(cache(Namespace).list(), (name) => cache(Task).by(unqueuedIndex, name));
-  const cached = cache(Queue).list();
   const jobs = cache(Job)
     .list()
     .filter(({ spec }) => spec.queue !== undefined);
-  const facts = { priorityClasses, preexisting, nowMs: clock.now() };
-  if (!decideQueues({ ...facts, queues: cached, jobs, tasks: tasksIn(cached) }).some(needsWrite)) return;
+  const facts = { priorityClasses, preexisting, nowMs: clock.now(), placement: placementOf(context) };
+  const queuedTasks = tasksIn(cached);
+  const expected = decideQueues({ ...facts, queues: cached, jobs, tasks: queuedTasks });
+  reportUnschedulable(expected, events);
+  const waitsForNode =
+    jobs.some(({ status }) => status.pending || status.admission?.unschedulable) ||
+    queuedTasks.some(({ spec, status }) => spec.nodeName === undefined && !isTerminal(status.phase));
+  const result = waitsForNode ? { requeueAfterMs: placementPollMs } : undefined;
+  if (!expected.some(needsWrite)) return result;
   // List the queues before the jobs and tasks. If another writer allocates capacity in a queue in the
   // meantime, the listed queue is out of date. This controller's status update then fails with a conflict,
   // instead of overwriting that allocation.
@@ -148,9 +202,28 @@ async function reconcileQueues({ cache, client, clock, events }: Context): Promi
     });
     recordProblems(decision, events);
     const message = `Task deleted to free capacity: queue ${decision.queue.metadata.name} is over its spec.limit, must return capacity that it borrowed beyond spec.guaranteed, or needs the capacity for higher-priority jobs`;
-    for (const task of decision.preempted)
-      events.record(task, { type: 'Warning', reason: 'Preempted', message });
+    const problems = new Map(decision.unschedulable.map(({ task, problem }) => [task, problem]));
+    for (const task of decision.preempted) {
+      const problem = problems.get(task);
+      const cause = problem && `Task deleted because other work needs its capacity, and ${problem}`;
+      events.record(task, { type: 'Warning', reason: 'Preempted', message: cause ?? message });
+    }
   }
+  return result;
+}
+
+/** Holds the versions of the standalone tasks that already have an event. */
+const reported = new WeakSet<Task>();
+
+/** A job has the reason in its status. A standalone task has no field for it, and gets an event. */
+function reportUnschedulable(decisions: readonly QueueDecision[], events: Context['events']): void {
+  for (const { queue, unschedulable, released } of decisions)
+    for (const { task, problem } of unschedulable) {
+      if (!waitsForQueue(task) || released.includes(task) || reported.has(task)) continue;
+      reported.add(task);
+      const message = `Queue ${queue.metadata.name} gives the task only idle capacity, because ${problem}`;
+      events.record(task, { type: 'Warning', reason: 'NoNodeFits', message });
+    }
 }
 
 function recordProblems({ queue, status }: QueueDecision, events: Context['events']): void {

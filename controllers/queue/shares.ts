@@ -13,6 +13,8 @@ export interface Applicant {
    * The job's desired parallelism: how many tasks it would run at once if the queue had unlimited capacity.
    */
   wanted: number;
+  /** How many tasks the job would run beyond `wanted`, but only on capacity that nothing else wants. */
+  optional?: number;
   minMember: number;
   /**
    * How many tasks the queue currently allows the job to run. Preempted tasks take time to terminate, so two

@@ -9,8 +9,10 @@ import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { unschedulableText } from '../job/admission.ts';
 import { applicantOf, prioritiesOf } from './applicants.ts';
 import { type QueueView, settledQueues } from './decide.ts';
+import { isGivingWay } from './unschedulable.ts';
 
 export interface WhyWaiting {
   message: string;
@@ -47,6 +49,11 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   const problem = tree.problemOf(queue);
   if (problem) return closed(`queue ${name} admits no tasks: ${problem.message}`);
   const { tasks: now, usedBy, starving } = outcomeOf(view, job);
+  const { unschedulable } = job.status.admission ?? {};
+  if (unschedulable && now >= unschedulable.keptTasks && isGivingWay(unschedulable, view.nowMs ?? 0))
+    return closed(
+      `queue ${name} currently admits ${now} of the job's tasks: ${unschedulableText(unschedulable)}`,
+    );
   const working = (ideas: readonly Suggestion[]): WhyWaiting['ideas'] =>
     ideas
       .map(({ text, view: changed }) => ({ text, tasks: outcomeOf(changed, job).tasks }))

@@ -17,10 +17,20 @@ import {
 } from '../../api/kinds/jobs/release-state.ts';
 import type { GateStatus, ReleasePlan, ReleaseStatus } from '../../api/kinds/jobs/staged-release.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { mostWithinShare } from '../../api/kinds/services/traffic-share.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { durationMs } from '../../lib/duration.ts';
-import { stableVersionOf, stagedReplicas, stepOf, versionOf } from '../job/release-step.ts';
+import {
+  canSurge,
+  percentOf,
+  sharedReplicas,
+  stableVersionOf,
+  stagedReplicas,
+  stepOf,
+  versionOf,
+} from '../job/release-step.ts';
+import { failedRepeatedlyAtMs } from '../job/rollout-record.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 
 export interface Observation {
@@ -28,6 +38,8 @@ export interface Observation {
   plan: ReleasePlan;
   /** The live tasks of the new version. */
   canaries: readonly TaskFacts[];
+  /** The live tasks of the stable version. */
+  stable: readonly TaskFacts[];
   /** The result of each gate, if the gates have just been checked. */
   results?: readonly GateStatus[] | undefined;
   nowMs: number;
@@ -85,8 +97,8 @@ export function advanceRelease(before: ReleaseStatus, observed: Observation): Re
     return {
       ...atStep(before, before.step),
       phase: 'Paused',
-      reason: 'Suspended',
-      message: `${stepText(before, plan)}: ${halt}`,
+      reason: halt.reason,
+      message: `${stepText(before, plan)}: ${halt.message}`,
     };
   const release = withResults(before, observed);
   return rollbackOf(release, observed) ?? awaitTasks(release, observed) ?? awaitPause(release, observed);
@@ -130,22 +142,28 @@ function isPromoted({ metadata }: Job, release: ReleaseStatus, scope: 'step' | '
   return metadata.annotations?.[promotedStepAnnotation] === promotionToken(release, scope);
 }
 
-function haltOf(job: Job): string | undefined {
-  if (job.spec.suspend) return 'the job is suspended';
-  if (job.spec.update.paused) return 'the rollout is paused';
-  return desiredTaskCount(job) === 0 ? 'the new version cannot be checked with 0 replicas' : undefined;
+function haltOf(job: Job): Pick<ReleaseStatus, 'reason' | 'message'> | undefined {
+  const suspended = (message: string) => ({ reason: 'Suspended', message });
+  if (job.spec.suspend) return suspended('the job is suspended');
+  if (job.spec.update.paused) return suspended('the rollout is paused');
+  if (desiredTaskCount(job) === 0) return suspended('the new version cannot be checked with 0 replicas');
+  if (stagedReplicas(job) > 0) return undefined;
+  const message =
+    desiredTaskCount(job) > 1 || sharedReplicas(job) === 0 || canSurge(job)
+      ? `queue ${job.spec.queue} has not admitted enough tasks to run both versions`
+      : "a single replica that cannot surge cannot run both versions, so the new one gets no traffic; set maxSurge to 1, add a replica, or run 'gantry rollout promote --full'";
+  return { reason: 'NoRoomForNewVersion', message };
 }
 
 function awaitStart(release: ReleaseStatus, observed: Observation): ReleaseStatus {
   const { plan } = observed;
   if (!isWaitOver(release, observed))
     return { ...release, message: `the release starts at ${plan.startTime}` };
-  return withTraffic(startStep(release, 1, plan), stepOf(plan, 1).traffic);
+  return startStep(release, 1, plan);
 }
 
-/** The share of traffic stays that of the previous step until the new tasks can take more. */
 function startStep(release: ReleaseStatus, step: number, plan: ReleasePlan): ReleaseStatus {
-  const next = atStep(release, step);
+  const next = withTraffic(atStep(release, step), stepOf(plan, step).traffic);
   return {
     ...next,
     phase: 'Updating',
@@ -195,25 +213,31 @@ function rollbackOf(release: ReleaseStatus, { job, plan }: Observation): Release
   if (release.phase !== 'Updating' || conditionOf(job.status.conditions, 'Progressing')?.status !== 'False')
     return undefined;
   const problem = job.status.problem ? ` (${job.status.problem.reason})` : '';
+  const isRepeated = failedRepeatedlyAtMs(job, job.status.rollout) !== undefined;
   return because(
     'ProgressDeadlineExceeded',
-    `its tasks were not available within the progress deadline${problem}`,
+    `its tasks ${isRepeated ? 'kept failing until' : 'were not available within'} the progress deadline${problem}`,
   );
 }
 
 /** Returns undefined if all tasks of the step are available. */
 function awaitTasks(release: ReleaseStatus, { job, plan, canaries }: Observation): ReleaseStatus | undefined {
-  const wanted = stagedReplicas(job, desiredTaskCount(job));
+  const wanted = stagedReplicas(job);
   const count = canaries.filter(({ available }) => available).length;
   if (count >= wanted) return undefined;
   // A failure restarts the pause. A scale-up does not, or an autoscaled service might never finish a step.
   const hasFailure = count === 0 || canaries.some(({ available, hasFailed }) => hasFailed && !available);
   const { pauseStartTime: _start, ...restarted } = release;
+  const message = `${stepText(release, plan)}: ${count} of ${wanted} new tasks are available`;
   return {
     ...(hasFailure ? restarted : release),
     phase: 'Updating',
-    reason: 'TasksUpdating',
-    message: `${stepText(release, plan)}: ${count} of ${wanted} new tasks are available`,
+    ...(job.status.rollout?.isStableFailing
+      ? {
+          reason: 'StableVersionFailing',
+          message: `${message}; the stable version is failing too, so the release waits instead of rolling back`,
+        }
+      : { reason: 'TasksUpdating', message }),
   };
 }
 
@@ -248,10 +272,34 @@ function describePause(
   const [reason, wait] = waitOf(release, observed);
   const message = [
     `${stepText(release, observed.plan)}${traffic ? ` (${traffic} of traffic)` : ''}: ${wait}`,
+    ...shareNotes(release, observed),
     ...gates.map((gate, at) => `gate ${at + 1} ${resultTexts[gate.result]}: ${gate.message}`),
   ].join('; ');
   if (gates.some(({ result }) => result === 'Failed')) return { reason: 'GateFailing', message };
   return { reason: gates.some(({ result }) => result === 'NoData') ? 'GateHasNoData' : reason, message };
+}
+
+/** Says where the new version does not get the step's share of traffic. */
+function shareNotes(release: ReleaseStatus, { plan, canaries, stable }: Observation): string[] {
+  const step = stepOf(plan, release.step);
+  const percent = percentOf(step);
+  if (percent === 100) return [];
+  const readyOf = (facts: readonly TaskFacts[]): number => facts.filter(({ ready }) => ready).length;
+  const others = readyOf(stable);
+  if (others === 0)
+    return [
+      step.traffic === undefined
+        ? 'no stable task is ready, so the new version gets all traffic'
+        : `no stable task is ready to take the rest of the traffic, so the new version gets none; to give it all, run 'gantry rollout promote --full'`,
+    ];
+  const evenPercent = (count: number): number => Math.floor((100 * count) / (count + others));
+  const listed = evenPercent(Math.min(readyOf(canaries), mostWithinShare(percent, others)));
+  const even = evenPercent(readyOf(canaries));
+  if (step.traffic === undefined && even < percent)
+    return [`whole tasks cannot make up ${percent}%, so the new version gets ${even}% of the traffic`];
+  return listed < percent
+    ? [`DNS answers that list tasks cannot be split that finely, and give the new version ${listed}%`]
+    : [];
 }
 
 function waitOf(release: ReleaseStatus, observed: Observation): [reason: string, text: string] {

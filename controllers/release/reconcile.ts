@@ -16,7 +16,7 @@ import { sameJson } from '../../lib/json.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { releasedVersion } from '../job/after/release.ts';
 import { earlier } from '../job/plan.ts';
-import { activeRelease, isStaged, versionOf, versionOfTask } from '../job/release-step.ts';
+import { activeRelease, isStaged, stableVersionOf, versionOf, versionOfTask } from '../job/release-step.ts';
 import { factsOf } from '../job/task-facts.ts';
 import { outgoingCachedKinds } from '../outgoing/outgoing.ts';
 import { deploymentOf } from '../replica-set/lookup.ts';
@@ -88,11 +88,10 @@ function isSameRelease(left: Job, right: Job): boolean {
 }
 
 function observe(job: Job, { cache, clock }: ReconcileContext): Omit<Observation, 'plan'> {
-  const [version, nowMs] = [versionOf(job), clock.now()];
-  const tasks = cache(Task)
-    .ownedBy(job)
-    .filter((task) => versionOfTask(job, task) === version);
-  return { job, canaries: factsOf(job, tasks, nowMs).filter(({ live }) => live), nowMs };
+  const nowMs = clock.now();
+  const live = factsOf(job, cache(Task).ownedBy(job), nowMs).filter((fact) => fact.live);
+  const ofVersion = (version: string) => live.filter(({ task }) => versionOfTask(job, task) === version);
+  return { job, canaries: ofVersion(versionOf(job)), stable: ofVersion(stableVersionOf(job)), nowMs };
 }
 
 /** The controller does not watch tasks, so it polls while a step waits for them. */

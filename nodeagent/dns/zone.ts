@@ -21,7 +21,9 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { withinShares } from '../../api/kinds/services/traffic-share.ts';
 import { composeObjectName, hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Random } from '../../lib/random.ts';
 
@@ -100,7 +102,7 @@ interface ZoneQuery extends Question {
  * One IP address that a DNS name resolves to. Also holds the host name and ports of the endpoint that has
  * this address.
  */
-interface Target {
+interface Target extends Pick<Endpoint, 'hints'> {
   host: string;
   address: string;
   ports: readonly EndpointPort[];
@@ -151,7 +153,9 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   if (composeName && all?.length === 0) return nothing;
   if (!all || (all.length === 0 && (!service || isHeadless(service)))) return unknown;
   const places =
-    host === undefined ? all : targetsWithHost(all, host, options.names.slicesOf(namespace, name), root);
+    host === undefined
+      ? withinTrafficShares(all)
+      : targetsWithHost(all, host, options.names.slicesOf(namespace, name), root);
   if (host !== undefined && places.length === 0) return unknown;
   if (!port && asked.type !== 'SRV') return addressAnswer(asked, places);
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
@@ -222,13 +226,23 @@ function readyTargets(slices: readonly EndpointSlice[], random: Random): Target[
   return places;
 }
 
+/** An answer has no weights, so it lists only as many tasks of a new version as stay within their share. */
+function withinTrafficShares(targets: readonly Target[]): readonly Target[] {
+  if (!targets.some(({ hints }) => hints)) return targets;
+  const byFamily = groupBy(targets, ({ address }) => isIP(address));
+  return [...byFamily.values()].flatMap((ofFamily) => withinShares(ofFamily));
+}
+
 /** Returns whether an endpoint is ready. An unset condition means ready, as in Kubernetes. */
 export function isReady({ conditions }: Endpoint): boolean {
   return conditions.ready !== false;
 }
 
-function targetOf({ addresses: [address = ''], hostname }: Endpoint, ports: readonly EndpointPort[]): Target {
-  return { host: hostname ?? writtenWithDashes(address), address, ports };
+function targetOf(
+  { addresses: [address = ''], hostname, hints }: Endpoint,
+  ports: readonly EndpointPort[],
+): Target {
+  return { host: hostname ?? writtenWithDashes(address), address, ports, ...(hints ? { hints } : {}) };
 }
 
 /**

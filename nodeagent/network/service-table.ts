@@ -211,23 +211,34 @@ function idOf(service: string, target: string): string {
   return createHash('sha256').update(`${service} ${target}`).digest('hex').slice(0, 16);
 }
 
-function translation({ targets, clients, fromNode, ...rule }: ServicePortRule): string[] {
-  const [only = ''] = targets;
+function translation({ targets, limited = [], clients, fromNode, ...rule }: ServicePortRule): string[] {
   const { nft } = familySyntax(rule.address);
   const match = matchOf(rule);
-  const marked = `${match}${fromNode ? ` ${markFromNode}` : ''}`;
-  const any = `numgen random mod ${targets.length}`;
-  if (clients) {
-    const ids = targets.map((target) => idOf(clients.of, target));
-    return [
-      ...(fromNode ? [marked] : []),
-      ...ids.map((id) => `${match} ${nft} saddr @clients_${id} goto endpoint_${id}`),
-      `${match} ${any} vmap { ${ids.map((id, index) => `${index} : goto endpoint_${id}`).join(', ')} }`,
-    ];
+  const mark = fromNode ? ` ${markFromNode}` : '';
+  const choiceAmong = (members: readonly string[]): string => {
+    const any = `numgen random mod ${members.length}`;
+    if (clients)
+      return ` ${any} vmap { ${members.map((target, index) => `${index} : goto endpoint_${idOf(clients.of, target)}`).join(', ')} }`;
+    if (members.length === 1) return `${mark} dnat to ${placeOf(members[0]!)}`;
+    const map = members.map((target, index) => `${index} : ${target}`).join(', ');
+    return `${mark} dnat ${nft} addr . port to ${any} map { ${map} }`;
+  };
+  const rules = clients
+    ? [
+        ...(fromNode ? [`${match}${mark}`] : []),
+        ...targets
+          .map((target) => idOf(clients.of, target))
+          .map((id) => `${match} ${nft} saddr @clients_${id} goto endpoint_${id}`),
+      ]
+    : [];
+  // Each rule sees only the connections that the rules before it have left.
+  let remaining = 100;
+  for (const { members, percent } of limited) {
+    rules.push(`${match} numgen random mod ${remaining} < ${percent}${choiceAmong(members)}`);
+    remaining -= percent;
   }
-  if (targets.length === 1) return [`${marked} dnat to ${placeOf(only)}`];
-  const map = targets.map((target, index) => `${index} : ${target}`).join(', ');
-  return [`${marked} dnat ${nft} addr . port to ${any} map { ${map} }`];
+  const taken = new Set(limited.flatMap(({ members }) => members));
+  return [...rules, `${match}${choiceAmong(targets.filter((target) => !taken.has(target)))}`];
 }
 
 /** Converts an address and port from nftables syntax (`10.0.0.1 . 8080`) to `10.0.0.1:8080`. */
@@ -247,10 +258,10 @@ function sourceRangeFilter({ sources, ...rule }: ServicePortRule): string[] {
  * Local`. If the Service has no endpoints on this node, the rules drop the packets, so that the load balancer
  * notices that this node cannot serve them. Kubernetes does the same.
  */
-function externalClientRules({ outside, ...rule }: ServicePortRule): string[] {
+function externalClientRules({ outside, limitedOutside = [], ...rule }: ServicePortRule): string[] {
   if (!outside) return [];
   if (outside.length === 0) return [`${matchOf(rule)} drop`];
-  return translation({ ...rule, targets: outside, fromNode: false });
+  return translation({ ...rule, targets: outside, limited: limitedOutside, fromNode: false });
 }
 
 function allottedAddresses(rules: readonly ServicePortRule[]): string[] {

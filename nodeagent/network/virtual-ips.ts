@@ -7,6 +7,7 @@ import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
 import { allocatedAddresses, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
 import { wokenJobs } from '../../api/kinds/services/service-labels.ts';
+import { type Portion, splitTraffic } from '../../api/kinds/services/traffic-share.ts';
 import {
   canonicalAddress,
   familyNames,
@@ -39,6 +40,8 @@ export interface ServicePortRule {
   port: number;
   /** The sorted endpoints. Each is an address and a port in nftables syntax, such as `10.0.0.1 . 8080`. */
   targets: Target[];
+  /** The targets that get a fixed share of the connections, during a staged release. The others share the rest. */
+  limited?: Portion<Target>[];
   /** ClientIP session affinity: the Service port that it applies to, and its idle timeout in seconds. */
   clients?: { of: string; seconds: number };
   /**
@@ -51,6 +54,8 @@ export interface ServicePortRule {
    * These endpoints are on this node, and they see the real client address.
    */
   outside?: Target[];
+  /** Like `limited`, for the targets in `outside`. */
+  limitedOutside?: Portion<Target>[];
   /** The client CIDRs that may connect, such as `10.0.0.0/8`. If unset, all clients may. */
   sources?: string[];
   /**
@@ -92,7 +97,7 @@ function rulesOf({ metadata, spec }: Service, { slicesOf, node }: VirtualIpInput
       address,
       protocol,
       port,
-      targets: targetsOf(slices, { address, name, protocol, isNear, waking }),
+      ...targetsOf(slices, { address, name, protocol, isNear, waking }),
       ...waking,
       ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
     })),
@@ -122,10 +127,10 @@ function nodePortRules(
   const isNear = ({ nodeName }: Endpoint): boolean => !isLocal || nodeName === node;
   return addresses.flatMap((address) =>
     ports.flatMap(({ name = '', protocol, port, nodePort }): ServicePortRule[] => {
-      const targets = targetsOf(slices, { address, name, protocol, isNear, waking });
-      if (!nodePort || (targets.length === 0 && !waking.wakes)) return [];
+      const found = targetsOf(slices, { address, name, protocol, isNear, waking });
+      if (!nodePort || (found.targets.length === 0 && !waking.wakes)) return [];
       const affinity = affinityOf({ metadata, spec }, `${protocol}/${port}`);
-      return [{ address, protocol, port: nodePort, targets, ...affinity, ...waking, fromNode: !isLocal }];
+      return [{ address, protocol, port: nodePort, ...found, ...affinity, ...waking, fromNode: !isLocal }];
     }),
   );
 }
@@ -164,18 +169,19 @@ function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInp
   return [...others, ...balanced].flatMap((address) =>
     ports.map(({ name = '', protocol, port }) => {
       const wanted = { address, name, protocol, waking };
-      const targets = targetsOf(slices, { ...wanted, isNear: () => true });
       const near = targetsOf(slices, { ...wanted, isNear: ({ nodeName }) => nodeName === node });
       const isRestricted = loadBalancerSourceRanges.length > 0 && balanced.includes(address);
       return {
         address,
         protocol,
         port,
-        targets,
+        ...targetsOf(slices, { ...wanted, isNear: () => true }),
         ...waking,
         fromNode: true,
         ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
-        ...(externalTrafficPolicy === 'Local' ? { outside: near } : {}),
+        ...(externalTrafficPolicy === 'Local'
+          ? { outside: near.targets, ...(near.limited ? { limitedOutside: near.limited } : {}) }
+          : {}),
         ...(isRestricted ? { sources: sourcesOf(address) } : {}),
         ...(allocatedAddresses(service).includes(address) ? { isAllocated: true } : {}),
       };
@@ -215,9 +221,9 @@ interface TargetQuery {
  * A Service with scale-to-zero enabled does not fall back to terminating endpoints. Its connections instead
  * wait in the agent, which has a new task started for them.
  */
-function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
+function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Targets {
   const { family } = familySyntax(wanted.address);
-  const among = (isGood: (endpoint: Endpoint) => boolean): Target[] =>
+  const among = (isGood: (endpoint: Endpoint) => boolean): Candidate[] =>
     slices.flatMap(({ endpoints, ports }) => {
       const port = ports.find(
         ({ name, protocol }) => name === wanted.name && protocol === wanted.protocol,
@@ -228,15 +234,31 @@ function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Targe
           .filter((endpoint) => wanted.isNear(endpoint) && isGood(endpoint))
           // Skip entries that are host names, and addresses that belong to the other IP family. Manually
           // written EndpointSlices may contain both, and either would make the nftables rule invalid.
-          .flatMap(({ addresses: [address = ''] }) =>
-            familyOf(address) === family ? [`${address} . ${port}`] : [],
+          .flatMap(({ addresses: [address = ''], hints }) =>
+            familyOf(address) === family
+              ? [{ target: `${address} . ${port}`, ...(hints ? { hints } : {}) }]
+              : [],
           )
       );
     });
-  const ready = among(isReady);
-  const targets =
-    ready.length > 0 || wanted.waking.wakes ? ready : among(({ conditions }) => conditions.serving === true);
-  return [...new Set(targets)].sort();
+  const ready = divided(among(isReady));
+  if (ready.targets.length > 0 || wanted.waking.wakes) return ready;
+  return divided(among(({ conditions }) => conditions.serving === true));
+}
+
+type Targets = Pick<ServicePortRule, 'targets' | 'limited'>;
+
+interface Candidate extends Pick<Endpoint, 'hints'> {
+  target: Target;
+}
+
+function divided(candidates: readonly Candidate[]): Targets {
+  const unique = new Map(candidates.map((candidate) => [candidate.target, candidate]));
+  const split = splitTraffic([...unique.values()]);
+  const sorted = (members: readonly Candidate[]): Target[] => members.map(({ target }) => target).sort();
+  const targets = sorted([...split.others, ...split.limited.flatMap(({ members }) => members)]);
+  const limited = split.limited.map(({ members, percent }) => ({ members: sorted(members), percent }));
+  return limited.length === 0 ? { targets } : { targets, limited };
 }
 
 function sortKey({ address, protocol, port }: ServicePortRule): string {

@@ -145,7 +145,10 @@ export class Waker {
   }
 
   async #listenerOf(rule: ServicePortRule): Promise<Listener> {
-    const { wakes = [], targets } = rule;
+    const { wakes = [], limited = [] } = rule;
+    // The agent cannot apply a new version's share of traffic, so waiting connections go to the other tasks.
+    const excluded = new Set(limited.flatMap(({ members }) => members));
+    const targets = rule.targets.filter((target) => !excluded.has(target));
     const known = this.#listeners.get(keyOf(rule));
     if (known) {
       Object.assign(known, { jobs: wakes, targets });

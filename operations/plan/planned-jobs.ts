@@ -12,7 +12,7 @@ import {
 } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
-import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
+import { type Job, type Node, NodePool, type Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -23,6 +23,8 @@ import { indexesOf } from '../../controllers/job/plan-replica-sets.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
 import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
+import { NodeCapacity } from '../../controllers/queue/node-capacity.ts';
+import { ifReadable } from '../cluster-snapshot.ts';
 import { readQueueView } from '../why/queue-view.ts';
 import type { DryRuns } from './dry-runs.ts';
 
@@ -57,7 +59,7 @@ export async function changesOfJobs(
   { jobs, queues, tasks, nodes }: PlannedJobs,
 ): Promise<TaskChange[]> {
   const admitted = jobs.some(({ spec }) => spec.queue)
-    ? await admittedTasks(client, { jobs, queues })
+    ? await admittedTasks(client, { jobs, queues, nodes })
     : new Map<string, number>();
   const changes: TaskChange[] = [];
   for (const job of jobs) {
@@ -103,11 +105,14 @@ export async function afterQueues(client: Client, changes: readonly TaskChange[]
  */
 async function admittedTasks(
   client: Client,
-  { jobs, queues }: Pick<PlannedJobs, 'jobs' | 'queues'>,
+  { jobs, queues, nodes }: Pick<PlannedJobs, 'jobs' | 'queues' | 'nodes'>,
 ): Promise<Map<string, number>> {
   const view = await readQueueView(client);
+  const pools = await ifReadable(client.list(NodePool), () => undefined);
   const decisions = settledQueues({
     ...view,
+    // The same files may create the claims.
+    placement: pools && { capacity: new NodeCapacity(nodes, pools.items), hasClaim: () => true },
     jobs: mergePlanned(
       view.jobs,
       // The plan describes the end of the rollout, when the dependencies have been met.

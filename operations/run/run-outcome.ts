@@ -110,5 +110,6 @@ export function whyWaiting(job: Job, tasks: readonly Task[], nowMs: number): str
   const pending = live.map(({ status }) => whyNotRunning(status)).find(Boolean);
   const admitted = conditionOf(job.status.conditions, 'Admitted');
   const queued = admitted?.status === 'False' ? admitted.message : undefined;
-  return replicaFailureOf(job) ?? pending ?? queuePositionText(job, nowMs) ?? queued;
+  const unschedulable = job.status.admission?.unschedulable ? queued : undefined;
+  return replicaFailureOf(job) ?? pending ?? unschedulable ?? queuePositionText(job, nowMs) ?? queued;
 }

@@ -959,7 +959,7 @@ exec haproxy -db -f /tmp/cfg`;
     expect(tried.get('fast-0-2')).toBeLessThanOrEqual(60);
     await eventuallyPasses(async () => {
       const { stdout } = await cluster.succeed('describe', 'job', 'fast');
-      expect(stdout).toContain('the canaries receive 5% of Ingress traffic');
+      expect(stdout).toContain('the canaries receive 5% of the traffic');
     });
     await cluster.succeed('rollout', 'promote', 'job/fast');
     await cluster.succeed('rollout', 'status', 'job/fast');

@@ -72,7 +72,7 @@ export const updateShape = closedObject(
     ),
     canaryTraffic: optional(
       text(
-        'The percentage of Ingress requests, such as 5%, that all canary tasks together receive until the rollout is promoted. If unset, a canary receives as much traffic as any other task.',
+        'The percentage of traffic, such as 5%, that all canary tasks together receive until the rollout is promoted. If unset, a canary receives as much traffic as any other task.',
         {
           pattern: '^(100|[0-9]{1,2})%$',
           expected: 'a whole percentage from 0% to 100% without a space, such as 5%',

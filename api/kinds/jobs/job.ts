@@ -66,6 +66,7 @@ import { surplusCauses, surplusShape } from './job-surplus.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
 import { noEstimateReasons, positionText, startText } from './queue-position.ts';
+import { rolloutRecordShape } from './rollout-record.ts';
 import { identityCauses, identityShape } from './stable-identity.ts';
 import { releaseStatusShape } from './staged-release.ts';
 
@@ -173,6 +174,24 @@ export const jobSpecShape = closedObject(
   { description: 'The desired state of the job.' },
 );
 
+const unschedulableShape = closedObject(
+  {
+    reason: oneOf(
+      ['NoNodeFits', 'PlacementTimeout'],
+      'NoNodeFits if no node or node pool could run the tasks. PlacementTimeout if an admitted task waited too long for a node.',
+    ),
+    message: text('Why the tasks cannot be placed.'),
+    keptTasks: count('The number of tasks for which the job still competes with other jobs.'),
+    templateHash: optional(text('The hash of the template whose task timed out.')),
+    timeouts: optional(count('How often a task of this template has timed out.')),
+    retryTime: optional(time('The time from which the job competes for all of its tasks again.')),
+  },
+  {
+    description:
+      'Set if tasks of the job cannot be placed on a node. They then preempt nothing, and get only the capacity that no other job wants.',
+  },
+);
+
 const admissionShape = closedObject(
   {
     tasks: count('The number of tasks that the job may run concurrently. Set by the queue controller.'),
@@ -187,6 +206,7 @@ const admissionShape = closedObject(
     requests: quantities(
       'The per-task resource requests for which the queue admitted the job. Set by the queue controller.',
     ),
+    unschedulable: optional(unschedulableShape),
   },
   {
     description:
@@ -248,8 +268,11 @@ const jobStatusShape = closedObject(
     ),
     unknown: optional(count('The number of tasks on unreachable nodes.')),
     lastProgressTime: optional(
-      time('For a Service job, the last time at which the number of updated or ready tasks increased.'),
+      time(
+        'For a Service job, the last time at which the number of updated or ready tasks reached a new high.',
+      ),
     ),
+    rollout: optional(rolloutRecordShape),
     /**
      * The last task template that rolled out completely. If a later rollout gets stuck and
      * `spec.update.autoRevert` is set, the job rolls back to this template. Only for long-running jobs

@@ -20,12 +20,12 @@ const longestStepMs = 720 * 3_600_000;
 const stepShape = closedObject({
   replicas: optional(
     intOrPercent(
-      'The number or percentage (rounded up) of tasks that run the new version. Defaults to the percentage in `traffic`, and is at least one task.',
+      'The number or percentage (rounded down) of tasks that run the new version. Defaults to enough tasks for `traffic`, and is at least one task. Without `traffic`, a percentage also limits the share of traffic.',
     ),
   ),
   traffic: optional(
     text(
-      'The percentage of Ingress requests that the new version receives. If unset, every task receives the same share.',
+      'The percentage of traffic that the new version receives through Ingresses, Gateways and Service addresses. DNS answers that list tasks give it at most this share.',
       { pattern: '^(100|[0-9]{1,2})%$', expected: 'a whole percentage from 0% to 100%, such as 5%' },
     ),
   ),
@@ -106,6 +106,12 @@ const gateStatusShape = closedObject({
   failures: optional(count('The number of failed checks since the gate last passed.')),
   requests: optional(Type.Number({ description: 'For an error rate, the requests counted in this step.' })),
   errors: optional(Type.Number({ description: 'For an error rate, how many of these requests failed.' })),
+  expectedErrors: optional(
+    Type.Number({
+      description:
+        'For an error rate, how many of these requests the stable version would have failed while it exceeded the limit too.',
+    }),
+  ),
 });
 
 export const releaseStatusShape = closedObject(
@@ -120,7 +126,7 @@ export const releaseStatusShape = closedObject(
     step: count('The current step, starting at 1.', { minimum: 1 }),
     reason: text('What the release waits for, or why it ended, as one CamelCase word.'),
     message: text('The step and the results of the gates, as a sentence.'),
-    traffic: optional(text('The percentage of Ingress requests that the new version receives.')),
+    traffic: optional(text('The percentage of traffic that the current step gives the new version.')),
     pauseStartTime: optional(time('The time at which the tasks of this step became available.')),
     lastCheckTime: optional(time('The time at which the gates were last checked.')),
     gates: optional(list(gateStatusShape, 'The state of each gate, in the order of the spec.')),

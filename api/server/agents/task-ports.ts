@@ -9,6 +9,7 @@ import type { Node } from '../../kinds/nodes/node.ts';
 import type { EndpointSlice } from '../../kinds/services/endpoint-slice.ts';
 import type { Service } from '../../kinds/services/service.ts';
 import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
+import { withinShares } from '../../kinds/services/traffic-share.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
@@ -139,14 +140,14 @@ function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string
   const slices = [...cache.kind(names.EndpointSlice).list({ namespace })]
     .map((slice) => slice.parse<EndpointSlice>())
     .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
-  return slices
+  const ready = slices
     .flatMap(({ endpoints }) => endpoints)
-    .filter(({ conditions }) => conditions?.ready ?? true)
-    .flatMap(({ targetRef }) => {
-      // Skip endpoints in other namespaces: permission to use a Service does not grant access to another
-      // namespace's tasks.
-      if ((targetRef?.namespace ?? namespace) !== namespace) return [];
-      const task = cache.kind(names.Task).get(`${namespace}/${targetRef?.name}`);
-      return task ? [task.parse<Task>()] : [];
-    });
+    .filter(({ conditions }) => conditions?.ready ?? true);
+  return withinShares(ready).flatMap(({ targetRef }) => {
+    // Skip endpoints in other namespaces: permission to use a Service does not grant access to another
+    // namespace's tasks.
+    if ((targetRef?.namespace ?? namespace) !== namespace) return [];
+    const task = cache.kind(names.Task).get(`${namespace}/${targetRef?.name}`);
+    return task ? [task.parse<Task>()] : [];
+  });
 }

@@ -150,6 +150,9 @@ function backendCommands(
 /**
  * Returns the HAProxy commands that update a backend's servers at runtime, or undefined if the change
  * requires a reload of HAProxy. The commands add new servers before they drain old ones.
+ *
+ * HAProxy serves requests between two commands. So that a new version stays within its share, its servers gain
+ * weight only after the others have, and lose it before the others do.
  */
 function serverCommands(
   backend: string,
@@ -165,12 +168,15 @@ function serverCommands(
     paths: ProxyPaths;
   },
 ): string[] | undefined {
-  const commands: string[] = [];
+  const [first, second, third, last]: [string[], string[], string[], string[]] = [[], [], [], []];
+  const stageOf = ({ isLimited }: Server, isIncrease: boolean): string[] =>
+    isLimited ? (isIncrease ? third : second) : isIncrease ? first : last;
   for (const [name, server] of servers) {
     const place = `${backend}/${name}`;
     const old = known.get(name) ?? leaving.get(place);
     if (old && fixedFields.some((field) => old[field] !== server[field])) return undefined;
-    const { address, port } = server;
+    const { address, port, weight = 1 } = server;
+    const commands = stageOf(server, !known.has(name) || weight >= (old?.weight ?? 1));
     if (!old)
       commands.push(
         `add server ${place} ${address}:${port}${serverOptions(server, paths)}${poolOptions}`,
@@ -179,17 +185,17 @@ function serverCommands(
     else {
       if (old.address !== address || old.port !== port)
         commands.push(`set server ${place} addr ${address} port ${port}`, `set server ${place} health up`);
-      if (old.weight !== server.weight) commands.push(`set server ${place} weight ${server.weight ?? 1}`);
+      if (old.weight !== server.weight) commands.push(`set server ${place} weight ${weight}`);
     }
     if (!known.has(name)) commands.push(`set server ${place} state ready`);
     leaving.delete(place);
   }
   for (const [name, server] of known) {
     if (servers.has(name)) continue;
-    commands.push(`set server ${backend}/${name} state maint`);
+    stageOf(server, false).push(`set server ${backend}/${name} state maint`);
     leaving.set(`${backend}/${name}`, server);
   }
-  return commands;
+  return [...first, ...second, ...third, ...last];
 }
 
 function mapCommands(

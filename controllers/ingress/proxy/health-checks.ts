@@ -21,7 +21,7 @@ export function healthCheckOptions(server: Server): string {
  */
 export function withStandbys(routes: Routes): Routes {
   const backends = [...routes.backends].map(([backend, servers]) => {
-    const [name, last] = [...servers].at(-1) ?? [];
+    const [name, last] = [...servers].findLast(([, { isLimited }]) => !isLimited) ?? [];
     if (!last || !isHealthChecked(last)) return [backend, servers] as const;
     const { weight: _weight, ...standby } = last;
     return [backend, new Map(servers).set(`${name}:standby`, { ...standby, isStandby: true })] as const;

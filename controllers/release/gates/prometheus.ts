@@ -9,7 +9,9 @@ import type { CheckContext } from '../../probe/check.ts';
 
 const timeoutSeconds = 10;
 const maxBytes = 1 << 20;
+const tasksVariable = '$(TASKS)';
 
+/** The time is that of the evaluation, not of a scrape. Only `lookback_delta` limits the age of the data. */
 type Sample = [seconds: number, value: string];
 
 interface QueryResponse {
@@ -19,16 +21,38 @@ interface QueryResponse {
   data?: { resultType: 'scalar'; result: Sample } | { resultType: 'vector'; result: { value?: Sample }[] };
 }
 
+interface Judgement extends GateStatus {
+  /** For a failure, how far the worst value lies beyond the bounds. */
+  excess?: number;
+}
+
+/**
+ * If a query for `$(TASKS)` fails, it is repeated for the stable tasks. The new version is to blame only if it
+ * misses the bounds by more than twice as much as they do.
+ */
 export async function checkQuery(
+  gate: PrometheusGate,
+  taskNames: Record<'canaries' | 'stable', readonly string[]>,
+  context: CheckContext,
+): Promise<GateStatus> {
+  const { excess, ...status } = await judgeTasks(gate, taskNames.canaries, context);
+  if (excess === undefined || !gate.query.includes(tasksVariable) || taskNames.stable.length === 0)
+    return status;
+  // A sum or a maximum grows with the number of tasks, so the query gets no more than for the new version.
+  const stable = await judgeTasks(gate, taskNames.stable.slice(0, taskNames.canaries.length), context);
+  if (stable.excess === undefined || excess > 2 * stable.excess) return status;
+  return { result: 'NoData', message: `${status.message}, but for the stable version ${stable.message}` };
+}
+
+async function judgeTasks(
   gate: PrometheusGate,
   taskNames: readonly string[],
   context: CheckContext,
-): Promise<GateStatus> {
+): Promise<Judgement> {
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(timeoutSeconds * 1000)]);
-  const query = gate.query.replaceAll('$(TASKS)', taskNames.join('|'));
+  const query = gate.query.replaceAll(tasksVariable, taskNames.join('|'));
   try {
-    const response = await send(gate.url, query, { ...context, signal });
-    return judge(gate, samplesOf(response), context.clock.now());
+    return judge(gate, samplesOf(await send(gate.url, query, { ...context, signal })));
   } catch (error) {
     context.signal.throwIfAborted();
     const cause = signal.aborted
@@ -59,7 +83,9 @@ function parseResponse(text: string): QueryResponse {
 }
 
 function samplesOf({ data, warnings = [] }: QueryResponse): Sample[] {
-  if (warnings.length > 0) throw new Error(`the result may be incomplete: ${warnings[0]}`);
+  // Prometheus 2 lists its notices, such as that on the name of a counter, among the warnings.
+  const warning = warnings.find((text) => !String(text).startsWith('PromQL info:'));
+  if (warning !== undefined) throw new Error(`the result may be incomplete: ${warning}`);
   if (data?.resultType === 'scalar') return [data.result];
   if (data?.resultType === 'vector') return data.result.map(({ value }) => value ?? [0, 'NaN']);
   throw new Error('the query must return a scalar or an instant vector');
@@ -68,22 +94,21 @@ function samplesOf({ data, warnings = [] }: QueryResponse): Sample[] {
 function judge(
   { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY }: PrometheusGate,
   samples: readonly Sample[],
-  nowMs: number,
-): GateStatus {
+): Judgement {
   const returned = (result: GateStatus['result'], what: string): GateStatus => ({
     result,
     message: `the query returned ${what}`,
   });
   if (samples.length === 0) return returned('NoData', 'no series');
-  if (!samples.every(([seconds]) => nowMs / 1000 - seconds <= lookbackSeconds))
-    return returned('NoData', `a result that is more than ${lookbackSeconds} s old`);
   const values = samples.map(([, text]) => Number.parseFloat(String(text).replace('Inf', 'Infinity')));
-  const outside = values.find((value) => value < min || value > max);
-  if (outside !== undefined)
-    return returned(
-      'Failed',
-      `${outside}, ${outside < min ? `below the minimum ${min}` : `above the maximum ${max}`}`,
-    );
+  const excessOf = (value: number): number => (value < min ? min - value : value - max);
+  const [worst] = values
+    .filter((value) => value < min || value > max)
+    .sort((left, right) => excessOf(right) - excessOf(left));
+  if (worst !== undefined) {
+    const bound = worst < min ? `below the minimum ${min}` : `above the maximum ${max}`;
+    return { ...returned('Failed', `${worst}, ${bound}`), excess: excessOf(worst) };
+  }
   const unusable = values.find((value) => !Number.isFinite(value));
   if (unusable !== undefined) return returned('NoData', String(unusable));
   return returned(

@@ -11,7 +11,7 @@ import { parseExposition } from '../../horizontal-autoscaler/exposition.ts';
 import { metricsSecretKey, metricsToken, metricsTokenHeader } from '../../ingress/metrics-token.ts';
 import { isProxy, proxyPorts } from '../../ingress/proxy-job.ts';
 
-export type Counters = Map<string, { value: number; isError: boolean }>;
+export type Counters = Map<string, { task: string; value: number; isError: boolean }>;
 
 interface TaskNames {
   namespace: string;
@@ -52,7 +52,6 @@ export async function readProxyCounters(
     }
   };
   await Promise.all(Array.from({ length: concurrency }, work));
-  if (counters.size === 0) problem ??= 'no Ingress or Gateway routes requests to the new version';
   return { counters, problem };
 }
 
@@ -64,7 +63,7 @@ export function countersIn(text: string, { namespace, names }: TaskNames): Count
       const [, backend = '', server = '', code] =
         /^\{proxy="([^"]*)",server="([^"]*)"(?:,code="(\w+)")?/.exec(labels) ?? [];
       if (backend.startsWith(`${namespace}:`) && names.has(server))
-        counters.set(metric + labels, { value, isError: code === undefined || code === '5xx' });
+        counters.set(metric + labels, { task: server, value, isError: code === undefined || code === '5xx' });
     }
   return counters;
 }

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { hasHealthPort } from '../../../api/kinds/services/node-ports.ts';
+import { withTraffic } from '../../../api/kinds/services/traffic-share.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { isReady } from '../../dns/zone.ts';
 import { familySyntax, ofFamily } from '../ip-family.ts';
@@ -69,7 +70,7 @@ export class HealthCheckServers {
       endpoints.filter((endpoint) => endpoint.nodeName === this.#options.node && isReady(endpoint)),
     );
     const { family } = familySyntax(this.#options.nodeAddress);
-    const addresses = own.flatMap((endpoint) => endpoint.addresses);
+    const addresses = withTraffic(own).flatMap((endpoint) => endpoint.addresses);
     return new Set(ofFamily(addresses, family)).size;
   }
 

@@ -7,11 +7,12 @@ import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { trafficShareHint } from '../../../api/kinds/services/traffic-share.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
-import { weighted } from '../../../controllers/ingress/canary-shares.ts';
 import { certificateIn } from '../../../controllers/ingress/certificate.ts';
 import type { Plan } from '../../../controllers/ingress/plans.ts';
 import type { Certificate, Routes, Server } from '../../../controllers/ingress/routes.ts';
+import { weightedServers } from '../../../controllers/ingress/server-weights.ts';
 import { patience } from '../../kit/eventually.ts';
 import { listening } from '../../kit/listening.ts';
 import { secretFor } from './objects.ts';
@@ -411,7 +412,13 @@ describe('without a reload', () => {
     const routes = routesWith({ ...usual, 'default:web:80': names });
     const web = 'default:web:80';
     const part = (percent: number) =>
-      weighted(routes.backends.get(web)!, [{ tasks: 'web', first: 0, last: 0, percent }]);
+      weightedServers(
+        [...routes.backends.get(web)!].map(([name, server]) => ({
+          name,
+          server,
+          hints: name === 'web-0' ? { [trafficShareHint]: { job: 'web', percent, isExact: true } } : {},
+        })),
+      );
     const countOf = async (count: number): Promise<number[]> => {
       const answers: Answer[] = [];
       for (let sent = 0; sent < count; sent += 50)
@@ -423,6 +430,10 @@ describe('without a reload', () => {
     expect(canary).toBeGreaterThanOrEqual(45);
     expect(canary).toBeLessThanOrEqual(55);
     for (const other of others) expect(Math.abs(other - 475)).toBeLessThan(10);
+    for (const percent of [1, 10, 50]) {
+      await proxy.driver.apply({ ...routes, backends: new Map([...routes.backends, [web, part(percent)]]) });
+      expect(Math.abs((await countOf(500))[0]! - 5 * percent)).toBeLessThanOrEqual(3);
+    }
     await proxy.driver.apply({ ...routes, backends: new Map([...routes.backends, [web, part(0)]]) });
     expect((await countOf(50))[0]).toBe(0);
     await proxy.driver.apply(routes);

@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { frameworkLabel, queueLabel } from '../../../api/kinds/jobs/job-labels.ts';
-import { Framework, Job, Queue, Task } from '../../../api/kinds/resources.ts';
+import { Framework, Job, Node, Queue, Task } from '../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
@@ -255,4 +255,33 @@ test('a task that a Mesos framework launched counts against the queue until it f
   const body = { status: { phase: 'Failed' } };
   await client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' });
   await vi.waitFor(async () => expect((await jobNamed('a')).status.admission?.tasks).toBe(2), patience);
+});
+
+test('a job that fits on no node preempts nothing, says why, and does not hold up the next job', async () => {
+  await createQueue('team', { guaranteed: { cpu: '1' } });
+  await createQueue('spare', {});
+  plane.startControllers();
+  await createJob('borrower', 'spare');
+  await expectTasks('borrower-0-0');
+  const containers = [{ name: 'main', command: ['true'], resources: { requests: { cpu: '1' } } }];
+  await createJob('typo', 'team', { template: { spec: { containers, nodeSelector: { disk: 'sdd' } } } });
+  await vi.waitFor(async () => {
+    const { conditions, problem } = (await jobNamed('typo')).status;
+    const message = expect.stringContaining('no node or node pool matches its nodeSelector');
+    expect(conditions).toContainEqual(
+      expect.objectContaining({ type: 'Admitted', reason: 'NoNodeFits', message }),
+    );
+    expect(problem).toMatchObject({ reason: 'Unschedulable', message });
+  }, patience);
+  await expectTasks('borrower-0-0');
+  await createJob('good', 'team');
+  await expectTasks('good-0-0');
+  await plane.client.delete(Job, { namespace: 'default', name: 'good' });
+  await plane.client.patch(
+    Node,
+    { name: 'n1' },
+    { type: 'merge', body: { metadata: { labels: { disk: 'sdd' } } } },
+  );
+  await expectTasks('typo-0-0');
+  await vi.waitFor(async () => expect((await jobNamed('typo')).status.problem).toBeUndefined(), patience);
 });

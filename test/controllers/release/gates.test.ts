@@ -2,15 +2,16 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, BlockList } from 'node:net';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ReleaseStatus } from '../../../api/kinds/jobs/staged-release.ts';
-import type { Job } from '../../../api/kinds/resources.ts';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { GateStatus, ReleaseStatus } from '../../../api/kinds/jobs/staged-release.ts';
+import type { Job, Probe, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../client/controller.ts';
 import type { TaskFacts } from '../../../controllers/job/task-facts.ts';
-import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
+import { type Outgoing, outgoing } from '../../../controllers/outgoing/outgoing.ts';
 import { advanceRelease } from '../../../controllers/release/decide.ts';
 import { judgeErrorRate, trafficBetween } from '../../../controllers/release/gates/error-rate.ts';
+import { checkProbe } from '../../../controllers/release/gates/probe.ts';
 import { checkQuery } from '../../../controllers/release/gates/prometheus.ts';
 import { countersIn } from '../../../controllers/release/gates/proxy-counters.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
@@ -29,16 +30,20 @@ function check(response: unknown, allowed = addressRanges('127.0.0.1/32')) {
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
   const access = outgoing({ namespace: 'default', allowed }, caches);
-  return checkQuery({ url, query: JSON.stringify(response), max: 1 }, ['a', 'b'], {
-    outgoing: access,
-    clock,
-    signal: new AbortController().signal,
-  });
+  return checkQuery(
+    { url, query: JSON.stringify(response), max: 1 },
+    { canaries: ['a', 'b'], stable: [] },
+    {
+      outgoing: access,
+      clock,
+      signal: new AbortController().signal,
+    },
+  );
 }
 
-const vector = (values: string[], at = now) => ({
+const vector = (values: string[]) => ({
   status: 'success',
-  data: { resultType: 'vector', result: values.map((value) => ({ value: [at, value] })) },
+  data: { resultType: 'vector', result: values.map((value) => ({ value: [now, value] })) },
 });
 
 test.each([
@@ -48,7 +53,7 @@ test.each([
   ['NoData', '-Infinity', vector(['-Inf'])],
   ['NoData', 'NaN', vector(['0', 'NaN'])],
   ['NoData', 'no series', vector([])],
-  ['NoData', '120 s old', vector(['0'], now - 121)],
+  ['Passed', 'returned 0', { ...vector(['0']), warnings: ['PromQL info: metric might not be a counter'] }],
   ['NoData', 'incomplete', { ...vector(['0']), warnings: ['a store is down'] }],
   ['NoData', 'bad a|b & #', { status: 'error', error: 'bad $(TASKS) & #' }],
   ['NoData', 'not a query result', null],
@@ -68,6 +73,7 @@ test.each([
       job: { metadata: {}, spec, status: {} } as Job,
       plan,
       canaries: [{ available: true } as TaskFacts],
+      stable: [],
       results: [{ result: 'Passed', message: '' }],
       nowMs: clock.now() + elapsedMs,
     });
@@ -95,6 +101,84 @@ test.each([
   );
 });
 
+test.each([
+  ['NoData', { requests: 42, errors: 3 }, { requests: 800, errors: 20 }],
+  ['NoData', { requests: 500, errors: 500 }, { requests: 9000, errors: 8900 }],
+  ['Failed', { requests: 42, errors: 3 }, { requests: 800, errors: 4 }],
+  ['Failed', { requests: 42, errors: 3 }, { requests: 0, errors: 0 }],
+  ['Failed', { requests: 500, errors: 200 }, { requests: 9000, errors: 450 }],
+  ['Passed', { requests: 500, errors: 0 }, { requests: 9000, errors: 9000 }],
+])('an error rate gate reports %s for %o if the stable version has %o', (result, own, stable) => {
+  expect(judgeErrorRate({ max: '1%' }, { ...own, stable }, undefined).result).toBe(result);
+});
+
+test('an error rate gate judges the new version alone after an outage of both', () => {
+  const judge = (errors: number, stableErrors: number, before?: GateStatus) =>
+    judgeErrorRate(
+      { max: '1%' },
+      { requests: 50, errors, stable: { requests: 950, errors: stableErrors } },
+      before,
+    );
+  const during = judge(50, 950, judge(25, 400, judge(0, 0)));
+  expect(during).toMatchObject({
+    result: 'NoData',
+    message: expect.stringContaining('stable version fails'),
+  });
+  expect(judge(0, 0, during).result).toBe('Passed');
+  expect(judge(5, 0, during).result).toBe('Failed');
+});
+
+const signal = new AbortController().signal;
+
+test.each([
+  ['Failed', '3', '0.5'],
+  ['NoData', '3', '2.5'],
+  ['Failed', '30', '2.5'],
+  ['Failed', '3', 'NaN'],
+])('a query gate reports %s for a value of %s if the stable version has %s', async (result, own, stable) => {
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const access = outgoing({ namespace: 'default', allowed: addressRanges('127.0.0.1/32') }, caches);
+  const gate = { url, query: JSON.stringify(vector(['$(TASKS)'])), max: 1 };
+  const status = await checkQuery(
+    gate,
+    { canaries: [own], stable: [stable] },
+    { outgoing: access, clock, signal },
+  );
+  expect(status.result).toBe(result);
+});
+
+test.each([
+  ['Passed', 'up', 'down'],
+  ['Failed', 'down', 'up'],
+  ['NoData', 'down', 'down'],
+])(
+  'a Probe gate reports %s if the new version is %s and the stable one is %s',
+  async (result, own, stable) => {
+    const web = createServer((_request, response) => response.writeHead(statuses.shift() ?? 200).end());
+    const statuses = [own, stable].map((state) => (state === 'up' ? 200 : 500));
+    await once(web.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void web.close());
+    const { port } = web.address() as AddressInfo;
+    const taskOf = (uid: string) =>
+      ({ metadata: { uid }, spec: {}, status: { hostIP: '127.0.0.1' } }) as Task;
+    const spec = { http: { url: 'http://web/' }, timeoutSeconds: 30 };
+    const status = await checkProbe(
+      { metadata: { name: 'web' }, spec } as Probe,
+      { canaries: [taskOf('new')], stable: [taskOf('stable')] },
+      ([task]) => {
+        const access = {
+          targetOf: () => ({ address: '127.0.0.1', port, task }),
+          lookupFor: () => undefined,
+          isInCluster: () => true,
+        };
+        return { outgoing: access as unknown as Outgoing, clock, signal };
+      },
+    );
+    expect(status.result).toBe(result);
+  },
+);
+
 test('only the new tasks in the same namespace count, also after the proxy has reloaded', () => {
   const read = (value: number) => {
     const lines = [
@@ -106,9 +190,10 @@ test('only the new tasks in the same namespace count, also after the proxy has r
     ];
     return countersIn(lines.map((line) => `haproxy_server_${line} ${value}\n`).join(''), {
       namespace: 'shop',
-      names: new Set(['web-0-1']),
+      names: new Set(['web-0-1', 'web-1-0']),
     });
   };
-  expect(trafficBetween(read(10), read(15))).toEqual({ requests: 15, errors: 10 });
-  expect(trafficBetween(read(10), read(1))).toEqual({ requests: 3, errors: 2 });
+  const canaries = new Set(['web-0-1']);
+  expect(trafficBetween(read(10), read(15), canaries)).toEqual({ requests: 15, errors: 10 });
+  expect(trafficBetween(read(10), read(1), canaries)).toEqual({ requests: 3, errors: 2 });
 });

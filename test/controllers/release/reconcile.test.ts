@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { Job, Probe, Service } from '../../../api/kinds/resources.ts';
+import { Job, Probe, Service, Task } from '../../../api/kinds/resources.ts';
+import { trafficShareOf } from '../../../api/kinds/services/traffic-share.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { key, kinds, ServiceCluster } from './service-cluster.ts';
 
@@ -32,7 +33,9 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
       .join(' ');
   const release = async () => (await web.client.get(Job, key)).status.release;
   const share = async () =>
-    (await web.client.get(Service, key)).metadata.annotations?.['gantry.dev/canary-traffic'];
+    (await web.slices()).flatMap(({ endpoints }) =>
+      endpoints.flatMap((one) => trafficShareOf(one)?.percent ?? []),
+    );
   const reaches = (state: string, expected: string) =>
     web.until(async () => {
       const { phase, reason } = (await release()) ?? {};
@@ -53,14 +56,14 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
     await web.setContainer({ image: 'v2' });
     await reaches('AwaitingPromotion', 'v1 v1 v1 v2');
     await pass(20);
-    expect(await share()).toBe('web-0-1=5');
+    expect(await share()).toEqual([5]);
     expect((await gantry('rollout status --timeout 1s')).out).toContain('step 1 of 2 (5% of traffic)');
     expect((await gantry('why')).out).toMatch(/gantry rollout promote \S+web/);
     expect((await gantry('rollout promote')).out).toContain('web promoted');
     await reaches('StepPaused', 'v1 v1 v2 v2');
     await web.patch({ replicas: 6 });
     await reaches('StepPaused', 'v1 v1 v1 v2 v2 v2');
-    expect(await share()).toBeUndefined();
+    await web.until(async () => String(await share()) === '50,50,50');
     await web.patch({ replicas: 2 });
     await reaches('StepPaused', 'v1 v2');
     await pass(60);
@@ -148,6 +151,51 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
       await reaches('RolledBack', 'v1 v1 v1 v1');
     }
     expect((await gantry('rollout status')).err).toContain('progress deadline');
+  });
+
+  test('runs both versions for a single replica, or says why it cannot', async () => {
+    await web.deploy({ release: { steps } });
+    const limitSurge = (maxSurge: number) => {
+      const limits = { maxSurge, maxUnavailable: 1 };
+      return web.patch(kind === 'job' ? { update: limits } : { strategy: { rollingUpdate: limits } });
+    };
+    await web.patch({ replicas: 1 });
+    await limitSurge(0);
+    await web.setContainer({ image: 'v2' });
+    await reaches('NoRoomForNewVersion', 'v1');
+    expect((await gantry('why')).out).toContain('set maxSurge to 1');
+    await limitSurge(1);
+    await reaches('AwaitingPromotion', 'v1 v2');
+    expect((await release())?.message).toContain('DNS answers that list tasks cannot be split that finely');
+    const stable = (await web.tasks()).find(({ spec }) => spec.containers[0]?.image === 'v1')!;
+    await web.client.delete(Task, stable.metadata);
+    await web.until(async () =>
+      (await web.tasks()).every(({ metadata }) => metadata.uid !== stable.metadata.uid),
+    );
+    await reaches('AwaitingPromotion', 'v1 v2');
+    await gantry('rollout promote --full');
+    await reaches('Promoted', 'v2');
+  });
+
+  test('is rolled back if its tasks keep crashing, but not while the stable ones crash too', async () => {
+    const { clock } = web.line.cluster;
+    await web.deploy({ release: { steps: [{ replicas: '50%', pause: '10m' }] } });
+    const minutesFrom = (startMs: number) => (clock.now() - startMs) / 60_000;
+    await web.setContainer({ image: 'v2' });
+    await reaches('StepPaused', 'v1 v1 v2 v2');
+    web.isReady = () => clock.now() % 120_000 < 20_000;
+    const outageMs = clock.now();
+    await web.until(
+      async () => minutesFrom(outageMs) > 15 && (await release())?.reason === 'StableVersionFailing',
+      10_000,
+    );
+    web.isReady = ({ spec }) => spec.containers[0]?.image === 'v1' || clock.now() % 120_000 < 20_000;
+    const recoveryMs = clock.now();
+    await web.until(async () => (await release())?.phase === 'RolledBack', 10_000);
+    expect(minutesFrom(recoveryMs)).toBeGreaterThanOrEqual(10);
+    expect(minutesFrom(recoveryMs)).toBeLessThan(14);
+    expect((await release())?.message).toContain('its tasks kept failing until the progress deadline');
+    await reaches('RolledBack', 'v1 v1 v1 v1');
   });
 
   test('can still be rolled back from a step with all replicas', async () => {

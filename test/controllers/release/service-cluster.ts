@@ -1,11 +1,12 @@
 /** Runs one service, as a Gantry Job or as a Deployment, with the real controllers and the CLI on a virtual clock. */
-import { Deployment, Job, type Resource, Task } from '../../../api/kinds/resources.ts';
+import { Deployment, EndpointSlice, Job, type Resource, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
-import { canaryTrafficController } from '../../../controllers/ingress/canary-traffic.ts';
+import { endpointsController } from '../../../controllers/endpoints/reconcile.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { releaseController } from '../../../controllers/release/reconcile.ts';
 import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
@@ -23,6 +24,9 @@ interface Features {
   release?: object;
   resize?: string;
   surplus?: object;
+  /** Only for a job. */
+  canary?: number;
+  autoRevert?: boolean;
 }
 
 export class ServiceCluster {
@@ -33,6 +37,9 @@ export class ServiceCluster {
   crashes = false;
   /** Whether new tasks are bound to the node. */
   schedules = true;
+  /** Decides whether a running task is ready. One that is not has crashed. */
+  isReady: (task: Task) => boolean = () => true;
+  #addresses = 0;
   #writes = 0;
   #runtime: ControllerRuntime | undefined;
 
@@ -90,21 +97,29 @@ export class ServiceCluster {
     return (await this.client.list(Task, { namespace: key.namespace })).items;
   }
 
+  async slices(): Promise<EndpointSlice[]> {
+    return (await this.client.list(EndpointSlice, { namespace: key.namespace })).items;
+  }
+
   /** Lets time pass, and acts as the node agent, until the condition holds. */
-  async until(condition: () => Promise<unknown>): Promise<void> {
+  async until(condition: () => Promise<unknown>, stepMs = 250): Promise<void> {
     const { cluster } = this.line;
     const step = async (): Promise<unknown> => {
       if (this.crashes && this.#writes > 0) await this.#restart();
       for (const task of await this.tasks()) await this.#run(task);
       return condition();
     };
-    await cluster.until(step, { stepMs: 250, limitMs: 600_000 });
+    await cluster.until(step, { stepMs, limitMs: 2400 * stepMs });
   }
 
-  async #run({ metadata, spec, status }: Task): Promise<void> {
+  async #run(task: Task): Promise<void> {
+    const { metadata, spec, status } = task;
     const { name, deletionTimestamp, generation } = metadata;
     if (deletionTimestamp) return this.line.cluster.endTasks(name);
-    if (status.observedGeneration === generation || spec.containers[0]?.image === 'broken') return;
+    const isReady = this.isReady(task);
+    const isReported =
+      status.observedGeneration === generation && isConditionTrue(status.conditions, 'Ready') === isReady;
+    if (isReported || spec.containers[0]?.image === 'broken') return;
     if (!spec.nodeName && !this.schedules) return;
     if (!spec.nodeName)
       await this.client.commit({ mode: 'Incremental', binds: [{ ...key, name, node: 'sim-1' }] });
@@ -112,7 +127,9 @@ export class ServiceCluster {
       status: {
         phase: 'Running',
         observedGeneration: generation,
-        conditions: [{ type: 'Ready', status: 'True' }],
+        hostIP: status.hostIP ?? `10.1.${++this.#addresses >> 8}.${this.#addresses & 255}`,
+        conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }],
+        containerStatuses: [{ name: 'main', ready: isReady, restartCount: Number(!isReady), state: {} }],
       },
     };
     await this.client.patch(Task, metadata, { type: 'merge', body }, { subresource: 'status' });
@@ -134,7 +151,7 @@ export class ServiceCluster {
       .add(jobController())
       .add(deploymentController())
       .add(replicaSetController())
-      .add(canaryTrafficController);
+      .add(endpointsController);
     runtime.add(releaseController({ allowed: addressRanges('127.0.0.1/32') }));
     const started = runtime.start();
     await cluster.until(() => runtime.hasSynced);

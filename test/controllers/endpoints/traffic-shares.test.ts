@@ -1,7 +1,9 @@
 /** Tests the share of requests that canaries get during each stage of a rollout. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
-import { Job, Service, Task } from '../../../api/kinds/resources.ts';
+import { EndpointSlice, Job, Service, Task } from '../../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
+import { trafficShareOf } from '../../../api/kinds/services/traffic-share.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -17,13 +19,22 @@ afterEach(() => plane.stop());
 
 const templateOf = (version: string) => ({
   metadata: { labels: { app: 'web' } },
-  spec: { containers: [{ name: 'main', command: [version], ports: [{ containerPort: 80 }] }] },
+  spec: { containers: [{ name: 'main', command: [version] }] },
 });
-const shareIs = (share: string | undefined): Promise<void> =>
+const sharesAre = (expected: Record<string, number | undefined>): Promise<void> =>
   vi.waitFor(async () => {
-    const { metadata } = await plane.client.get(Service, key);
-    expect(metadata.annotations?.['gantry.dev/canary-traffic']).toBe(share);
+    const { items } = await plane.client.list(EndpointSlice, { labelSelector: `${serviceNameLabel}=web` });
+    const shares = items.flatMap(({ endpoints }) =>
+      endpoints.map((endpoint) => [endpoint.targetRef?.name, trafficShareOf(endpoint)?.percent]),
+    );
+    expect(Object.fromEntries(shares)).toStrictEqual(expected);
   }, patience);
+async function run(...names: string[]): Promise<void> {
+  await plane.report(names, 'Running');
+  const body = { status: { hostIP: '10.0.0.1' } };
+  for (const name of names)
+    await plane.client.patch(Task, { ...key, name }, { type: 'merge', body }, { subresource: 'status' });
+}
 const change = (spec: object): Promise<Job> =>
   plane.client.patch(Job, key, { type: 'merge', body: { spec } });
 const settles = (reason: string): Promise<void> =>
@@ -41,7 +52,7 @@ const untilTerminating = (name: string): Promise<void> =>
 const has = (...names: string[]): Promise<void> =>
   vi.waitFor(async () => expect(await plane.taskNames()).toEqual(names), patience);
 
-test('the canary traffic share applies until promotion, or after a rollback until the canaries are terminating', async () => {
+test('the endpoints of canaries have their share until the promotion, and also after a rollback', async () => {
   const spec = { selector: { app: 'web' }, ports: [{ port: 80 }] };
   await plane.client.create(Service, { metadata: key, spec });
   await plane.client.create(Job, {
@@ -54,41 +65,36 @@ test('the canary traffic share applies until promotion, or after a rollback unti
     },
   });
   await has('web-0-0', 'web-1-0');
-  await plane.report(['web-0-0', 'web-1-0'], 'Running');
+  await run('web-0-0', 'web-1-0');
   await settles('NewTasksAvailable');
-  await shareIs(undefined);
+  await sharesAre({ 'web-0-0': undefined, 'web-1-0': undefined });
 
   await change({ template: templateOf('v2') });
-  await shareIs('web:0-0=5');
   await untilTerminating('web-0-0');
   await plane.end('web-0-0');
   await has('web-0-1', 'web-1-0');
-  await plane.report(['web-0-1'], 'Running');
+  await run('web-0-1');
   await settles('CanariesReady');
+  await sharesAre({ 'web-0-1': 5, 'web-1-0': undefined });
 
   await change({ template: templateOf('v1') });
   await untilTerminating('web-0-1');
-  // A terminating task gets no more requests, so the share may be removed from that point on, but not
-  // earlier.
-  await shareIs(undefined);
-  const [told, unshared] = await Promise.all([
-    plane.client.get(Task, { namespace: 'default', name: 'web-0-1' }),
-    plane.client.get(Service, key),
-  ]);
-  expect(Number(unshared.metadata.resourceVersion)).toBeGreaterThan(Number(told.metadata.resourceVersion));
+  await has('web-0-1', 'web-0-2', 'web-1-0');
+  await run('web-0-2');
+  await sharesAre({ 'web-0-1': 5, 'web-0-2': undefined, 'web-1-0': undefined });
   await plane.end('web-0-1');
-  await has('web-0-2', 'web-1-0');
-  await plane.report(['web-0-2'], 'Running');
   await settles('NewTasksAvailable');
-  await shareIs(undefined);
 
   await change({ template: templateOf('v3') });
-  await shareIs('web:0-0=5');
-  await settles('TasksUpdating');
+  await untilTerminating('web-0-2');
+  await plane.end('web-0-2');
+  await has('web-0-3', 'web-1-0');
+  await run('web-0-3');
+  await sharesAre({ 'web-0-3': 5, 'web-1-0': undefined });
   const { status } = await plane.client.get(Job, key);
   const annotations = { [promotedTemplateAnnotation]: status.templateHash };
   await plane.client.patch(Job, key, { type: 'merge', body: { metadata: { annotations } } });
-  await shareIs(undefined);
+  await sharesAre({ 'web-0-3': undefined, 'web-1-0': undefined });
 });
 
 test('canaryTraffic without canary is rejected', async () => {
