@@ -108,9 +108,9 @@ function problemOf(demand: Demand, namespace: string | undefined, placement: Pla
   return placement.capacity.problemOf(demand);
 }
 
-/** A service that loses capacity stops its highest indexes, and these must not include a placed task. */
+/** A Service or PerNode job that loses capacity stops its highest indexes, and these must not include a placed task. */
 function tasksToKeep(job: Job, placed: readonly Task[]): number {
-  if (job.spec.type !== 'Service' || job.spec.update.replicaSets) return placed.length;
+  if (job.spec.type === 'Batch' || job.spec.update.replicaSets) return placed.length;
   return placed.reduce(
     (most, { spec }) => Math.max(most, (spec.index ?? 0) - firstIndex(job) + 1),
     placed.length,

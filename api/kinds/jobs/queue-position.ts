@@ -9,6 +9,7 @@ export const noEstimateReasons = [
   'TooFarBack',
   'ExceedsCapacity',
   'QueueInactive',
+  'Unschedulable',
 ] as const;
 export type NoEstimateReason = (typeof noEstimateReasons)[number];
 
@@ -51,6 +52,7 @@ const reasonTexts: Record<NoEstimateReason, string> = {
   TooFarBack: 'too much work is ahead of it',
   ExceedsCapacity: "it needs more than the queue's limit or the capacity that the queues share",
   QueueInactive: 'the queue admits no tasks, because it is being deleted or has no valid parent',
+  Unschedulable: 'its tasks cannot be placed on a node',
 };
 
 /**

@@ -10,10 +10,11 @@ import type { Job, PriorityClass, Queue, Task } from '../../../api/kinds/resourc
 import { QueueTree } from '../../../api/kinds/scheduling/queue-tree.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { addAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
-import { applicantOf, overdueAtMs, prioritiesOf, termsOf } from '../applicants.ts';
+import { applicantOf, givingWay, overdueAtMs, prioritiesOf, termsOf } from '../applicants.ts';
 import { byQueueOrder } from '../fair-share.ts';
 import { Ledger } from '../ledger.ts';
 import type { Applicant } from '../shares.ts';
+import { isGivingWay } from '../unschedulable.ts';
 import { Durations } from './durations.ts';
 import { predictStarts, type SimulatedJob } from './simulation.ts';
 
@@ -59,7 +60,7 @@ function forecastsOf({ queues, jobs, priorityClasses, tasksOf, nowMs }: Forecast
   const forecasts: Forecast[] = [];
   const simulated: SimulatedJob[] = [];
   const open: { applicant: Applicant; waiting: Waiting }[] = [];
-  for (const { job, applicant } of inAdmissionOrder(jobs, priorityClasses)) {
+  for (const { job, applicant } of inAdmissionOrder(jobs, priorityClasses, nowMs)) {
     const queue = tree.get(applicant.queue);
     if (!queue) {
       if (isWaiting(job)) forecasts.push({ job, waiting: undefined });
@@ -75,6 +76,7 @@ function forecastsOf({ queues, jobs, priorityClasses, tasksOf, nowMs }: Forecast
       if (position >= firstTooFarBack) waiting.reason = 'TooFarBack';
       else if (queue.metadata.deletionTimestamp || tree.problemOf(queue)) waiting.reason = 'QueueInactive';
       else if (reserved > 0) waiting.estimatedStartTime = timestamp(nowMs);
+      else if (applicant.optional) waiting.reason = 'Unschedulable';
       else if (empty.headroom(queue.metadata, requests) < minMember) waiting.reason = 'ExceedsCapacity';
       else isAsked = true;
       if (isAsked) open.push({ applicant, waiting });
@@ -99,10 +101,17 @@ function forecastsOf({ queues, jobs, priorityClasses, tasksOf, nowMs }: Forecast
 function inAdmissionOrder(
   jobs: readonly Job[],
   priorityClasses: readonly PriorityClass[],
+  nowMs: number,
 ): { job: Job; applicant: Applicant }[] {
   const priorities = prioritiesOf(priorityClasses);
   return jobs
-    .map((job) => ({ job, applicant: applicantOf(job, priorities) }))
+    .map((job) => {
+      const [whole, state] = [applicantOf(job, priorities), job.status.admission?.unschedulable];
+      return {
+        job,
+        applicant: state && isGivingWay(state, nowMs) ? givingWay(whole, state.keptTasks) : whole,
+      };
+    })
     .sort((left, right) => byQueueOrder(left.applicant, right.applicant));
 }
 

@@ -266,7 +266,8 @@ test('a job that fits on no node preempts nothing, says why, and does not hold u
   const containers = [{ name: 'main', command: ['true'], resources: { requests: { cpu: '1' } } }];
   await createJob('typo', 'team', { template: { spec: { containers, nodeSelector: { disk: 'sdd' } } } });
   await vi.waitFor(async () => {
-    const { conditions, problem } = (await jobNamed('typo')).status;
+    const { conditions, problem, waiting } = (await jobNamed('typo')).status;
+    expect(waiting?.reason).toBe('Unschedulable');
     const message = expect.stringContaining('no node or node pool matches its nodeSelector');
     expect(conditions).toContainEqual(
       expect.objectContaining({ type: 'Admitted', reason: 'NoNodeFits', message }),
