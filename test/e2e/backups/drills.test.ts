@@ -161,6 +161,16 @@ describe('a recovery by the manual', needs(program('restic'), program('initdb'))
     expect(await cluster.client.get(ConfigMap, later.metadata)).toEqual(later);
   });
 
+  it('keeps the database running, on its new volume, through a restore of the live cluster', async () => {
+    const container = async () =>
+      (await cluster.client.get(Task, { ...key, name: 'db-0' })).status.containerStatuses;
+    const before = await container();
+    const { stdout } = await cluster.succeed('restore', join(cluster.target, 'cluster.backup'), '--yes');
+    expect(stdout).toMatch(/keep +PersistentVolumeClaim +shop\/data-db-0 +moved to volume/);
+    await expectEveryRow();
+    expect(await container()).toEqual(before);
+  });
+
   it('gets the cluster back after the loss of all machines, and calls nothing healthy before that', async () => {
     await backUpUnderLoad();
     await loseAllMachines();
