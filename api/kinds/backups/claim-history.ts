@@ -31,7 +31,10 @@ export function lastBeforeShrinking(backups: readonly VolumeBackup[]): VolumeBac
 export function irreplaceableBackups(backups: readonly VolumeBackup[]): VolumeBackup[] {
   const volumeOf = (backup?: VolumeBackup): string | undefined => backup?.status.claim?.volumeName;
   const ofFormerVolume = backups.find((one) => volumeOf(one) && volumeOf(one) !== volumeOf(backups[0]));
-  return [ofFormerVolume, lastBeforeShrinking(backups)].filter((one) => one !== undefined);
+  const full = lastBeforeShrinking(backups);
+  // Without the small backup that followed, data that has grown a little would hide the shrinking.
+  const shrunk = full && backups[backups.indexOf(full) - 1];
+  return [ofFormerVolume, full, shrunk].filter((one) => one !== undefined);
 }
 
 const mebibyte = 1024 ** 2;

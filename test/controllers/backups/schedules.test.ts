@@ -83,12 +83,14 @@ describe('a schedule', () => {
     await create({ retention: { last: 1 } });
     await passPeriods(2);
     world.sizes.files = 0;
-    await passPeriods(3);
-    expect(await sizes()).toEqual([0, 3]);
+    await passPeriods(1);
     expect(await world.gantry('volume restore data')).toMatchObject({
       code: 1,
       err: expect.stringContaining('has lost most of its data'),
     });
+    world.sizes.files = 1 << 20;
+    await passPeriods(3);
+    expect(await sizes()).toEqual([0, 1, 3]);
   });
 
   it('keeps the last backup of the volume that a restore has replaced', async () => {

@@ -3,7 +3,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Node, PersistentVolumeClaim, Task, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { Namespace, Node, PersistentVolumeClaim, Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { directoryMarker, directoryProvisioner } from '../../../api/kinds/storage/directory-volume.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
@@ -129,6 +129,8 @@ describe('a damaged directory target', requested, () => {
       spec: { schedule: '@daily', suspend: true, verifyPercent: 100 },
     });
     expect(await failureOf(cluster, 'volume', 'backup', claim)).toContain('RepositoryCorrupt');
+    const listed = (await cluster.succeed('volume', 'backup-target', '--list')).stdout;
+    expect(listed.split('\n').filter((line) => line.includes(claim))).toHaveLength(1);
     await eventually('no staging claim is left', async () => {
       return (await cluster.client.list(PersistentVolumeClaim)).items.length === 1;
     });
@@ -177,6 +179,50 @@ describe('an unusable target', requested, () => {
     );
   });
 });
+
+describe(
+  'a deleted namespace',
+  needs(onRequest('GANTRY_BACKUP_FAILURES'), ...['restic', 'minio', 'rclone'].map((name) => program(name))),
+  () => {
+    const cluster = new DatabaseCluster('backup-import');
+    beforeAll(() => cluster.start('--nodes', '1'));
+    afterAll(() => cluster.remove());
+
+    it('gets its claim back from S3, with a sparse file that is larger than the claim', async () => {
+      await addS3Target(cluster);
+      const inShop = (...args: string[]) => cluster.succeed('-n', 'shop', ...args);
+      const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'files' } }];
+      const runInVolume = async (name: string, script: string): Promise<string> => {
+        const containers = [
+          { name, command: ['sh', '-ec', script], volumeMounts: [{ name: 'data', mountPath: '/data' }] },
+        ];
+        const spec = { restartPolicy: 'Never' as const, containers, volumes };
+        const { metadata } = await cluster.client.create(Task, {
+          metadata: { namespace: 'shop', name },
+          spec,
+        });
+        await eventually(
+          `${name} succeeds`,
+          async () => (await cluster.client.get(Task, metadata)).status.phase === 'Succeeded',
+        );
+        return (await inShop('logs', name)).stdout;
+      };
+      await cluster.client.create(Namespace, { metadata: { name: 'shop' } });
+      await cluster.client.create(PersistentVolumeClaim, {
+        metadata: { namespace: 'shop', name: 'files' },
+        spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '160Mi' } } },
+      });
+      await runInVolume('write', 'truncate -s 400M /data/sparse');
+      await inShop('volume', 'backup', 'files', '--target', 's3');
+      await inShop('volume', 'restore', 'files');
+      await cluster.succeed('delete', 'namespace', 'shop');
+      const { stdout } = await inShop('volume', 'backup-target', '--target', 's3', '--import');
+      expect(stdout).toContain('1 imported');
+      await inShop('volume', 'restore', 'files');
+      expect(await runInVolume('read', 'stat -c %s /data/sparse')).toBe(String(400 << 20));
+    });
+  },
+);
 
 describe('a node that fails', requested, () => {
   const cluster = startCluster('backup-nodes');
