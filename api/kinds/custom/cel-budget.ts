@@ -6,26 +6,54 @@
  * Invariant: a function or an operator runs only after the size of its operands has been charged.
  */
 import { type Environment, Optional } from '@marcbachmann/cel-js';
+import { systemClock } from '../../../lib/clock.ts';
 import { loopNames } from './cel-comprehensions.ts';
-import { type CelNode, type Evaluator, isCelNode } from './cel-extension.ts';
+import { type CelNode, type CelType, evaluatorOf, isCelNode } from './cel-extension.ts';
 import { linearMatch } from './cel-regex.ts';
 
 /** This many steps take one or two seconds on a slow machine. */
-const maxCost = 10_000_000;
+export const maxCost = 10_000_000;
 const charactersPerStep = 10;
 /** Kubernetes assumes the same number of characters for each state of a regular expression. */
 const patternCharactersPerState = 4;
+/** A search for plain text compares this many pairs of characters in the time of one step. */
+const comparisonsPerStep = 200;
+/** The library records a stack trace for each error, also for one that `||` or `exists` then absorbs. */
+const errorCost = 100;
+const timeZoneCost = 1000;
+const stepsPerClockReading = 64;
 /** The length of the longest string that a function or an operator reads. It exceeds that of any request. */
 export const maxOperandLength = 8 * 1024 * 1024;
 
+export interface CelLimits {
+  maxSteps?: number;
+  /** The real time from now after which the budget counts as exceeded. Unlimited by default. */
+  maxMs?: number;
+}
+
 /** The budget that the expressions of one validation or policy evaluation share. */
 export class CelBudget {
+  readonly #maxSteps: number;
+  readonly #deadlineMs: number;
   #expected = 0;
   #spent = 0;
+  /** The number of spent steps at which the deadline is checked next. */
+  #nextReading: number;
+  #isLate = false;
   #error: Error | undefined;
 
+  constructor({ maxSteps = maxCost, maxMs = Number.POSITIVE_INFINITY }: CelLimits = {}) {
+    this.#maxSteps = maxSteps;
+    this.#deadlineMs = systemClock.monotonicMs() + maxMs;
+    this.#nextReading = Number.isFinite(maxMs) ? 0 : maxMs;
+  }
+
+  get spent(): number {
+    return this.#spent;
+  }
+
   get isExceeded(): boolean {
-    return this.#expected > maxCost || this.#spent > maxCost;
+    return this.#expected > this.#maxSteps || this.#spent > this.#maxSteps || this.#isLate;
   }
 
   /** Adds the estimated cost of an expression. Throws if the budget is exceeded. */
@@ -37,6 +65,10 @@ export class CelBudget {
   /** Adds steps that an evaluation takes. Throws if the budget is exceeded. */
   spend(steps: number): void {
     this.#spent += steps;
+    if (this.#spent > this.#nextReading) {
+      this.#nextReading = this.#spent + stepsPerClockReading;
+      this.#isLate = systemClock.monotonicMs() > this.#deadlineMs;
+    }
     if (!this.isExceeded) return;
     // `all` and `exists` continue after an error, and a new stack trace for each item would be slow.
     this.#error ??= new Error('operation cancelled: actual cost limit exceeded');
@@ -48,9 +80,13 @@ export class CelBudget {
 interface Run {
   budget: CelBudget;
   sizes: WeakMap<object, number>;
+  /** The latest error, which has been charged. */
+  error?: unknown;
   /** For each comparison or search that is under way, the operand that was evaluated first. */
   firstOperands: Map<CelNode, unknown>;
 }
+
+const mapTypes = new WeakMap<object, CelType>();
 
 /** Returns the number of steps that it takes to produce or to use a node's value. */
 type Cost = (value: unknown, run: Run) => number;
@@ -67,15 +103,34 @@ export function meter(
   assignCosts(root, (node, cost) => costs.set(node, [...(costs.get(node) ?? []), cost]));
   const evaluator = evaluatorOf(environment);
   const runNode = evaluator.run.bind(evaluator);
+  const typeOf = evaluator.debugTypeDeep.bind(evaluator);
+  // The message of an error quotes the expression.
+  const costOfError = errorCost + (root as CelNode).input.length / charactersPerStep;
   let current: Run | undefined;
   // The library has no hook for this, but it evaluates every node below the root through this method.
   evaluator.run = (node, scope) => {
     const run = current!;
     run.budget.spend(1);
-    const value = runNode(node, scope);
+    let value: unknown;
+    try {
+      value = runNode(node, scope);
+    } catch (error) {
+      if (error !== run.error) run.budget.spend(costOfError);
+      run.error = error;
+      throw error;
+    }
     const own = costs.get(node);
     if (own) for (const cost of own) run.budget.spend(cost(value, run));
     return value;
+  };
+  // To choose an overload, the library descends into the first member of an operand, and lists all keys of a map.
+  evaluator.debugTypeDeep = (value) => {
+    if (typeof value !== 'object' || value === null) return typeOf(value);
+    current!.budget.spend(1);
+    if (!isMap(value)) return typeOf(value);
+    const type = mapTypes.get(value) ?? typeOf(value);
+    mapTypes.set(value, type);
+    return type;
   };
   return (budget, evaluate) => {
     current = { budget, sizes: new WeakMap(), firstOperands: new Map() };
@@ -89,17 +144,6 @@ export function meter(
       current = undefined;
     }
   };
-}
-
-/** The library passes its evaluator only to macros and functions. */
-function evaluatorOf(environment: Environment): Evaluator {
-  const probe = environment.parse('0');
-  (probe.ast as unknown as CelNode).setMeta('macro', {
-    async: false,
-    typeCheck: ({ dynType }) => dynType,
-    evaluate: (evaluator) => evaluator,
-  });
-  return probe();
 }
 
 type Charge = (node: CelNode, cost: Cost) => void;
@@ -131,25 +175,33 @@ function assignCallCosts(call: CelNode, charge: Charge): void {
   else {
     for (const operand of operands) charge(operand, deepSize);
     charge(call, shallowSize);
-    if (searches.has(name)) assignSearchCosts(call, operands, charge);
+    if (patternSearches.has(name) || textSearches.has(name)) assignSearchCosts(call, operands, charge);
+    if (name === 'duration' && operands[0]) charge(operands[0], durationCost);
+    // A method of a timestamp, such as getHours(), with a time zone.
+    if (name.startsWith('get') && operands[1]) charge(operands[1], () => timeZoneCost);
   }
 }
 
-const searches = new Set(['matches', linearMatch, 'find', 'findAll']);
+/** The library's parser of durations backtracks, and takes cubic time for a long number without a unit. */
+function durationCost(text: unknown): number {
+  return typeof text === 'string' ? text.length ** 3 / comparisonsPerStep : 0;
+}
+
+const patternSearches = new Set(['matches', linearMatch, 'find', 'findAll']);
+const textSearches = new Set(['contains', 'indexOf', 'lastIndexOf', 'replace', 'split']);
 
 /** A search can take one step for each pair of a position in the text and a state of the pattern. */
 function assignSearchCosts(call: CelNode, [text, pattern]: CelNode[], charge: Charge): void {
   if (!text || !pattern) return;
+  const isPlain = textSearches.has((call.args as [string])[0]);
+  const pairsPerStep = isPlain ? comparisonsPerStep : charactersPerStep * patternCharactersPerState;
   const lengthOf = (value: unknown): number => (typeof value === 'string' ? value.length : 0);
   // The library evaluates the arguments of a call from the last to the first.
   charge(pattern, (value, { firstOperands }) => {
     firstOperands.set(call, value);
     return 0;
   });
-  charge(text, (value, { firstOperands }) => {
-    const states = lengthOf(firstOperands.get(call)) / patternCharactersPerState;
-    return (lengthOf(value) / charactersPerStep) * states;
-  });
+  charge(text, (value, run) => (lengthOf(value) * lengthOf(run.firstOperands.get(call))) / pairsPerStep);
 }
 
 function assignOperatorCosts(node: CelNode, charge: Charge): void {

@@ -2,16 +2,21 @@
  * The interfaces through which macros extend the CEL library (@marcbachmann/cel-js). The library ships no
  * type declarations for them.
  */
+import type { Environment } from '@marcbachmann/cel-js';
 
 export interface CelType {
   kind: string;
+  valueType?: CelType;
 }
 
 /** A node of a parsed expression. */
 export interface CelNode {
   op: string;
   args: unknown;
+  /** The text of the whole expression. */
+  input: string;
   setMeta(key: 'macro', macro: Macro): void;
+  setMeta(key: 'evaluate', evaluate: (evaluator: Evaluator, node: CelNode, scope: Scope) => unknown): void;
 }
 
 /** The variables that are visible at a node. */
@@ -31,7 +36,11 @@ export interface Checker extends Types {
 
 export interface Evaluator extends Types {
   run(node: CelNode, scope: Scope): unknown;
+  debugTypeDeep(value: unknown): CelType;
   registry: {
+    getListType(item: CelType): CelType;
+    getOptionalType(value: CelType): CelType;
+    getMapType(key: CelType, value: CelType): CelType;
     findBinaryOverload(op: '==', left: CelType, right: CelType): { handler(...operands: unknown[]): boolean };
   };
 }
@@ -47,6 +56,17 @@ export interface MacroCall {
   methodName: string;
   receiver: CelNode;
   args: CelNode[];
+}
+
+/** The library passes its evaluator only to macros and functions. */
+export function evaluatorOf(environment: Environment): Evaluator {
+  const probe = environment.parse('0');
+  (probe.ast as unknown as CelNode).setMeta('macro', {
+    async: false,
+    typeCheck: ({ dynType }) => dynType,
+    evaluate: (evaluator) => evaluator,
+  });
+  return probe();
 }
 
 export function isCelNode(value: unknown): value is CelNode {

@@ -8,7 +8,7 @@ import { Environment, Optional } from '@marcbachmann/cel-js';
 import { authorizerLibrary } from './cel-authorizer.ts';
 import { CelBudget, meter } from './cel-budget.ts';
 import { loopNames } from './cel-comprehensions.ts';
-import { type CelNode, isCelNode } from './cel-extension.ts';
+import { type CelNode, type CelType, evaluatorOf, isCelNode } from './cel-extension.ts';
 import { boundedJoin, maxResultLength, registerLibraries } from './cel-libraries.ts';
 import { linearMatch } from './cel-regex.ts';
 import { parseCel } from './cel-syntax.ts';
@@ -69,9 +69,10 @@ export function compileCel(
 ): CelProgram {
   if (expression.length > maxExpressionLength)
     throw new Error(`may not be longer than ${maxExpressionLength} characters`);
-  const environment = base();
+  const environment = base().clone();
   if (Object.values(variables).includes('Authorizer')) authorizerLibrary(environment);
   for (const [name, type] of Object.entries(variables)) environment.registerVariable(name, type);
+  limitTypeNesting(environment);
   const program = parseCel(environment, expression);
   const shape = readShape(program.ast, schemas);
   const checked = program.check();
@@ -88,6 +89,32 @@ export function compileCel(
   };
 }
 
+/** Returns the syntax tree of an expression, without checking it. Throws an Error for a syntax error. */
+export function syntaxTreeOf(expression: string): unknown {
+  return parseCel(base(), expression).ast;
+}
+
+const maxTypeDepth = 3;
+
+/**
+ * Makes the environment treat deeply nested values as `dyn`. The library keeps every type and its name for as
+ * long as the process runs, and each link of `.map(x, {x: x})` would double the length of a name.
+ */
+function limitTypeNesting(environment: Environment): void {
+  const { registry, dynType } = evaluatorOf(environment);
+  const depthOf = ({ valueType }: CelType): number => (valueType ? 1 + depthOf(valueType) : 0);
+  const limited = (type: CelType): CelType => (depthOf(type) < maxTypeDepth ? type : dynType);
+  const { getListType, getOptionalType, getMapType } = registry;
+  registry.getListType = (item) => getListType.call(registry, limited(item));
+  registry.getOptionalType = (value) => getOptionalType.call(registry, limited(value));
+  registry.getMapType = (key, value) =>
+    getMapType.call(
+      registry,
+      key.kind === 'primitive' || key.kind === 'param' ? key : dynType,
+      limited(value),
+    );
+}
+
 /** Wraps a value as a CEL `optional<dyn>`. */
 export function optionalOf(value: unknown): unknown {
   return value === undefined ? Optional.none() : Optional.of(value);
@@ -95,7 +122,7 @@ export function optionalOf(value: unknown): unknown {
 
 let libraries: Environment | undefined;
 
-/** Creates an environment with the standard CEL functions, optional types and the Kubernetes libraries. */
+/** Returns the environment with the standard CEL functions, optional types and the Kubernetes libraries. */
 function base(): Environment {
   libraries ??= registerLibraries(
     new Environment({
@@ -104,7 +131,7 @@ function base(): Environment {
       homogeneousAggregateLiterals: false,
     }),
   );
-  return libraries.clone();
+  return libraries;
 }
 
 const transformations = new Set([

@@ -3,7 +3,16 @@
  * of an index or a call, and optional elements in literals (`[?x]` and `{?key: x}`).
  */
 import type { Environment } from '@marcbachmann/cel-js';
-import { type CelNode, isCelNode, type Macro, mapOf, requireKind } from './cel-extension.ts';
+import { UnsignedInt } from '@marcbachmann/cel-js/evaluator';
+import {
+  type CelNode,
+  type Evaluator,
+  isCelNode,
+  type Macro,
+  mapOf,
+  requireKind,
+  type Scope,
+} from './cel-extension.ts';
 import { presentValues } from './cel-optionals.ts';
 
 interface Place extends CelNode {
@@ -16,34 +25,39 @@ interface Place extends CelNode {
  * rewritten to bind `x[0]` to a variable first.
  */
 export function parseCel(environment: Environment, expression: string): ReturnType<Environment['parse']> {
-  let text = withMarkedElements(expression);
-  for (let count = 0; ; count++) {
-    const program = environment.parse(text);
-    const call = unnamedHas(program.ast);
-    if (!call) {
-      expandOptionalElements(program.ast);
-      return program;
-    }
-    const [argument, owner] = selectionIn(call);
-    const [name, from] = [`selected_${count}`, text.slice(owner.start, owner.end)];
-    const made = `cel.bind(${name}, ${from}, has(${name}${text.slice(owner.end, argument.end)}))`;
-    text = text.slice(0, call.start) + made + text.slice(call.end);
-  }
+  const text = withMarkedElements(expression);
+  let program = environment.parse(text);
+  const calls = unnamedHasCalls(program.ast, []);
+  if (calls.length > 0) program = environment.parse(withBoundOwners(text, calls));
+  expandLiterals(program.ast);
+  return program;
 }
 
-function unnamedHas(value: unknown): Place | undefined {
-  if (Array.isArray(value)) {
-    for (const item of value) {
-      const found = unnamedHas(item);
-      if (found) return found;
-    }
-    return undefined;
-  }
-  if (!isCelNode(value)) return undefined;
+function unnamedHasCalls(value: unknown, found: Place[]): Place[] {
+  if (Array.isArray(value)) for (const item of value) unnamedHasCalls(item, found);
+  if (!isCelNode(value)) return found;
   const [name, given] = value.op === 'call' ? (value.args as [string, unknown[]]) : [];
   const isHas = name === 'has' && given?.length === 1;
-  const isUnnamed = isHas && ['[]', '[?]', 'call', 'rcall'].includes(selectionIn(value)[1].op);
-  return isUnnamed ? (value as Place) : unnamedHas(value.args);
+  if (isHas && ['[]', '[?]', 'call', 'rcall'].includes(selectionIn(value)[1].op)) found.push(value as Place);
+  return unnamedHasCalls(value.args, found);
+}
+
+/** Changes only the text before and after each owner, because an owner may contain further calls. */
+function withBoundOwners(text: string, calls: readonly Place[]): string {
+  const edits = calls.flatMap((call, count) => {
+    const [argument, owner] = selectionIn(call);
+    const name = `selected_${count}`;
+    return [
+      { start: call.start, end: owner.start, by: `cel.bind(${name}, ` },
+      { start: owner.end, end: call.end, by: `, has(${name}${text.slice(owner.end, argument.end)}))` },
+    ];
+  });
+  let [result, position] = ['', 0];
+  for (const { start, end, by } of edits.sort((left, right) => left.start - right.start)) {
+    result += text.slice(position, start) + by;
+    position = end;
+  }
+  return result + text.slice(position);
 }
 
 /**
@@ -89,8 +103,8 @@ interface Element {
   isOptional: boolean;
 }
 
-function expandOptionalElements(node: unknown): void {
-  if (Array.isArray(node)) for (const item of node) expandOptionalElements(item);
+function expandLiterals(node: unknown): void {
+  if (Array.isArray(node)) for (const item of node) expandLiterals(item);
   if (!isCelNode(node)) return;
   if (node.op === 'id' && node.args === marker)
     throw new Error('"?" can mark an element only in a list or map literal');
@@ -99,9 +113,26 @@ function expandOptionalElements(node: unknown): void {
     if (elements.some(({ isOptional }) => isOptional)) {
       node.args = elements.map(({ key, value }) => (key ? [key, value] : value));
       node.setMeta('macro', literalOf(node.op, elements));
-    }
+    } else if (node.op === 'map') node.setMeta('evaluate', evaluateMap);
   }
-  expandOptionalElements(node.args);
+  expandLiterals(node.args);
+}
+
+/** The library's own map literals silently drop the keys `__proto__`, `constructor` and `prototype`. */
+function evaluateMap(evaluator: Evaluator, { args }: CelNode, scope: Scope): object {
+  const keys = new Map<string, unknown>();
+  return mapOf(
+    (args as [CelNode, CelNode][]).map(([keyNode, valueNode]) => {
+      const key = evaluator.run(keyNode, scope);
+      if (typeof key === 'object' && !(key instanceof UnsignedInt))
+        throw new Error('the key of a map must be a string, a number or a bool');
+      const text = String(key);
+      if (typeof (keys.get(text) ?? key) !== typeof key)
+        throw new Error(`a map may not have the key ${text} with two types`);
+      keys.set(text, key);
+      return [text, evaluator.run(valueNode, scope)];
+    }),
+  );
 }
 
 function elementOf(given: CelNode | [CelNode, CelNode]): Element {

@@ -74,3 +74,20 @@ it('a value that contains itself has a size', () => {
   variables['all'] = [variables, variables, 'a'];
   expect(sizeOf(variables)).toEqual({ members: 3, text: 1 });
 });
+
+it.each([
+  ['errors that are absorbed', 'self.list.all(a, [1, 2, 3, 4, 5, 6].all(b, a / 0 > 0 || true))'],
+  ['time zones', "self.list.all(a, timestamp(a).getHours('Europe/Berlin') >= 0)"],
+  ['a long duration', "duration(self.text.replace('a', '1')) > duration('1s')"],
+  ['a search for a long text', "(self.text + self.text).lastIndexOf(self.text + 'b')"],
+])('the budget charges for %s', (_name, expression) => {
+  expect(() => run(expression)).toThrow('actual cost limit exceeded');
+});
+
+it('a type that doubles with each link does not grow', () => {
+  expect(compileCel(`[1]${'.map(x, {x: x})'.repeat(100)}`, { variables: {} }).type.length).toBeLessThan(100);
+});
+
+it('has() may select from the result of another has()', () => {
+  expect(run("has([{'a': 1}][has([{}][0].b) ? 1 : 0].a) && !has([{}][0].a)")).toBe(true);
+});
