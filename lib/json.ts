@@ -38,3 +38,26 @@ export function omitFields(object: JsonObject, omitted: ReadonlySet<string>): Js
   for (const name in object) if (object[name] !== undefined && !omitted.has(name)) kept[name] = object[name];
   return kept;
 }
+
+const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d+)(\.\d+)?(?:[eE][-+]?\d+)?/g;
+
+/**
+ * Returns the first number in valid JSON text that `JSON.parse` changes by more than the rounding of a fraction: an
+ * integer beyond 2^53, or a number that becomes infinite or zero.
+ */
+export function lostNumberIn(json: string): string | undefined {
+  for (const [text, whole, fraction = ''] of json.matchAll(stringOrNumber)) {
+    if (whole === undefined) continue;
+    const value = Number(text);
+    const isKept = text === whole ? Number.isSafeInteger(value) : Number.isFinite(value);
+    if (!isKept || (value === 0 && /[1-9]/.test(whole + fraction))) return text;
+  }
+  return undefined;
+}
+
+/** Returns whether a JSON number has a fraction, even one too small for `JSON.parse` to keep. */
+export function hasFraction(number: string): boolean {
+  const [, whole = '', fraction = '', exponent = '0'] =
+    /^\s*-?(\d+)(?:\.(\d+))?(?:[eE]([-+]?\d+))?/.exec(number) ?? [];
+  return /[1-9]/.test((whole + fraction).slice(Math.max(0, whole.length + Number(exponent))));
+}

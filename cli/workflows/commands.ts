@@ -1,5 +1,6 @@
 /** `gantry submit`, `retry`, `stop`, `approve` and `reject`. */
 import { Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import {
   type ApprovalRequest,
   decideApproval,
@@ -17,6 +18,12 @@ export const submit: CommandFunction<{ parameter?: string[]; watch?: boolean }> 
   args,
   options,
 ) => {
+  // Node.js has already replaced each invalid byte of an argument with this character.
+  const damaged = options.parameter?.find((assignment) => assignment.includes('\uFFFD'));
+  if (damaged !== undefined)
+    throw new UsageError(
+      `parameter ${damaged.split('=', 1)[0]}: the value is not valid UTF-8, or contains U+FFFD; encode it, for example with base64`,
+    );
   const session = await context.session();
   const { client } = session;
   const template = await client.get(WorkflowTemplate, await oneObject(args, WorkflowTemplate, session));

@@ -2,6 +2,7 @@
 import { Workflow, type WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { unknownName, type ValueType, valueProblem } from '../../api/kinds/workflows/values.ts';
 import type { Client } from '../../client/client.ts';
+import { hasFraction, lostNumberIn } from '../../lib/json.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 
 type Arguments = NonNullable<Workflow['spec']['arguments']>;
@@ -56,11 +57,17 @@ const expected: Record<Exclude<ValueType, 'string'>, string> = {
 
 function parseValue(text: string, { name, type }: { name: string; type: ValueType }): unknown {
   if (type === 'string') return text;
+  let value: unknown;
   try {
-    const value = JSON.parse(text);
-    if (valueProblem(type, value) === undefined) return value;
+    value = JSON.parse(text);
   } catch {
     // Reported below, like a value of the wrong type.
   }
+  const lost = value === undefined ? undefined : lostNumberIn(text);
+  if (lost !== undefined)
+    throw new UsageError(
+      `parameter ${name}: the number ${lost} is out of range; pass it as a string to keep every digit`,
+    );
+  if (valueProblem(type, value) === undefined && !(type === 'integer' && hasFraction(text))) return value;
   throw new UsageError(`parameter ${name}: expected ${expected[type]}, but got ${JSON.stringify(text)}`);
 }

@@ -3,6 +3,7 @@
  * rules. Pure functions.
  */
 import { messageOf } from '../../../lib/errors.ts';
+import { hasFraction, lostNumberIn } from '../../../lib/json.ts';
 import type { Output } from './task-outputs.ts';
 import type { TaskSpec } from './task-schema.ts';
 
@@ -70,7 +71,13 @@ function normalize(written: string, type: Output['type']): OutputFile {
       problem: `must be ${words}, but is not valid JSON${position ? ` ${position}` : ''}: ${excerpt}`,
     };
   }
-  if (!isOfType(value)) return { problem: `must be ${words}, but is ${excerpt}` };
+  if (!isOfType(value) || (type === 'integer' && hasFraction(content)))
+    return { problem: `must be ${words}, but is ${excerpt}` };
+  const lost = lostNumberIn(content)?.slice(0, 60);
+  if (lost !== undefined)
+    return {
+      problem: `contains a number that is out of range, ${lost}; write it as a string to keep every digit`,
+    };
   const problem = valueProblem(value, 0);
   return problem === undefined ? { content: JSON.stringify(value) } : { problem };
 }
@@ -83,7 +90,6 @@ function withoutFinalNewlines(text: string): string {
 }
 
 function valueProblem(value: unknown, depth: number): string | undefined {
-  if (typeof value === 'number' && !Number.isFinite(value)) return 'contains a number that is out of range';
   if (typeof value !== 'object' || value === null) return undefined;
   if (depth === maxDepth) return `is nested more than ${maxDepth} levels deep`;
   for (const member of Object.values(value)) {
