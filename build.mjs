@@ -34,6 +34,7 @@ const entries = {
   'controllers/main': 'controllers/main.ts',
   'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
   'controllers/ingress/proxy/password-worker': 'controllers/ingress/proxy/auth/password-worker.ts',
+  'controllers/workflow/expressions/main': 'controllers/workflow/expressions/main.ts',
   'controllers/shared-storage/main': 'controllers/shared-storage/operator/main.ts',
   'controllers/volumes/block-copy/main': 'controllers/volumes/move/blocks/main.ts',
   'scheduler/main': 'scheduler/main.ts',

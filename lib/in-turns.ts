@@ -1,4 +1,5 @@
 /** Splits long work over turns of the event loop, so that a server answers other requests meanwhile. */
+import { systemClock } from './clock.ts';
 
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
@@ -15,4 +16,39 @@ export async function forEachInTurns<T>(
     visit(item);
     if (++count % itemsPerTurn === 0) await nextTurn();
   }
+}
+
+const sliceMs = 10;
+let lastSlice = Promise.resolve();
+
+/**
+ * Divides work whose parts take unknown time. All work that is divided in this way shares one slice in each turn,
+ * so the length of a turn does not depend on how much of it is in progress.
+ */
+export class TimeSlice {
+  #startMs = systemClock.monotonicMs();
+
+  get isOver(): boolean {
+    return systemClock.monotonicMs() - this.#startMs >= sliceMs;
+  }
+
+  async next(): Promise<void> {
+    lastSlice = lastSlice.then(nextTurn);
+    await lastSlice;
+    this.#startMs = systemClock.monotonicMs();
+  }
+}
+
+/** Like `Array.prototype.map`, in time slices. The first slice starts at once. */
+export async function mapInSlices<T, R>(
+  items: Iterable<T>,
+  convert: (item: T, index: number) => R,
+): Promise<R[]> {
+  const slice = new TimeSlice();
+  const results: R[] = [];
+  for (const item of items) {
+    if (slice.isOver) await slice.next();
+    results.push(convert(item, results.length));
+  }
+  return results;
 }

@@ -85,6 +85,9 @@ export const flag = (description: string) => Type.Boolean({ description });
  */
 export const absentMeans = Symbol('meaning of an unset field');
 
+/** Marks a field that holds a user's JSON value, in which `null` is data and does not mean "unset". */
+export const keepsNulls = Symbol('null is a value');
+
 /** Marks a field for which unset and empty mean different things. */
 export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({
   ...schema,

@@ -9,6 +9,7 @@ import { nextTime, runNameAt, scheduleOf } from '../../api/kinds/jobs/cron-sched
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Backfill, CronWorkflow, Workflow } from '../../api/kinds/resources.ts';
+import { jsonBytes } from '../../api/kinds/workflows/run-size.ts';
 import {
   hasStarted,
   isPruned,
@@ -45,6 +46,8 @@ export interface BackfillDecision {
 
 /** Bounds on one decision, which keep a long range from blocking the other controllers. */
 const maxStarts = 20;
+/** The workflows of one decision are created in one request, which must stay within the API server's limits. */
+const maxStartBytes = 256 * 1024;
 const maxSkips = 100;
 const maxFailedTimes = 100;
 
@@ -60,7 +63,8 @@ export function decideBackfill(backfill: Backfill, state: BackfillState): Backfi
       .map(({ metadata }) => metadata.annotations?.[scheduledAtAnnotation]),
   );
   const start: BackfillRun[] = [];
-  const free = Math.min(maxStarts, spec.parallelism - (status.active?.length ?? 0));
+  const fitting = Math.ceil(maxStartBytes / jsonBytes(cron.spec));
+  const free = Math.min(maxStarts, fitting, spec.parallelism - (status.active?.length ?? 0));
   let record: StartedRecord = cron.status;
   let skips = 0;
   let dueMs = firstTimeLeft(backfill, cron, status);

@@ -23,7 +23,8 @@ export function decideCronWorkflow(
 ): { decision: CronDecision<Workflow>; status: CronWorkflow['status'] } {
   const cronJob = asCronJob(cron);
   const decision = decideCron(cronJob, runs.filter(isScheduledRun), nowMs);
-  const history = runs.filter((run) => !run.metadata.deletionTimestamp && !isUncounted(run, backfills));
+  const byName = new Map(backfills.map((backfill) => [backfill.metadata.name, backfill]));
+  const history = runs.filter((run) => !run.metadata.deletionTimestamp && !isUncounted(run, byName));
   return {
     decision: { ...decision, outdated: outdatedOf(cronJob, history) },
     status: statusOf(cron, decision),
@@ -63,8 +64,8 @@ export function asCronJob(cron: CronWorkflow): AnyCronJob {
 }
 
 /** Returns whether the workflow's backfill has yet to record its result, and so still needs it. */
-function isUncounted({ metadata }: Workflow, backfills: readonly Backfill[]): boolean {
-  const backfill = backfills.find((each) => each.metadata.name === metadata.labels?.[backfillLabel]);
+function isUncounted({ metadata }: Workflow, backfills: ReadonlyMap<string, Backfill>): boolean {
+  const backfill = backfills.get(metadata.labels?.[backfillLabel] ?? '');
   if (!backfill || isFinished(backfill)) return false;
   const { active = [], lastScheduleTime = '' } = backfill.status;
   // The cached backfill can be older than the workflow.

@@ -1,9 +1,10 @@
 /** One pass over a run: it examines the running steps, skips or starts the steps that are due, and concludes. */
 import { EndpointSlice, type Job, Task, type Workflow } from '../../api/kinds/resources.ts';
 import { approvalDeadlineMs } from '../../api/kinds/workflows/actions.ts';
-import { expressionsOf } from '../../api/kinds/workflows/step-expressions.ts';
+import { storageProblem } from '../../api/kinds/workflows/values.ts';
 import { isWorkflowFinished, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { TimeSlice } from '../../lib/in-turns.ts';
 import {
   awaitsRetry,
   type Child,
@@ -27,8 +28,10 @@ import {
   skipReason,
   stopped,
 } from './decide.ts';
-import { type Context, evaluatorFor, stepContext } from './evaluate.ts';
+import { evaluateGroup, evaluateNamed } from './expressions/evaluate.ts';
+import { EvaluatorBusy } from './expressions/shared-evaluator.ts';
 import type { Conclusion, Run, RunStep } from './run.ts';
+import type { Context, StepContext } from './step-context.ts';
 import { finishJob, prepareJob } from './step-data.ts';
 import { StepError } from './step-error.ts';
 import { writeStatus } from './write-status.ts';
@@ -36,6 +39,9 @@ import { writeStatus } from './write-status.ts';
 /** These limits keep a pass short, so that the status is written and a stop is noticed. */
 const maxStartsPerPass = 200;
 const maxErrorsPerPass = 10;
+const maxPassMs = 1000;
+/** How long a step waits before it asks for the evaluator of expensive expressions again. */
+const busyRetryMs = 250;
 /** How long a new child may take to appear in the cache before the controller asks the API server. */
 const cacheDelayMs = 5000;
 const maxOutputBytes = 64 * 1024;
@@ -51,6 +57,8 @@ export class Pass {
   readonly #run: Run;
   readonly #context: Context;
   readonly #heldUp = new Set<RunStep>();
+  readonly #slice = new TimeSlice();
+  #endMs = Number.POSITIVE_INFINITY;
   #starts = 0;
   #hasProgressed = false;
 
@@ -76,13 +84,21 @@ export class Pass {
       this.#hasProgressed = false;
       for (const step of run.running)
         if (!this.#isUnchanged(step)) await this.#attempt(step, () => this.#watch(step));
-      for (const step of run.due) await this.#attempt(step, () => this.#admit(step));
-      await this.#startSteps();
-      if (run.areStepsOver && !run.conclusion) {
-        run.conclude(await this.#conclusion());
-        this.#hasProgressed = true;
+      this.#endMs = Math.min(this.#endMs, this.#context.clock.monotonicMs() + maxPassMs);
+      for (const step of run.due) {
+        await this.#attempt(step, () => this.#admit(step));
+        if (this.#isOutOfTime()) break;
       }
-    } while (this.#hasProgressed);
+      await this.#startSteps();
+      if (run.areStepsOver && !run.conclusion) await this.#conclude();
+    } while (this.#hasProgressed && !this.#isOutOfTime());
+  }
+
+  /** Asks for another pass at once if this one has taken long. */
+  #isOutOfTime(): boolean {
+    const isLate = this.#context.clock.monotonicMs() > this.#endMs;
+    if (isLate) this.#wakeAt(0);
+    return isLate;
   }
 
   async store(): Promise<void> {
@@ -101,10 +117,15 @@ export class Pass {
 
   async #attempt(step: RunStep, work: () => Promise<void>): Promise<void> {
     if (this.#heldUp.has(step) || this.errors.length >= maxErrorsPerPass) return;
+    if (this.#slice.isOver) await this.#slice.next();
     try {
       await work();
     } catch (error) {
       if (error instanceof StoreError) throw error.cause;
+      if (error instanceof EvaluatorBusy) {
+        this.#heldUp.add(step);
+        return this.#wakeAt(this.#context.clock.now() + busyRetryMs);
+      }
       const message = messageOf(error);
       if (error instanceof StepError)
         return this.#change(step, { phase: 'Failed', reason: error.reason, message }, true);
@@ -204,7 +225,7 @@ export class Pass {
       await suspendJob(job, decision.suspend.failure, this.#context.client);
     } else if (step.isService) this.#change(step, decision.change, decision.change.ready);
     else {
-      const results = await finishJob(job, stepContext(run, step, this.#context));
+      const results = await finishJob(job, this.#stepContext(step));
       if (results) this.#change(step, { ...decision.change, ...results });
     }
   }
@@ -223,7 +244,9 @@ export class Pass {
 
   async #isWanted({ step }: RunStep): Promise<boolean> {
     if (step.if === undefined) return true;
-    const value = (await evaluatorFor(this.#run, [step.if], this.#context))(step.if, 'if');
+    const group = { key: `${step.name}.if`, expressions: [{ field: 'if', source: step.if }] };
+    const [row = '[]'] = await evaluateGroup(this.#run, group, this.#context);
+    const [value] = JSON.parse(row);
     if (typeof value === 'boolean') return value;
     throw new StepError('InvalidExpression', `if: must be true or false, but is ${JSON.stringify(value)}`);
   }
@@ -238,6 +261,7 @@ export class Pass {
         if (this.#heldUp.has(step)) continue;
         if (this.#starts++ >= maxStartsPerPass) return this.#wakeAt(0);
         await this.#attempt(step, () => this.#start(step));
+        if (this.#isOutOfTime()) return;
       }
   }
 
@@ -251,22 +275,29 @@ export class Pass {
       context.events.record(run.workflow, { type: 'Normal', reason: 'WaitingForApproval', message: event });
       return this.#watchApproval(step);
     }
-    const sources = expressionsOf(step.step).map(({ source }) => source);
-    const evaluate = await evaluatorFor(run, sources, context);
+    const key = `${step.step.name}.start`;
     if (call) {
-      const given = Object.entries(call.arguments ?? {});
-      const values = Object.fromEntries(
-        given.map(([name, source]) => [name, evaluate(source, `workflow.arguments.${name}`)]),
-      );
+      const path = 'workflow.arguments';
+      const values = await evaluateNamed(run, { key, path, sources: call.arguments ?? {} }, context);
+      const problem = storageProblem(values, path);
+      if (problem) throw new StepError('InvalidExpression', problem);
       await this.#storeDecisions();
       return this.#noteStarted(step, await startSubWorkflow(run, { step, values }, context));
     }
     const draft = { metadata: childMetadata(run, step), spec: jobSpecOf(run.definition, step.step)! };
-    const prepared = await prepareJob(draft, { ...stepContext(run, step, context), evaluate });
+    const prepared = await prepareJob(draft, {
+      ...this.#stepContext(step),
+      evaluate: (group) => evaluateGroup(run, { key, ...group }, context),
+    });
     if (!prepared.job) return this.#change(step, { phase: 'Complete', ...prepared.status }, true);
     if (prepared.status) this.#change(step, prepared.status, true);
     await this.#storeDecisions();
     this.#noteStarted(step, await createChild(run, { step, draft: prepared.job }, context));
+  }
+
+  #stepContext({ step, status }: RunStep): StepContext {
+    const { workflow, definition, steps } = this.#run;
+    return { ...this.#context, workflow, definition, step, status, stepNamed: (name) => steps.get(name) };
   }
 
   #noteStarted(step: RunStep, child: Child): void {
@@ -281,27 +312,33 @@ export class Pass {
     this.#wakeAt(step.expectedUntilMs);
   }
 
+  async #conclude(): Promise<void> {
+    try {
+      this.#run.conclude(await this.#conclusion());
+      this.#hasProgressed = true;
+    } catch (error) {
+      if (!(error instanceof EvaluatorBusy)) throw error;
+      this.#wakeAt(this.#context.clock.now() + busyRetryMs);
+    }
+  }
+
   async #conclusion(): Promise<Conclusion> {
     const run = this.#run;
     const steps = [...run.steps.values()].filter(({ isExitHandler }) => !isExitHandler);
     const failure = failureOf(steps, run.workflow.status.stop);
-    const declared = Object.entries(run.definition.outputs ?? {});
-    if (failure || declared.length === 0) return { failure };
+    const { outputs: sources = {} } = run.definition;
+    if (failure || Object.keys(sources).length === 0) return { failure };
     try {
-      const evaluate = await evaluatorFor(
-        run,
-        declared.map(([, source]) => source),
-        this.#context,
-      );
-      const outputs = Object.fromEntries(
-        declared.map(([name, source]) => [name, evaluate(source, `outputs.${name}`)]),
-      );
+      const outputs = await evaluateNamed(run, { key: 'outputs', path: 'outputs', sources }, this.#context);
       const bytes = Buffer.byteLength(JSON.stringify(outputs));
-      if (bytes <= maxOutputBytes) return { outputs };
-      throw new StepError(
-        'OutputsTooLarge',
-        `the outputs have ${bytes} bytes, but the limit is ${maxOutputBytes}`,
-      );
+      if (bytes > maxOutputBytes)
+        throw new StepError(
+          'OutputsTooLarge',
+          `the outputs have ${bytes} bytes, but the limit is ${maxOutputBytes}`,
+        );
+      const problem = storageProblem(outputs, 'outputs');
+      if (problem) throw new StepError('InvalidExpression', problem);
+      return { outputs };
     } catch (error) {
       if (!(error instanceof StepError)) throw error;
       return { failure: { reason: error.reason, message: error.message } };

@@ -5,14 +5,17 @@
 import { workflowLabel, workflowStepLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, type Resource, Workflow } from '../../api/kinds/resources.ts';
 import { withRetry, withStop } from '../../api/kinds/workflows/actions.ts';
+import { expandedJobBytes, jsonBytes, maxRunBytes } from '../../api/kinds/workflows/run-size.ts';
 import type { Values } from '../../api/kinds/workflows/values.ts';
+import { definitionOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type ObjectMeta, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
+import { mapInSlices } from '../../lib/in-turns.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { stoppedAnnotation } from './decide.ts';
-import type { Context } from './evaluate.ts';
 import type { Run, RunStep } from './run.ts';
+import type { Context } from './step-context.ts';
 import { StepError } from './step-error.ts';
 import { writeStatus } from './write-status.ts';
 
@@ -85,7 +88,7 @@ export async function createChild(
     });
     return child;
   } catch (error) {
-    if (hasReason(error, 'Invalid', 'RequestEntityTooLarge'))
+    if (hasReason(error, 'Invalid', 'BadRequest', 'RequestEntityTooLarge'))
       throw new StepError(`Invalid${resource.kind}`, (error as Error).message);
     if (!hasReason(error, 'AlreadyExists')) throw error;
   }
@@ -106,11 +109,7 @@ export async function startSubWorkflow(
   const isNew = step.status.workflowRetries === undefined;
   if ((status.depth ?? 0) >= maxDepth)
     throw new StepError('RecursionLimit', `sub-workflows may be nested at most ${maxDepth} deep`);
-  if (
-    isNew &&
-    context.cache(Workflow).by(rootWorkflowLabel, `${parent.namespace}/${root}`).length >= maxSubWorkflows
-  )
-    throw new StepError('RecursionLimit', `one run may have at most ${maxSubWorkflows} sub-workflows`);
+  if (isNew) await requireRoom(context.cache(Workflow).by(rootWorkflowLabel, `${parent.namespace}/${root}`));
   const metadata = childMetadata(run, step);
   metadata.labels = { ...metadata.labels, [rootWorkflowLabel]: root };
   const draft = {
@@ -119,7 +118,31 @@ export async function startSubWorkflow(
   } as Draft<Child>;
   const child = (await createChild(run, { step, draft }, context)) as Workflow;
   if (child.status.phase !== 'Failed' || !awaitsRetry(step, child)) return child;
-  return writeStatus(context.client, child, withRetry(child, undefined, context.clock.now()));
+  return writeStatus(
+    context.client,
+    child,
+    withRetry(child, { users: status.authors ?? [] }, context.clock.now()),
+  );
+}
+
+/** Throws StepError if the sub-workflows of a run, which are `others`, leave no room for one more. */
+async function requireRoom(others: readonly Workflow[]): Promise<void> {
+  if (others.length >= maxSubWorkflows)
+    throw new StepError('RecursionLimit', `one run may have at most ${maxSubWorkflows} sub-workflows`);
+  const bytes = await mapInSlices(others, sizeWithJobs);
+  if (bytes.reduce((sum, size) => sum + size, 0) >= maxRunBytes)
+    throw new StepError(
+      'RecursionLimit',
+      `the sub-workflows of one run may have ${maxRunBytes / 1024 ** 2} MiB with their jobs; make the templates and arguments smaller`,
+    );
+}
+
+const sizes = new WeakMap<Workflow, number>();
+
+function sizeWithJobs(workflow: Workflow): number {
+  if (!sizes.has(workflow))
+    sizes.set(workflow, jsonBytes(workflow) + expandedJobBytes(definitionOf(workflow)));
+  return sizes.get(workflow) ?? 0;
 }
 
 /** Returns whether a retry of the parent has yet to be passed on to a step's child. */

@@ -1,7 +1,7 @@
 /** Passes values to the programs of a job as environment variables. Pure functions. */
 
 import type { StepJobSpec } from '../../api/kinds/workflows/definition.ts';
-import { type Values, valueText } from '../../api/kinds/workflows/values.ts';
+import { textProblem, type Values, valueText } from '../../api/kinds/workflows/values.ts';
 import { escapeVariables } from '../escape-variables.ts';
 import { StepError } from './step-error.ts';
 
@@ -18,6 +18,7 @@ export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
     value: escapeVariables(variableText(name, value)),
   }));
   if (variables.length === 0) return job;
+  requireRoomInContainers(job, variables);
   const copy = structuredClone(job);
   const { initContainers = [], containers } = copy.template.spec;
   for (const container of [...initContainers, ...containers])
@@ -28,12 +29,28 @@ export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
   return copy;
 }
 
+/** No object can be this large. */
+const maxAddedBytes = 2 * 1024 ** 2;
+
+/** Throws StepError if a copy of `added` for each container would be too large even to build. */
+export function requireRoomInContainers({ template: { spec } }: StepJobSpec, added: unknown): void {
+  const count = spec.containers.length + (spec.initContainers?.length ?? 0);
+  const kib = Math.ceil((count * Buffer.byteLength(JSON.stringify(added))) / 1024);
+  if (kib * 1024 > maxAddedBytes)
+    throw new StepError(
+      'InvalidJob',
+      `the variables and artifacts of the step would add ${kib} KiB to its ${count} containers; pass large data as files`,
+    );
+}
+
 /** Returns the text of a variable. Throws StepError if no process could receive it. */
 export function variableText(name: string, value: unknown): string {
   const text = valueText(value);
   const bytes = Buffer.byteLength(text);
   if (text.includes('\0'))
     throw new StepError('InvalidVariable', `env.${name}: the value contains a NUL character`);
+  const problem = textProblem(text);
+  if (problem) throw new StepError('InvalidVariable', `env.${name}: the value ${problem}`);
   if (bytes > maxVariableBytes)
     throw new StepError(
       'InvalidVariable',

@@ -20,6 +20,8 @@ import {
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { Pass } from './advance.ts';
 import { listChildren, rootWorkflowLabel } from './children.ts';
+import { defaultEvaluator, type Evaluator } from './expressions/evaluation-process.ts';
+import { SharedEvaluator } from './expressions/shared-evaluator.ts';
 import { Run } from './run.ts';
 import { writeStatus } from './write-status.ts';
 
@@ -45,7 +47,8 @@ function workflowsOfSlice(
   return step?.status.ready ? [] : [key];
 }
 
-export function workflowController(): ControllerDefinition {
+export function workflowController(evaluate: Evaluator = defaultEvaluator()): ControllerDefinition {
+  const evaluator = new SharedEvaluator(evaluate);
   const runs = new Map<string, Run>();
   return controller(Workflow)
     .owns(Job, affectsStep)
@@ -56,7 +59,7 @@ export function workflowController(): ControllerDefinition {
     .index(Workflow, rootWorkflowLabel, ({ metadata: { namespace, labels } }) =>
       labels?.[rootWorkflowLabel] ? [`${namespace}/${labels[rootWorkflowLabel]}`] : [],
     )
-    .options({ name: 'workflow', backoff: { baseMs: 5, maxMs: maxRetryMs } })
+    .options({ name: 'workflow', backoff: { baseMs: 5, maxMs: maxRetryMs }, timeoutMs })
     .reconcileKey(async (key, context) => {
       // Only a pass that ends in a known state puts the run back.
       const known = runs.get(key);
@@ -67,7 +70,7 @@ export function workflowController(): ControllerDefinition {
       if (!isCurrent && isWorkflowFinished(cached)) return expire(cached, context);
       const run = isCurrent ? known : await load(cached, context);
       if (!run) return undefined;
-      const pass = new Pass(run, context);
+      const pass = new Pass(run, { ...context, evaluator });
       if (!isCurrent) await pass.adopt(await listChildren(run, context.client));
       if (await stopIfLate(run, context)) return undefined;
       await pass.advance();
@@ -81,6 +84,8 @@ export function workflowController(): ControllerDefinition {
 
 /** A step that is held up is retried with backoff, unless the run needs another pass within this time anyway. */
 const maxRetryMs = 10_000;
+/** A pass may wait for the expensive expressions of several other namespaces. */
+const timeoutMs = 300_000;
 
 function versionOf({ metadata }: Workflow): number {
   return Number(metadata.resourceVersion);

@@ -29,8 +29,8 @@ export interface RunStep extends StepState {
   examined?: object | undefined;
   /** Until this time, a child that is missing from the cache is assumed to be on its way there. */
   expectedUntilMs?: number;
-  /** The outputs as CEL values, once an expression has needed them. */
-  outputs?: Values;
+  /** The outputs of a sub-workflow as JSON, once an expression has needed them. */
+  outputs?: string;
 }
 
 /** The result of the steps, before the exit handlers run. */
@@ -56,6 +56,8 @@ export class Run {
   /** Steps that are to start. Only those in `limited` count against `parallelism`. */
   readonly startable = { limited: new Set<RunStep>(), unlimited: new Set<RunStep>() };
   readonly running = new Set<RunStep>();
+  /** The cost of each group of expressions that has proved expensive. */
+  readonly expressionCosts = new Map<string, number>();
   /** For each service, the steps that need it and are not over. */
   readonly #serviceUsers: Map<string, Set<string>>;
   /** For each step, the services that it needs. */
@@ -72,7 +74,8 @@ export class Run {
     this.definition = definitionOf(workflow);
     this.#serviceUsers = serviceUsers(this.definition);
     for (const [service, users] of this.#serviceUsers)
-      for (const user of users) this.#services.set(user, [...(this.#services.get(user) ?? []), service]);
+      for (const user of users)
+        if (!this.#services.get(user)?.push(service)) this.#services.set(user, [service]);
     const stored = new Map(workflow.status.steps?.map((status) => [status.name, status]));
     for (const [index, step] of stepsOf(this.definition).entries()) {
       const status = stored.get(step.name) ?? { name: step.name, phase: 'Waiting' };

@@ -3,8 +3,14 @@ import type { Workflow } from '../../api/kinds/resources.ts';
 import type { WorkflowDefinition, WorkflowStep } from '../../api/kinds/workflows/definition.ts';
 import type { StepStatus } from '../../api/kinds/workflows/workflow-status.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
+import type { ExpressionGroup } from './expressions/evaluation.ts';
+import type { SharedEvaluator } from './expressions/shared-evaluator.ts';
 
-export interface StepContext extends Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'> {
+export interface Context extends Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'> {
+  evaluator: SharedEvaluator;
+}
+
+export interface StepContext extends Context {
   workflow: Workflow;
   definition: WorkflowDefinition;
   step: WorkflowStep;
@@ -13,13 +19,8 @@ export interface StepContext extends Pick<ReconcileContext, 'cache' | 'client' |
   stepNamed: (name: string) => { step: WorkflowStep; status: StepStatus } | undefined;
 }
 
-/**
- * Evaluates one of the step's expressions to JSON. `field` names it in errors. `item` is a value from `toCel`.
- * Throws StepError.
- */
-export type Evaluate = (source: string, field: string, perItem?: { item: unknown; index: number }) => unknown;
-
 /** The context of a step that is about to start. */
 export interface StartContext extends StepContext {
-  evaluate: Evaluate;
+  /** Returns the rows of an `EvaluationResult`. Throws StepError or EvaluatorBusy. */
+  evaluate: (group: ExpressionGroup) => Promise<string[]>;
 }

@@ -2,22 +2,24 @@
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { invalidOutputReason, outputValue } from '../../api/kinds/tasks/output-values.ts';
+import { invalidOutputReason } from '../../api/kinds/tasks/output-values.ts';
 import type { StepJobSpec, WorkflowStep } from '../../api/kinds/workflows/definition.ts';
-import type { Values } from '../../api/kinds/workflows/values.ts';
+import { jsonBytes } from '../../api/kinds/workflows/run-size.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { ObjectMeta } from '../../api/meta/object-meta.ts';
+import { mapInSlices } from '../../lib/in-turns.ts';
 import type { Entries } from '../config-map-chunks.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { stepDirectory, withArtifacts } from './data/artifact-volumes.ts';
 import { type CachedResult, deleteEntry, readCache, writeCache } from './data/step-cache.ts';
-import { inputsOf, listFiles, type StepInputs } from './data/step-inputs.ts';
-import { gatherResults, type ItemResult, loadResults, succeededItems } from './data/step-results.ts';
+import { inputsOf, listFiles, type StepInputs, type Variables } from './data/step-inputs.ts';
+import { gatherResults, type ItemResult, succeededItems } from './data/step-results.ts';
 import { scriptJob } from './data/store-access.ts';
-import { digestOf, loadEntries, storeEntries } from './data/stored-entries.ts';
+import { digestOf, digestOfEntries, loadEntries, storeEntries } from './data/stored-entries.ts';
 import type { StepChange } from './decide.ts';
-import { withVariables } from './job-variables.ts';
+import { requireRoomInContainers, withVariables } from './job-variables.ts';
 import type { StartContext, StepContext } from './step-context.ts';
+import { StepError } from './step-error.ts';
 
 export interface JobDraft {
   metadata: ObjectMeta;
@@ -41,8 +43,9 @@ export async function prepareJob(
   const { step, status } = context;
   const inputs = await inputsOf(context);
   if (inputs.variables.length === 0) return {};
+  if (step.forEach !== undefined) requireRoomForTasks(spec, inputs.variables.length);
   if (!step.cache) return { job: { metadata, spec: await specWith(inputs, spec, context) } };
-  const digest = cacheKey(spec, inputs, context);
+  const digest = await cacheKey(spec, inputs, context);
   const annotated = (more = {}): ObjectMeta => ({
     ...metadata,
     annotations: { ...metadata.annotations, [inputsAnnotation]: digest, ...more },
@@ -60,16 +63,40 @@ export async function prepareJob(
   };
 }
 
-function cacheKey(spec: StepJobSpec, inputs: StepInputs, { definition, step }: StepContext): string {
+/** Every component keeps all tasks in memory, and each task has a copy of the template. */
+const maxTaskBytes = 512 * 1024 ** 2;
+
+function requireRoomForTasks({ template }: StepJobSpec, items: number): void {
+  const mib = Math.ceil((items * jsonBytes(template)) / 1024 ** 2);
+  if (mib * 1024 ** 2 > maxTaskBytes)
+    throw new StepError(
+      'InvalidJob',
+      `the tasks of ${items} items would have ${mib} MiB, but the limit is ${maxTaskBytes / 1024 ** 2} MiB; move large scripts and data into a ConfigMap or an image`,
+    );
+}
+
+async function cacheKey(
+  spec: StepJobSpec,
+  { variables, artifacts, lines }: StepInputs,
+  { definition, step }: StepContext,
+): Promise<string> {
   return digestOf({
     spec,
-    inputs,
+    inputs: {
+      variables:
+        step.forEach === undefined ? [firstOf(variables)] : await digestOfEntries(byIndex(variables)),
+      artifacts,
+      lines: lines.length === 0 ? [] : await digestOfEntries(listFiles(lines)),
+    },
     isFanOut: step.forEach !== undefined,
     outputs: step.outputs,
     artifacts: step.artifacts?.outputs,
     store: step.artifacts && definition.artifactStore,
   });
 }
+
+const firstOf = ([first = '{}']: readonly string[]): Variables => JSON.parse(first);
+const byIndex = (texts: readonly string[]): Entries => texts.map((text, index) => [String(index), text]);
 
 async function reuse({ results }: CachedResult, context: StepContext): Promise<StepChange> {
   return { cached: true, ...(await storeResults(results, context)) };
@@ -82,9 +109,9 @@ async function checkJobSpec(
   context: StepContext,
 ): Promise<StepJobSpec> {
   const { definition, step } = context;
-  const lines = results.flatMap(([, text]) => {
+  const lines = await mapInSlices(results, ([, text]) => {
     const { artifacts }: ItemResult = JSON.parse(text);
-    return (step.artifacts?.outputs ?? []).map(({ name }) => `- ${artifacts}/${name}\n`);
+    return (step.artifacts?.outputs ?? []).map(({ name }) => `- ${artifacts}/${name}\n`).join('');
   });
   const lists = await storeEntries(listFiles(lines), 'inputs', context);
   const run = { name: 'check-cache', script: 'check', args: [] } as const;
@@ -116,6 +143,8 @@ async function specWith(
 ): Promise<StepJobSpec> {
   const { definition, step } = context;
   const spec = { ...written, ...(hasResult(step) ? { outputs: step.outputs ?? [] } : {}) };
+  // The job controller adds the variables of a fan-out to each container of each task.
+  requireRoomInContainers(spec, [step.artifacts, Object.keys(step.env ?? {})]);
   if (step.artifacts && definition.artifactStore)
     spec.template = withArtifacts(spec.template, {
       store: definition.artifactStore,
@@ -125,18 +154,17 @@ async function specWith(
       outputs: step.artifacts.outputs ?? [],
       directory: stepDirectory(context.workflow, step.name),
     });
-  if (step.forEach === undefined) return withVariables(spec, inputs.variables[0] ?? {});
+  if (step.forEach === undefined) return withVariables(spec, firstOf(inputs.variables));
   return { ...spec, ...(await fanOutFields(inputs, context)) };
 }
 
 /** The status of a step that is resumed still has the results of the items that succeeded. */
 async function fanOutFields({ variables }: StepInputs, context: StepContext): Promise<Partial<StepJobSpec>> {
-  const entries = variables.map((each, index) => [String(index), JSON.stringify(each)] as const);
   const done = await loadEntries(context.status.results ?? [], context);
   return {
     completions: variables.length,
     completionMode: 'Indexed',
-    indexEnv: { configMapNames: await storeEntries(entries, 'items', context) },
+    indexEnv: { configMapNames: await storeEntries(byIndex(variables), 'items', context) },
     ...(done.length > 0 ? { skipIndexes: formatRanges(new Set(done.map(([index]) => Number(index)))) } : {}),
   };
 }
@@ -157,19 +185,6 @@ export async function finishJob(job: Job, context: StepContext): Promise<StepCha
   const digest = job.metadata.annotations?.[inputsAnnotation];
   if (digest !== undefined) await writeCache(digest, results, context);
   return change;
-}
-
-/** Returns the outputs of a step that ran a job and is complete. */
-export async function readOutputs(context: StepContext): Promise<Values> {
-  const { step, status } = context;
-  if (!step.outputs?.length) return {};
-  const results = await loadResults(status.results ?? [], context);
-  return Object.fromEntries(
-    step.outputs.map(({ name, type }) => {
-      const values = results.map(({ outputs }) => outputValue(outputs[name] ?? '', type));
-      return [name, step.forEach === undefined ? values[0] : values];
-    }),
-  );
 }
 
 function hasResult({ outputs, artifacts }: WorkflowStep): boolean {

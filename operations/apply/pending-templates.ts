@@ -6,9 +6,10 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
+import { runChecks } from '../../api/kinds/workflows/checks.ts';
 import type { NamedDefinition, WorkflowDefinition } from '../../api/kinds/workflows/definition.ts';
 import type { WorkflowSpec } from '../../api/kinds/workflows/workflow.ts';
-import { definitionOf, templateNotFound, templatePath } from '../../api/kinds/workflows/workflow-state.ts';
+import { definitionOf, templateNotFound } from '../../api/kinds/workflows/workflow-state.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -83,7 +84,7 @@ function existing(used: UsedTemplates): NamedDefinition[] {
 
 /** Repeats the API server's checks of calls with the new templates. Throws ApiError Invalid. */
 async function checkCalls(accepted: AnyObject, used: UsedTemplates): Promise<void> {
-  const { callCauses } = await import('../../api/kinds/workflows/definition-rules.ts');
+  const { allCallChecks } = await import('../../api/kinds/workflows/definition-rules.ts');
   const isWorkflow = accepted.kind === Workflow.kind;
   const missing = [...used.keys()].filter((name) => !used.get(name));
   // The API server accepts a CronWorkflow before its templates exist.
@@ -92,8 +93,7 @@ async function checkCalls(accepted: AnyObject, used: UsedTemplates): Promise<voi
   const templates = existing(used);
   const causes = [
     ...missing.map((name) => ({ field: path, message: templateNotFound(name) })),
-    ...callCauses(definitionOf({ spec: workflowSpecOf(accepted)! }), path, templates),
-    ...templates.flatMap(({ name, spec }) => callCauses(spec, templatePath(name), templates)),
+    ...(await runChecks(allCallChecks(definitionOf({ spec: workflowSpecOf(accepted)! }), path, templates))),
   ];
   if (causes.length > 0)
     throw new ApiError('Invalid', 'a step does not match the template that it calls', { causes });

@@ -6,8 +6,10 @@
 import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
+import { isJsonObject } from '../../lib/json.ts';
 import type { Json } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
+import { workflowSpecOf } from './template-names.ts';
 import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
 
 /**
@@ -36,10 +38,11 @@ export const serverSideFallback: ServerSide = { fieldManager: serverSideManager,
 
 /**
  * Returns whether the object requires server-side apply. It does if its annotations would exceed the size
- * limit, or if server-side apply already manages it. `modified` is the desired object, including the
- * last-applied annotation.
+ * limit, if server-side apply already manages it, or if an update has a null among a workflow's arguments, which
+ * a merge patch would delete. `modified` is the desired object, including the last-applied annotation.
  */
 export function needsServer(modified: AnyObject, live: AnyObject | undefined): boolean {
+  if (live && hasNullMember(workflowSpecOf(modified)?.arguments)) return true;
   const { annotations = {} } = modified.metadata;
   // The values have not been validated yet, and YAML reads an empty one as null.
   const bytes = Object.entries(annotations).reduce(
@@ -48,6 +51,12 @@ export function needsServer(modified: AnyObject, live: AnyObject | undefined): b
   );
   const remembers = live !== undefined && live.metadata.annotations?.[lastAppliedAnnotation] === undefined;
   return bytes > maxAnnotationBytes || (remembers && live.metadata.managedFields?.some(isOurs) === true);
+}
+
+function hasNullMember(value: unknown): boolean {
+  return (
+    isJsonObject(value) && Object.values(value).some((member) => member === null || hasNullMember(member))
+  );
 }
 
 function isOurs({ manager, operation }: ManagedFieldsEntry): boolean {

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task, Workflow } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { maxConfigAgeMs } from '../../nodeagent/volumes/config-source.ts';
+import { withExpression, worstExpressions } from '../kit/worst-workflows.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 /** The state that each manifest must reach. Every file under manifests/ has an entry. */
@@ -138,6 +139,24 @@ describe('the manifests', () => {
     const slope = (await cluster.succeed('logs', 'job/first-run-publish')).stdout.trim().split(' ').at(-1);
     expect(models).toContain(`/models/${best}/slope:${slope}`);
     await cluster.succeed('delete', '-f', `manifests/${pipeline}`, '--timeout=60s');
+  });
+
+  it('an expensive expression fails its step, after another one has been evaluated in the same child process', async () => {
+    const spec = withExpression(worstExpressions['a result that doubles']!) as { steps: object[] };
+    const steps = [{ name: 'skipped', if: '"a".matches("b")', approval: {} }, ...spec.steps];
+    const workflow = {
+      apiVersion: 'gantry.dev/v1',
+      kind: 'Workflow',
+      metadata: { name: 'costly' },
+      spec: { ...spec, steps },
+    };
+    await cluster.gantry(['create', '-f', '-'], { input: JSON.stringify(workflow) });
+    await cluster.succeed('wait', 'workflow/costly', '--for=condition=Failed', '--timeout=60s');
+    expect((await cluster.json<Workflow>('get', 'workflow/costly')).status.steps).toMatchObject([
+      { reason: 'ConditionNotMet' },
+      { message: expect.stringContaining('the value is larger than 2 MiB') },
+    ]);
+    await cluster.succeed('delete', 'workflow/costly');
   });
 
   it.each(Object.keys(outcomes))(

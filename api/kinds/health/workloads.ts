@@ -132,6 +132,9 @@ export function workflowHealth(workflow: Workflow, { objects }: Related): Health
       withSince(health(phase, phase), completionTime)
     );
   if (phase !== 'Running') return health('Progressing', phase);
+  const heldUp = steps.find((step) => step.phase === 'Waiting' && step.message);
+  if (heldUp)
+    return health('Degraded', 'FailedCreate', `step ${heldUp.name} cannot start: ${heldUp.message}`);
   // The workflow's definition decides what a failed job means, so only unfinished jobs count here.
   const blocked = objects
     ?.ownedBy(Job, workflow)

@@ -25,6 +25,7 @@ export function withDecision(workflow: Workflow, request: ApprovalRequest, nowMs
   const step = stepNamed(workflow, name);
   if (!step.approval) throw new ApiError('BadRequest', `step "${name}" is not an approval step`);
   requireApprover(step, user);
+  if (decision === 'Approved' && step.approval.preventSelfApproval) refuseAuthor(workflow, step, user.name);
   const current = status.steps?.find((one) => one.name === name) ?? { name, phase: 'Waiting' };
   const obstacle = obstacleToDecision(step, current, nowMs) ?? (status.stop && 'is being stopped');
   if (obstacle) throw new ApiError('Conflict', `step "${name}" ${obstacle}`);
@@ -40,6 +41,18 @@ function requireApprover({ name, approval }: WorkflowStep, user: ApprovalRequest
   throw new ApiError(
     'Forbidden',
     `user ${JSON.stringify(user.name)} may not decide step "${name}"; ask ${allowed.join(' or ')}`,
+  );
+}
+
+/** An author who may run tasks in the namespace can act as any of its service accounts. */
+function refuseAuthor({ status }: Workflow, { name, approval }: WorkflowStep, user: string): void {
+  const isAuthor = status.authors?.includes(user);
+  const isUnlistedAccount = user.startsWith('system:serviceaccount:') && !approval?.users?.includes(user);
+  if (!isAuthor && !isUnlistedAccount) return;
+  const why = isAuthor ? 'is an author of the run' : 'is a service account that approval.users does not name';
+  throw new ApiError(
+    'Forbidden',
+    `user ${JSON.stringify(user)} may not approve step "${name}", because the step has preventSelfApproval and the user ${why}; ask another user`,
   );
 }
 
@@ -64,8 +77,15 @@ export function withStop(workflow: Workflow, user: string, nowMs: number): Workf
   return { stop: { reason: 'Stopped', user, time: timestamp(nowMs) }, ...status };
 }
 
-/** Makes a finished workflow run its unsuccessful steps again, as well as the step `from` if it is given. */
-export function withRetry(workflow: Workflow, from: string | undefined, nowMs: number): WorkflowStatus {
+export interface RetryRequest {
+  /** A step to run again even if it succeeded. */
+  from?: string | undefined;
+  /** The users on whose behalf the workflow is retried. They become its authors too. */
+  users: readonly string[];
+}
+
+/** Makes a finished workflow run its unsuccessful steps again. */
+export function withRetry(workflow: Workflow, { from, users }: RetryRequest, nowMs: number): WorkflowStatus {
   const { metadata, status } = workflow;
   if (from !== undefined) stepNamed(workflow, from);
   if (!isWorkflowFinished(workflow))
@@ -84,6 +104,7 @@ export function withRetry(workflow: Workflow, from: string | undefined, nowMs: n
     ...kept,
     phase: 'Running',
     startTime: timestamp(nowMs),
+    ...(status.authors ? { authors: [...new Set([...status.authors, ...users])] } : {}),
     retries: (status.retries ?? 0) + 1,
     steps: (status.steps ?? []).map((step) => resetStatus(step, resets.get(step.name))),
   };

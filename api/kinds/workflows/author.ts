@@ -1,4 +1,4 @@
-/** The user on whose behalf a controller starts the workflows of a CronWorkflow or a Backfill. */
+/** The user who last changed a WorkflowTemplate, CronWorkflow or Backfill, and whose permissions its runs need. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -16,13 +16,15 @@ export const authorShape = closedObject(
   },
 );
 
-interface Authored {
-  status: { author?: Static<typeof authorShape> };
+export type Author = Static<typeof authorShape>;
+
+export interface Authored {
+  status?: { author?: Author };
 }
 
 /** Refuses a status update that changes the author. */
 export function authorCauses({ status }: Authored, old: Authored): Cause[] {
-  return isDeepStrictEqual(status.author, old.status.author)
+  return isDeepStrictEqual(status?.author, old.status?.author)
     ? []
     : [forbidden('status.author', 'is set by the API server')];
 }

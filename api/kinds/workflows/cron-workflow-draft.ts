@@ -31,10 +31,9 @@ interface WorkflowDraft {
 export function cronWorkflowDraft(cron: ScheduledWorkflow, forMs: number): WorkflowDraft {
   const { name, namespace } = cron.metadata;
   const { workflowSpec, scheduleArguments = {} } = cron.spec;
-  const times = Object.entries(scheduleArguments).map(([parameter, value]) => [
-    parameter,
-    scheduleValue(cron, value, forMs),
-  ]);
+  const used = new Set(Object.values(scheduleArguments));
+  const texts = new Map([...used].map((value) => [value, scheduleValue(cron, value, forMs)]));
+  const times = Object.entries(scheduleArguments).map(([parameter, value]) => [parameter, texts.get(value)]);
   return {
     metadata: {
       ...(namespace === undefined ? {} : { namespace }),

@@ -1,23 +1,40 @@
-/** Defaults and validates a workflow definition. `path` is always the field path of the definition. */
+/**
+ * Defaults and validates a workflow definition. `path` is always the field path of the definition. The API server
+ * runs `definitionCauses` at once, and then the slower checks in time slices (checks.ts).
+ */
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError, environmentNameError } from '../../meta/names.ts';
 import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
 import { defaultJob, jobWarnings, validateJob } from '../jobs/job.ts';
-import type { NamedDefinition, StepJobSpec, WorkflowDefinition, WorkflowStep } from './definition.ts';
-import { expressionCauses } from './expression-rules.ts';
-import { placeholderWarnings, scriptProblem } from './script-rules.ts';
-import { dataCauses } from './step-data-rules.ts';
+import type { Checks } from './checks.ts';
+import {
+  maxSteps,
+  type NamedDefinition,
+  type StepJobSpec,
+  type WorkflowDefinition,
+  type WorkflowStep,
+} from './definition.ts';
+import { expressionChecks, expressionSizeCauses } from './expression-rules.ts';
+import { expandedJobBytes, maxRunBytes } from './run-size.ts';
+import { placeholderWarnings, scriptProblem, scriptWarning } from './script-rules.ts';
+import { dataChecks, storeCauses } from './step-data-rules.ts';
 import { calledBy } from './step-expressions.ts';
 import { argumentNameCauses, argumentProblem, unknownName, valueProblem } from './values.ts';
-import { isServiceStep, jobSpecOf, jobSpecsIn, stepsIn, stepsOf } from './workflow-state.ts';
+import { isServiceStep, jobSpecOf, jobSpecsIn, stepsIn, stepsOf, templatePath } from './workflow-state.ts';
 
 export function defaultDefinition(definition: Partial<WorkflowDefinition>): void {
   for (const { spec } of jobSpecsIn(definition, '')) defaultJob({ spec });
 }
 
 export function definitionWarnings(definition: Partial<WorkflowDefinition>, path: string): string[] {
-  const used = new Set(stepsIn(definition, path).map(({ step }) => step.jobTemplate));
+  const located = stepsIn(definition, path);
+  const used = new Set(located.map(({ step }) => step.jobTemplate));
   return [
+    ...located.flatMap(({ step, path: at }) => {
+      const job = jobSpecOf(definition, step);
+      const warning = job && scriptWarning(job, Object.keys(step.env ?? {}));
+      return warning ? [`${at}.env: ${warning}`] : [];
+    }),
     ...jobSpecsIn(definition, path).flatMap((job) => [
       ...jobWarnings(job.spec, job.path),
       ...placeholderWarnings(job.spec, job.path),
@@ -45,27 +62,59 @@ export function definitionCauses(definition: WorkflowDefinition, path: string): 
     ),
     ...jobSpecsIn(definition, path).flatMap((job) => jobCauses(job.spec, job.path)),
     ...Object.keys(outputs).flatMap((name) => causeIf(`${path}.outputs.${name}`, identifierError(name))),
-    ...dataCauses(definition, path),
-    ...expressionCauses(definition, path),
+    ...storeCauses(definition, `${path}.artifactStore`),
   ];
 }
 
+/** The remaining checks of a definition for which `definitionCauses` has found nothing. */
+export function* definitionChecks(definition: WorkflowDefinition, path: string): Checks {
+  const tooLarge = [...sizeCauses(definition, path), ...expressionSizeCauses(definition, path)];
+  yield tooLarge;
+  if (tooLarge.length > 0) return;
+  for (const { step, path: at } of stepsIn(definition, path)) {
+    const job = jobSpecOf(definition, step);
+    yield causeIf(`${at}.env`, job && scriptProblem(job, Object.keys(step.env ?? {})));
+  }
+  yield* dataChecks(definition, path);
+  yield* expressionChecks(definition, path);
+}
+
+function sizeCauses(definition: WorkflowDefinition, path: string): Cause[] {
+  const count = stepsOf(definition).length;
+  if (count > maxSteps)
+    return causeIf(path, `has ${count} steps and exit handlers, but the limit is ${maxSteps}`);
+  const mib = Math.ceil(expandedJobBytes(definition) / 1024 ** 2);
+  return causeIf(
+    `${path}.jobTemplates`,
+    mib * 1024 ** 2 > maxRunBytes &&
+      `the jobs of all steps would have ${mib} MiB, but the limit is ${maxRunBytes / 1024 ** 2} MiB; move large scripts and data into a ConfigMap or an image`,
+  );
+}
+
 /** Checks the steps that call templates against those templates, once they are known. */
-export function callCauses(
+export function* callChecks(
   definition: WorkflowDefinition,
   path: string,
   templates: readonly NamedDefinition[],
-): Cause[] {
+): Checks {
   const calls = stepsIn(definition, path).filter(({ step }) => step.workflow);
-  if (calls.length === 0) return [];
-  return [
-    ...calls.flatMap(({ step, path: at }) => {
-      const called = calledBy(step, templates);
-      const given = step.workflow?.arguments ?? {};
-      return called ? argumentNameCauses(called.parameters ?? [], given, `${at}.workflow.arguments`) : [];
-    }),
-    ...expressionCauses(definition, path, templates),
-  ];
+  if (calls.length === 0) return;
+  for (const { step, path: at } of calls) {
+    const called = calledBy(step, templates);
+    const given = step.workflow?.arguments ?? {};
+    if (called) yield argumentNameCauses(called.parameters ?? [], given, `${at}.workflow.arguments`);
+  }
+  yield* expressionChecks(definition, path, templates);
+}
+
+/** Checks the calls in a definition, and those in each of the templates that it uses. */
+export function* allCallChecks(
+  definition: WorkflowDefinition,
+  path: string,
+  templates: readonly NamedDefinition[],
+): Checks {
+  yield* callChecks(definition, path, templates);
+  for (const { name, spec } of templates) yield* callChecks(spec, templatePath(name), templates);
 }
 
 function identifierError(name: string): string | undefined {
@@ -149,18 +198,15 @@ function stepCauses(definition: WorkflowDefinition, step: WorkflowStep, at: stri
       jobTemplate !== undefined && !job && 'is not the name of an entry in jobTemplates',
     ),
     ...(workflow ? objectNameCauses(workflow.template, `${at}.workflow.template`) : []),
-    ...envCauses(step, job, `${at}.env`),
+    ...envCauses(step, `${at}.env`),
   ];
 }
 
-function envCauses(step: WorkflowStep, job: StepJobSpec | undefined, at: string): Cause[] {
+function envCauses(step: WorkflowStep, at: string): Cause[] {
   const names = Object.keys(step.env ?? {});
   if (names.length === 0) return [];
   if (step.approval || step.workflow) return [forbidden(at, 'only a step that runs a job has variables')];
-  return [
-    ...names.flatMap((name) => causeIf(`${at}.${name}`, environmentNameError(name))),
-    ...causeIf(at, job && scriptProblem(job, names)),
-  ];
+  return names.flatMap((name) => causeIf(`${at}.${name}`, environmentNameError(name)));
 }
 
 function jobCauses(job: StepJobSpec, at: string): Cause[] {

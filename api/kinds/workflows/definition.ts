@@ -8,6 +8,7 @@ import {
   closedObject,
   count,
   flag,
+  keepsNulls,
   list,
   oneOf,
   optional,
@@ -22,7 +23,7 @@ import { valueTypes } from './values.ts';
 export const maxSteps = 10_000;
 
 const anyValue = (description: string) =>
-  Type.Unsafe<unknown>({ 'x-kubernetes-preserve-unknown-fields': true, description });
+  Type.Unsafe<unknown>({ 'x-kubernetes-preserve-unknown-fields': true, description, [keepsNulls]: true });
 
 const parameterShape = closedObject({
   name: text('The name of the parameter: letters, digits and underscores.', { minLength: 1, maxLength: 63 }),
@@ -34,7 +35,7 @@ const parameterShape = closedObject({
 
 const approvalShape = closedObject(
   {
-    message: optional(text('The question to show to those who decide.', { maxLength: 1000 })),
+    message: optional(text('The question that approvers see.', { maxLength: 1000 })),
     users: optional(
       list(
         text('The name of a user.'),
@@ -42,6 +43,11 @@ const approvalShape = closedObject(
       ),
     ),
     groups: optional(list(text('The name of a group.'), 'The groups whose members may decide.')),
+    preventSelfApproval: optional(
+      flag(
+        "If true, the authors of the run, which the workflow's status.authors lists, may not approve the step. Service accounts may approve it only if `users` names them.",
+      ),
+    ),
     timeoutSeconds: optional(
       count('The number of seconds after which the step fails if no user has approved or rejected it.', {
         minimum: 1,

@@ -1,8 +1,9 @@
 /**
  * Checks the expressions of a workflow definition before it is stored: their syntax, their references to
- * parameters, steps and outputs, and their types. Pure functions.
+ * parameters, steps and outputs, and their types.
  */
 import { type Cause, causeIf } from '../../meta/api-error.ts';
+import type { Checks } from './checks.ts';
 import type { NamedDefinition, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import {
   compileExpression,
@@ -12,9 +13,9 @@ import {
   resultType,
   type TypedPrefix,
 } from './expressions.ts';
-import { expressionsOf, outputTypesOf, type StepExpression } from './step-expressions.ts';
+import { calledBy, expressionsOf, outputTypesOf, type StepExpression } from './step-expressions.ts';
 import { unknownName, type ValueType } from './values.ts';
-import { isServiceStep, stepsIn, stepsOf } from './workflow-state.ts';
+import { entryNamed, isServiceStep, stepsIn, stepsOf } from './workflow-state.ts';
 
 /** What one expression may refer to. */
 interface Scope {
@@ -26,40 +27,45 @@ interface Scope {
   isExitHandler: boolean;
 }
 
-/** Enough to show what is wrong. Suggesting names for thousands of mistakes would take seconds. */
-const maxCauses = 50;
+const maxExpressions = 30_000;
+const maxExpressionCharacters = 512 * 1024;
+
+/** Limits the time that it takes to check a definition, and to load a run of it. */
+export function expressionSizeCauses(definition: WorkflowDefinition, path: string): Cause[] {
+  const sources = [
+    ...stepsOf(definition).flatMap((step) => expressionsOf(step).map(({ source }) => source)),
+    ...Object.values(definition.outputs ?? {}),
+  ];
+  const characters = sources.reduce((sum, source) => sum + source.length, 0);
+  return causeIf(
+    path,
+    (sources.length > maxExpressions || characters > maxExpressionCharacters) &&
+      `has ${sources.length} expressions with ${characters} characters, but the limits are ${maxExpressions} and ${maxExpressionCharacters}; use forEach for similar steps, and the job's own env for constant variables`,
+  );
+}
 
 /** `templates` are the templates that steps call, as far as they are known. */
-export function expressionCauses(
+export function* expressionChecks(
   definition: WorkflowDefinition,
   path: string,
   templates: readonly NamedDefinition[] = [],
-): Cause[] {
+): Checks {
   const steps = new Map(stepsOf(definition).map((step, index) => [step.name, { step, index }]));
   const allSteps = (1n << BigInt(definition.steps.length)) - 1n;
   const withPredecessors = new Map<string, bigint>();
-  const causes: Cause[] = [];
-  const check = (expressions: StepExpression[], at: string, scope: Scope): void => {
-    for (const expression of expressions)
-      if (causes.length < maxCauses)
-        causes.push(...causeIf(`${at}.${expression.field}`, problemOf(expression, scope)));
-  };
+  const whole: Scope = { definition, templates, steps, predecessors: allSteps, isExitHandler: false };
   for (const [index, { step, path: at }] of stepsIn(definition, path).entries()) {
     const isExitHandler = index >= definition.steps.length;
     let predecessors = isExitHandler ? allSteps : 0n;
     for (const name of step.after ?? []) predecessors |= withPredecessors.get(name) ?? 0n;
     withPredecessors.set(step.name, predecessors | (1n << BigInt(index)));
-    check(expressionsOf(step, templates), at, { definition, templates, steps, predecessors, isExitHandler });
+    const scope = { ...whole, predecessors, isExitHandler };
+    yield [];
+    for (const expression of expressionsOf(step, templates))
+      yield causeIf(`${at}.${expression.field}`, problemOf(expression, scope));
   }
-  const outputs = Object.entries(definition.outputs ?? {}).map(([field, source]) => ({ field, source }));
-  check(outputs, `${path}.outputs`, {
-    definition,
-    templates,
-    steps,
-    predecessors: allSteps,
-    isExitHandler: false,
-  });
-  return causes;
+  for (const [field, source] of Object.entries(definition.outputs ?? {}))
+    yield causeIf(`${path}.outputs.${field}`, problemOf({ field, source }, whole));
 }
 
 function problemOf({ source, result, perItem = false }: StepExpression, scope: Scope): string | undefined {
@@ -77,7 +83,7 @@ function problemOf({ source, result, perItem = false }: StepExpression, scope: S
 }
 
 function adviceFor(source: string, error: string, { steps }: Scope): string {
-  const [, name = ''] = /\bsteps\.(\w+(?:-\w+)+)/.exec(source) ?? [];
+  const [, name = ''] = /\bsteps\.(\w{1,63}(?:-\w+)+)/.exec(source) ?? [];
   if (steps.has(name)) return `; write steps["${name}"], because CEL reads a dash as a minus sign`;
   if (/\{\{|\$[({]/.test(source)) return '; write a CEL expression without braces, such as parameters.day';
   const isPlainText = !/["'[{(]|\b(parameters|steps|workflow|item|index)\b/.test(source);
@@ -90,18 +96,20 @@ function adviceFor(source: string, error: string, { steps }: Scope): string {
 function resolve({ path: [root, name, ...fields] }: Reference, scope: Scope): TypedPrefix | undefined {
   if (root === 'steps') return resolveStep(name, fields, scope);
   if (name === undefined) return undefined;
-  const types = root === 'parameters' ? parameterTypes(scope) : workflowFields(scope);
+  if (root === 'parameters') return { type: parameterType(name, scope), length: 2 };
+  const types = workflowFields(scope);
   const type = types.get(name);
   if (type) return { type, length: 2 };
-  if (root === 'workflow' && exitHandlerFields.has(name))
+  if (exitHandlerFields.has(name))
     throw new Error(`workflow.${name} is available only in exit handlers (onExit)`);
-  throw new Error(
-    unknownName(root === 'parameters' ? 'parameter' : 'workflow field', name, [...types.keys()]),
-  );
+  throw new Error(unknownName('workflow field', name, [...types.keys()]));
 }
 
-function parameterTypes({ definition: { parameters = [] } }: Scope): Map<string, ValueType> {
-  return new Map(parameters.map(({ name, type }) => [name, type]));
+function parameterType(name: string, { definition: { parameters = [] } }: Scope): ValueType {
+  const parameter = entryNamed(parameters, name);
+  if (parameter) return parameter.type;
+  const known = parameters.map((one) => one.name);
+  throw new Error(unknownName('parameter', name, known));
 }
 
 const exitHandlerFields = new Map<string, ValueType>([
@@ -130,10 +138,12 @@ function resolveStep(
   const fields = ['phase', 'outputs', ...(isServiceStep(scope.definition, found.step) ? ['address'] : [])];
   if (!fields.includes(field)) throw new Error(`step "${name}": ${unknownName('field', field, fields)}`);
   if (field !== 'outputs') return { type: 'string', length: 3 };
+  if (output !== undefined && Object.hasOwn(calledBy(found.step, scope.templates)?.outputs ?? {}, output))
+    return undefined;
   const outputs = outputTypesOf(found.step, scope.templates);
   if (output === undefined || !outputs) return undefined;
   if (!outputs.has(output))
     throw new Error(`step "${name}": ${unknownName('output', output, [...outputs.keys()])}`);
-  const type = outputs.get(output)?.type;
+  const type = outputs.get(output);
   return type && { type, length: 4 };
 }

@@ -1,19 +1,12 @@
 /**
- * The CEL expressions of a workflow: what they refer to, their types, and their values as JSON. The API server
- * checks them (expression-rules.ts), and the workflow controller evaluates them. Pure functions.
+ * The CEL expressions of a workflow: what they refer to, and their types. The API server checks them
+ * (expression-rules.ts), and the workflow controller evaluates them. Pure functions.
  */
 import { messageOf } from '../../../lib/errors.ts';
 import { Memo } from '../../../lib/memo.ts';
 import { type CelNode, isCelNode } from '../custom/cel-extension.ts';
-import { type CelProgram, compileCel } from '../custom/cel-program.ts';
-import { celValue } from '../custom/cel-values.ts';
+import { type CelProgram, compileCel, syntaxTreeOf } from '../custom/cel-program.ts';
 import type { ValueType } from './values.ts';
-
-/** The type of a value. `items` is the type of a list's items, if it is known. */
-export interface DeclaredType {
-  type: ValueType;
-  items?: ValueType;
-}
 
 /** A use of a workflow variable, such as `steps.train.outputs.score`. */
 export interface Reference {
@@ -28,7 +21,6 @@ export interface Reference {
 interface SourceNode extends CelNode {
   start: number;
   end: number;
-  input: string;
 }
 
 export interface Expression {
@@ -38,24 +30,28 @@ export interface Expression {
 
 const roots = { parameters: 'dyn', steps: 'dyn', workflow: 'dyn' } as const;
 const itemRoots = { ...roots, item: 'dyn', index: 'int' } as const;
-const compiled = new Memo<string, Expression>(2000);
 
-/** Compiles an expression. `perItem` declares `item` and `index`. Throws an Error if it is invalid. */
+/**
+ * Compiles an expression. `perItem` declares `item` and `index`. Throws an Error if it is invalid. A program holds
+ * on to the values of its last evaluation, so it must not be cached.
+ */
 export function compileExpression(source: string, perItem: boolean): Expression {
-  return compiled.get(`${perItem} ${source}`, () => {
-    const program = compileCel(source, { variables: perItem ? itemRoots : roots });
-    const references: Reference[] = [];
-    collectReferences(program.ast, references);
-    return { program, references };
-  });
+  const program = compileCel(source, { variables: perItem ? itemRoots : roots });
+  return { program, references: collectReferences(program.ast, []) };
 }
 
-function collectReferences(value: unknown, found: Reference[], isTested = false): void {
+/** Returns the references in a valid expression. This is faster than compiling it. */
+export function referencesIn(source: string): Reference[] {
+  return collectReferences(syntaxTreeOf(source), []);
+}
+
+function collectReferences(value: unknown, found: Reference[], isTested = false): Reference[] {
   if (Array.isArray(value)) for (const item of value) collectReferences(item, found, isTested);
-  if (!isCelNode(value)) return;
+  if (!isCelNode(value)) return found;
   const reference = referenceAt(value as SourceNode);
   if (reference) found.push({ ...reference, isOptional: reference.isOptional || isTested });
   else collectReferences(value.args, found, value.op === 'call' && (value.args as unknown[])[0] === 'has');
+  return found;
 }
 
 function referenceAt(node: SourceNode): Reference | undefined {
@@ -88,7 +84,7 @@ export interface TypedPrefix {
   length: number;
 }
 
-const checked = new Memo<string, string>(2000);
+const checked = new Memo<string, string>(500);
 
 /**
  * Checks the types in an expression and returns the CEL type of its result, which may be `dyn`. Each reference
@@ -108,6 +104,7 @@ export function resultType(
     variables[`value_${index}`] = celTypes[known.type];
     source = `${source.slice(0, node.start)}value_${index}${source.slice(node.end)}`;
   }
+  if (Object.keys(variables).length === 0) return program.type;
   return checked.get(
     `${Object.values(variables)} ${source}`,
     () => compileCel(source, { variables: { ...itemRoots, ...variables } }).type,
@@ -123,31 +120,4 @@ export function isAssignable(celType: string, wanted: ValueType): boolean {
 /** Returns the first line of a CEL error. The other lines only point into the expression. */
 export function expressionErrorText(error: unknown): string {
   return messageOf(error).split('\n', 1)[0]!;
-}
-
-/** Converts a JSON value for use in expressions. Without a declared type, whole numbers become integers. */
-export function toCel(value: unknown, declared?: DeclaredType): unknown {
-  if (declared?.type === 'number') return celValue({ type: 'number' }, value);
-  return celValue(declared?.items === 'number' ? { items: { type: 'number' } } : {}, value);
-}
-
-/** Evaluates an expression over variables from `toCel`, and returns JSON. Throws an Error if that fails. */
-export function evaluateExpression(source: string, variables: Readonly<Record<string, unknown>>): unknown {
-  return toJson(compileExpression(source, true).program.run(variables));
-}
-
-function toJson(value: unknown): unknown {
-  if (typeof value === 'bigint' && !Number.isSafeInteger(Number(value)))
-    throw new Error(`the integer ${value} is too large; convert it with string()`);
-  if (typeof value === 'number' && !Number.isFinite(value))
-    throw new Error(`${value} is not a finite number`);
-  if (typeof value === 'bigint') return Number(value);
-  if (value === null || typeof value !== 'object') return value;
-  if (Array.isArray(value)) return value.map(toJson);
-  if (value instanceof Date) return value.toISOString().replace('.000Z', 'Z');
-  if (value instanceof Map)
-    return Object.fromEntries([...value].map(([key, member]) => [String(key), toJson(member)]));
-  if (![null, Object.prototype].includes(Object.getPrototypeOf(value)))
-    throw new Error('the result cannot be written as JSON; convert it with string() or orValue()');
-  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, toJson(member)]));
 }

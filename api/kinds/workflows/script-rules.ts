@@ -4,32 +4,66 @@
  * Placeholders such as `{{item}}`, which other workflow engines replace, get a warning.
  */
 import type { StepJobSpec } from './definition.ts';
+import { type Command, type ScriptArguments, scriptArguments } from './script-arguments.ts';
 
 type Container = StepJobSpec['template']['spec']['containers'][number];
 
-const shell = /(^|\/)(a|ba|da|k|mk|z|fi)?sh$/;
-const interpreter = /(^|\/)(python[\d.]*|node|perl|ruby|Rscript)$/;
+/** A place where a variable would be pasted into an argument that is code, or that looks like code. */
+interface Paste {
+  container: string;
+  /** The variable that the argument refers to. Its value may in turn refer to the step's variable. */
+  reference: string;
+}
 
-/**
- * Returns why the job may not receive the environment variables `names`, or undefined if no script in it
- * contains one of them, directly or through another variable.
- */
-export function scriptProblem(
-  { template: { spec } }: StepJobSpec,
-  names: readonly string[],
-): string | undefined {
+/** By the name of each variable that reaches such an argument, directly or through other variables. */
+type Pastes = Record<keyof ScriptArguments, Map<string, Paste>>;
+
+/** Returns why the job may not receive the environment variables `names`, or undefined if it may. */
+export function scriptProblem(job: StepJobSpec, names: readonly string[]): string | undefined {
+  const paste = pasteOf(job, names, 'certain');
+  return paste && `${placeOf(paste)} in a script, which would run the value as code; ${adviceFor(paste)}`;
+}
+
+/** Warns if one of the variables `names` is part of an argument that an unknown program might run. */
+export function scriptWarning(job: StepJobSpec, names: readonly string[]): string | undefined {
+  const paste = pasteOf(job, names, 'possible');
+  return (
+    paste && `${placeOf(paste)} in an argument that looks like a script; if it is one, ${adviceFor(paste)}`
+  );
+}
+
+const placeOf = ({ container, reference }: Paste): string => `container "${container}" has $(${reference})`;
+const adviceFor = ({ reference }: Paste): string =>
+  `read the environment variable instead, as in "$${reference}" in a shell`;
+
+/** Thousands of steps may share one job template. */
+const knownPastes = new WeakMap<StepJobSpec, Pastes>();
+
+function pasteOf(job: StepJobSpec, names: readonly string[], level: keyof Pastes): Paste | undefined {
+  if (names.length === 0) return undefined;
+  const pastes = knownPastes.get(job) ?? pastesIn(job);
+  knownPastes.set(job, pastes);
+  return names.map((name) => pastes[level].get(name)).find(Boolean);
+}
+
+function pastesIn({ template: { spec } }: StepJobSpec): Pastes {
+  const pastes: Pastes = { certain: new Map(), possible: new Map() };
   for (const container of [...(spec.initContainers ?? []), ...spec.containers]) {
-    const carriers = new Set(names);
-    for (const { name, value = '' } of container.env ?? [])
-      if (referencedIn(value).some((other) => carriers.has(other))) carriers.add(name);
-    const pasted = commandsOf(container)
-      .flatMap(scriptsIn)
-      .flatMap(referencedIn)
-      .find((name) => carriers.has(name));
-    if (pasted !== undefined)
-      return `container "${container.name}" has $(${pasted}) in a script, which would run the value as code; read the environment variable instead, as in "$${pasted}" in a shell`;
+    const scripts = commandsOf(container).map(scriptArguments);
+    for (const level of ['certain', 'possible'] as const) {
+      const direct = scripts.flatMap((found) => found[level]).flatMap(referencedIn);
+      const references = new Map(direct.map((name) => [name, name]));
+      // A variable can refer only to those before it.
+      for (const { name, value = '' } of (container.env ?? []).toReversed()) {
+        const reference = references.get(name);
+        if (reference !== undefined)
+          for (const other of referencedIn(value)) references.set(other, reference);
+      }
+      for (const [name, reference] of references)
+        pastes[level].set(name, { container: container.name, reference });
+    }
   }
-  return undefined;
+  return pastes;
 }
 
 const placeholder = /\{\{=? ?(?:(?:workflow|inputs|parameters|steps|tasks|item)\.[\w.-]{1,100}|item) ?\}\}/;
@@ -39,8 +73,8 @@ export function placeholderWarnings({ template: { spec } }: StepJobSpec, path: s
   return (['initContainers', 'containers'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap((container, index) => {
       const values = (container.env ?? []).map(({ value = '' }) => value);
-      const [found] =
-        placeholder.exec([container.image, ...commandsOf(container).flat(), ...values].join('\n')) ?? [];
+      const words = commandsOf(container).flatMap((command) => command.words);
+      const [found] = placeholder.exec([container.image, ...words, ...values].join('\n')) ?? [];
       return found === undefined
         ? []
         : [
@@ -50,29 +84,18 @@ export function placeholderWarnings({ template: { spec } }: StepJobSpec, path: s
   );
 }
 
-function commandsOf(container: Container): string[][] {
+function commandsOf(container: Container): Command[] {
   const { command = [], args = [], lifecycle, startupProbe, readinessProbe, livenessProbe } = container;
   const handlers = [lifecycle?.postStart, lifecycle?.preStop, startupProbe, readinessProbe, livenessProbe];
-  return [[...command, ...args], ...handlers.map((handler) => handler?.exec?.command ?? [])];
-}
-
-/** Returns the script of a command such as `sh -ec SCRIPT` or `env python3 -c SCRIPT`, if it has one. */
-function scriptsIn(words: readonly string[]): string[] {
-  const start = words.findIndex((word) => shell.test(word) || interpreter.test(word));
-  if (start < 0) return [];
-  const option = shell.test(words[start]!) ? /^-[a-zA-Z]*c[a-zA-Z]*$/ : /^(-[a-zA-Z]*[ce]|--eval)$/;
-  let takesScript = false;
-  for (let at = start + 1; at < words.length; at++) {
-    const word = words[at]!;
-    if (!/^[-+]\S*$/.test(word)) return takesScript ? [word] : [];
-    takesScript ||= option.test(word);
-    // Skip the value of an option such as `-o pipefail`.
-    if (/^[-+][a-z]*[oOWX]$/.test(word)) at++;
-  }
-  return [];
+  return [
+    { words: [...command, ...args], followsEntrypoint: command.length === 0 },
+    ...handlers.map((handler) => ({ words: handler?.exec?.command ?? [], followsEntrypoint: false })),
+  ];
 }
 
 /** `$$` is an escaped dollar sign, so `$$(NAME)` is not a reference. */
 function referencedIn(text: string): string[] {
-  return [...text.matchAll(/\$\$|\$\(([^)]*)\)/g)].flatMap(([, name]) => name ?? []);
+  // Without a closing parenthesis ahead, each `$(` would start a search to the end of the text.
+  const closed = text.slice(0, text.lastIndexOf(')') + 1);
+  return [...closed.matchAll(/\$\$|\$\(([^)]*)\)/g)].flatMap(([, name]) => name ?? []);
 }

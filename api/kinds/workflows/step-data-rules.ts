@@ -5,7 +5,8 @@
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath } from '../../meta/names.ts';
 import { bucketUrlProblem } from '../bucket.ts';
-import { forbidden, objectNameCauses } from '../causes.ts';
+import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
+import type { Checks } from './checks.ts';
 import type { StepJobSpec, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import { stepDataFields } from './step-data.ts';
 import { unknownName } from './values.ts';
@@ -13,43 +14,50 @@ import { jobSpecOf, stepsIn } from './workflow-state.ts';
 
 const dataFields = Object.keys(stepDataFields) as (keyof typeof stepDataFields)[];
 
-export function dataCauses(definition: WorkflowDefinition, path: string): Cause[] {
+export function* dataChecks(definition: WorkflowDefinition, path: string): Checks {
   const located = stepsIn(definition, path);
   const steps = new Map(located.map(({ step }) => [step.name, step]));
-  return [
-    ...storeCauses(definition, `${path}.artifactStore`),
-    ...located.flatMap(({ step, path: at }) => {
-      const used = dataFields.filter((field) => step[field] !== undefined);
-      if (used.length === 0) return [];
-      const job = jobSpecOf(definition, step);
-      if (step.approval || step.workflow || job?.type === 'Service')
-        return used.map((field) => forbidden(`${at}.${field}`, 'requires a step that runs a Batch job'));
-      if (!job) return [];
-      return [
-        ...jobCauses(step, job).map(({ field, message }) =>
-          step.job
-            ? { field: `${at}.job.${field}`, message }
-            : { field: `${at}.jobTemplate`, message: `the job's ${field} ${message}` },
-        ),
-        ...causeIf(
-          `${at}.artifacts`,
-          step.artifacts !== undefined && !definition.artifactStore && 'requires artifactStore',
-        ),
-        ...pathCauses(step, job, `${at}.artifacts`),
-        ...inputCauses(step, steps, `${at}.artifacts`),
-      ];
-    }),
-  ];
+  for (const { step, path: at } of located) {
+    const used = dataFields.filter((field) => step[field] !== undefined);
+    if (used.length === 0) continue;
+    const job = jobSpecOf(definition, step);
+    if (!job || job.type === 'Service') {
+      yield used.map((field) => forbidden(`${at}.${field}`, 'requires a step that runs a Batch job'));
+      continue;
+    }
+    yield [
+      ...jobCauses(step, job).map(({ field, message }) =>
+        step.job
+          ? { field: `${at}.job.${field}`, message }
+          : { field: `${at}.jobTemplate`, message: `the job's ${field} ${message}` },
+      ),
+      ...causeIf(
+        `${at}.artifacts`,
+        step.artifacts !== undefined && !definition.artifactStore && 'requires artifactStore',
+      ),
+      ...pathCauses(step, job, `${at}.artifacts`),
+      ...inputCauses(step, steps, `${at}.artifacts`),
+    ];
+  }
 }
 
-function storeCauses({ artifactStore }: WorkflowDefinition, at: string): Cause[] {
+export function storeCauses({ artifactStore }: WorkflowDefinition, at: string): Cause[] {
   if (!artifactStore) return [];
   const { claimName, s3 } = artifactStore;
   if (claimName !== undefined && !s3) return objectNameCauses(claimName, `${at}.claimName`);
   if (claimName !== undefined || !s3) return causeIf(at, 'must specify exactly one of claimName and s3');
   return [
     ...causeIf(`${at}.s3.url`, bucketUrlProblem(s3.url)),
-    ...objectNameCauses(s3.secretName, `${at}.s3.secretName`),
+    ...(s3.secretName === undefined ? [] : objectNameCauses(s3.secretName, `${at}.s3.secretName`)),
+    ...(s3.secretName === undefined && !s3.instanceRole
+      ? [requiredValue(`${at}.s3.secretName`, 'name a Secret with the keys, or set instanceRole')]
+      : []),
+    ...causeIf(
+      `${at}.s3.kmsKeyId`,
+      s3.kmsKeyId !== undefined &&
+        s3.serverSideEncryption !== 'aws:kms' &&
+        'requires serverSideEncryption: aws:kms',
+    ),
   ];
 }
 

@@ -80,8 +80,27 @@ export const artifactStoreShape = closedObject(
       closedObject(
         {
           ...bucketFields,
-          secretName: text(
-            'A Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
+          secretName: optional(
+            text(
+              'A Secret with the keys `accessKeyId` and `secretAccessKey`, and optionally `sessionToken`, `ca.crt`, `httpsProxy`, `httpProxy` and `noProxy`. Required unless instanceRole is true.',
+            ),
+          ),
+          instanceRole: optional(
+            flag(
+              "If true, tasks get temporary credentials for their node's role from the cloud's metadata service, which they must be able to reach.",
+            ),
+          ),
+          serverSideEncryption: optional(
+            oneOf(
+              ['AES256', 'aws:kms'],
+              'The encryption to request for each object. A bucket that uses SSE-KMS needs aws:kms, even if that is its default.',
+            ),
+          ),
+          kmsKeyId: optional(
+            text('The ID or ARN of the key for aws:kms. If unset, the service chooses the key.', {
+              minLength: 1,
+              maxLength: 2048,
+            }),
           ),
         },
         { description: 'A bucket of an S3-compatible service. Tasks copy their artifacts with rclone.' },

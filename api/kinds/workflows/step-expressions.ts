@@ -1,8 +1,8 @@
 /** Lists the expressions of a step, what they refer to, and what the step offers to others. Pure functions. */
 import type { NamedDefinition, WorkflowDefinition, WorkflowStep } from './definition.ts';
-import { compileExpression, type DeclaredType } from './expressions.ts';
+import { type Reference, referencesIn } from './expressions.ts';
 import type { ValueType } from './values.ts';
-import { isServiceStep, stepsOf } from './workflow-state.ts';
+import { entryNamed, isServiceStep, stepsOf } from './workflow-state.ts';
 
 export interface StepExpression {
   source: string;
@@ -19,7 +19,7 @@ export function expressionsOf(
   step: WorkflowStep,
   templates: readonly NamedDefinition[] = [],
 ): StepExpression[] {
-  const parameters = calledBy(step, templates)?.parameters;
+  const parameters = calledBy(step, templates)?.parameters ?? [];
   const perItem = step.forEach !== undefined;
   return [
     ...(step.if === undefined ? [] : [{ source: step.if, field: 'if', result: 'boolean' as const }]),
@@ -44,7 +44,7 @@ export function expressionsOf(
     ...Object.entries(step.workflow?.arguments ?? {}).map(([name, source]) => ({
       source,
       field: `workflow.arguments.${name}`,
-      result: parameters?.find((parameter) => parameter.name === name)?.type,
+      result: entryNamed(parameters, name)?.type,
     })),
   ];
 }
@@ -56,14 +56,9 @@ export function expressionsOf(
 export function outputTypesOf(
   step: WorkflowStep,
   templates: readonly NamedDefinition[] = [],
-): ReadonlyMap<string, DeclaredType | undefined> | undefined {
+): ReadonlyMap<string, ValueType | undefined> | undefined {
   if (!step.workflow)
-    return new Map(
-      step.outputs?.map(({ name, type }) => [
-        name,
-        step.forEach === undefined ? { type } : { type: 'list', items: type },
-      ]),
-    );
+    return new Map(step.outputs?.map(({ name, type }) => [name, step.forEach === undefined ? type : 'list']));
   const called = calledBy(step, templates);
   return called && new Map(Object.keys(called.outputs ?? {}).map((name) => [name, undefined]));
 }
@@ -75,10 +70,10 @@ export function calledBy(
   return workflow && templates.find(({ name }) => name === workflow.template)?.spec;
 }
 
-/** Returns the steps that valid expressions refer to, and for each whether they read its outputs. */
-export function stepsReferencedBy(sources: readonly string[]): Map<string, { readsOutputs: boolean }> {
+/** Returns the steps among the references, and for each whether its outputs are read. */
+export function stepsAmong(references: readonly Reference[]): Map<string, { readsOutputs: boolean }> {
   const found = new Map<string, { readsOutputs: boolean }>();
-  for (const { path } of sources.flatMap((source) => compileExpression(source, true).references)) {
+  for (const { path } of references) {
     const [root, name, field = 'outputs'] = path;
     if (root !== 'steps' || name === undefined) continue;
     found.set(name, { readsOutputs: field === 'outputs' || (found.get(name)?.readsOutputs ?? false) });
@@ -97,7 +92,9 @@ export function serviceUsers(definition: WorkflowDefinition): Map<string, Set<st
   for (const section of [definition.steps, definition.onExit ?? []]) {
     const names = new Set(section.map(({ name }) => name));
     for (const step of section) {
-      const referenced = stepsReferencedBy(expressionsOf(step).map(({ source }) => source));
+      const referenced = stepsAmong(
+        expressionsOf(step).flatMap(({ source }) => (source.includes('steps') ? referencesIn(source) : [])),
+      );
       for (const name of new Set([...(step.after ?? []), ...referenced.keys()]))
         if (names.has(name)) users.get(name)?.add(step.name);
     }

@@ -42,9 +42,10 @@ export function stepMessages(
 function startedMessage(step: StepSummary): string {
   const { type, phase, approval, ready, message, reason, definition } = step;
   if (awaitsApproval(step)) {
-    const { message: question, users = [], groups = [] } = definition.approval ?? {};
+    const { message: question, users = [], groups = [], preventSelfApproval } = definition.approval ?? {};
     const approvers = [...users, ...groups.map((group) => `group ${group}`)];
-    return `waits for approval${approvers.length > 0 ? ` by ${someNames(approvers)}` : ''}${question ? `: ${question}` : ''}`;
+    const by = approvers.length > 0 ? ` by ${someNames(approvers)}` : '';
+    return `waits for approval${by}${preventSelfApproval ? ', not by an author of the run' : ''}${question ? `: ${question}` : ''}`;
   }
   if (approval)
     return `${approval.decision.toLowerCase()} by ${approval.user}${approval.comment ? `: ${approval.comment}` : ''}`;

@@ -48,7 +48,16 @@ export function jobSpecOf(
   { jobTemplates }: Pick<WorkflowDefinition, 'jobTemplates'>,
   { job, jobTemplate }: WorkflowStep,
 ): StepJobSpec | undefined {
-  return job ?? jobTemplates?.find(({ name }) => name === jobTemplate)?.job;
+  return job ?? (jobTemplates && jobTemplate ? entryNamed(jobTemplates, jobTemplate)?.job : undefined);
+}
+
+const indexes = new WeakMap<object, ReadonlyMap<string, unknown>>();
+
+/** Finds the first entry with the name in constant time. The list must not change after the first call. */
+export function entryNamed<T extends { name: string }>(list: readonly T[], name: string): T | undefined {
+  if (!indexes.has(list))
+    indexes.set(list, new Map(list.map((entry) => [entry.name, entry] as const).reverse()));
+  return indexes.get(list)?.get(name) as T | undefined;
 }
 
 export function isServiceStep(definition: WorkflowDefinition, step: WorkflowStep): boolean {

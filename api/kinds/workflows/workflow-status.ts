@@ -85,6 +85,12 @@ export const workflowStatusShape = closedObject(
     completionTime: optional(time('The time at which the workflow finished.')),
     retries: optional(count('The number of times that the workflow has been retried.')),
     stop: optional(stopShape),
+    authors: optional(
+      list(
+        text('The name of a user.'),
+        'The users who started or retried the workflow, or last changed its templates, schedule or backfill. Set by the API server if a step has preventSelfApproval.',
+      ),
+    ),
     depth: optional(count('For a sub-workflow, the number of workflows above it.')),
     templates: optional(
       list(

@@ -2,13 +2,23 @@
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { objectShape } from '../shapes.ts';
+import { closedObject, objectShape, optional } from '../shapes.ts';
+import { authorCauses, authorShape } from './author.ts';
 import { definitionShape } from './definition.ts';
 import { defaultDefinition, definitionCauses, definitionWarnings } from './definition-rules.ts';
 
 const description = 'A reusable workflow definition with typed parameters.';
 
-const templateShape = objectShape(names.WorkflowTemplate, { spec: definitionShape }, description);
+const templateStatusShape = closedObject(
+  { author: optional(authorShape) },
+  { description: 'What the API server has recorded about the template.' },
+);
+
+const templateShape = objectShape(
+  names.WorkflowTemplate,
+  { spec: definitionShape, status: optional(templateStatusShape) },
+  description,
+);
 
 export type WorkflowTemplate = Static<typeof templateShape>;
 
@@ -16,7 +26,7 @@ export const workflowTemplateKind = defineKind<WorkflowTemplate>({
   ...names.WorkflowTemplate,
   description,
   schema: templateShape,
-  statusSubresource: false,
+  statusSubresource: true,
   columns: [
     nameColumn,
     {
@@ -36,6 +46,7 @@ export const workflowTemplateKind = defineKind<WorkflowTemplate>({
   strategy: {
     applyDefaults: ({ spec }) => defaultDefinition(spec),
     validate: ({ spec }) => definitionCauses(spec, 'spec'),
+    validateStatus: authorCauses,
     warnings: ({ spec }) => definitionWarnings(spec, 'spec'),
   },
 });

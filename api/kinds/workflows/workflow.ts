@@ -14,6 +14,7 @@ import {
   closedObject,
   count,
   flag,
+  keepsNulls,
   list,
   objectShape,
   opaqueObject,
@@ -34,7 +35,9 @@ export const workflowSpecShape = closedObject(
     template: optional(
       text('The name of the WorkflowTemplate to run, instead of steps of its own.', { minLength: 1 }),
     ),
-    arguments: optional(atomic(opaqueObject('The values of the parameters, by name.'))),
+    arguments: optional(
+      atomic(Object.assign(opaqueObject('The values of the parameters, by name.'), { [keepsNulls]: true })),
+    ),
     ...definitionFields,
     steps: optional(list(stepShape, stepsDescription, { maxItems: maxSteps, mapKeys: ['name'] })),
     suspend: optional(flag('If true, no new steps are started. Steps that are already running continue.')),
@@ -102,10 +105,7 @@ export const workflowKind = defineKind<Workflow>({
     nameError: (name) => dnsLabelError(name, maxWorkflowNameLength),
     applyDefaults: ({ spec }) => defaultWorkflowSpec(spec),
     validate: ({ spec }, old) => (old ? changeCauses(spec, old.spec) : workflowSpecCauses(spec, 'spec')),
-    validateStatus: ({ status }, old) =>
-      (['templates', 'depth'] as const)
-        .filter((field) => !isDeepStrictEqual(status[field], old.status[field]))
-        .map((field) => forbidden(`status.${field}`, 'field is immutable')),
+    validateStatus: statusChangeCauses,
     warnings: ({ spec }) => definitionWarnings(spec, 'spec'),
     untrackedSpecFields: ({ spec }) => ((spec.steps?.length ?? 0) > maxTrackedSteps ? ['steps'] : []),
   },
@@ -141,4 +141,16 @@ function changeCauses(spec: WorkflowSpec, old: WorkflowSpec): Cause[] {
   return ['template' as const, 'arguments' as const, ...fixedFields]
     .filter((field) => !isDeepStrictEqual(spec[field], old[field]))
     .map((field) => forbidden(`spec.${field}`, 'field is immutable; create a new workflow instead'));
+}
+
+function statusChangeCauses({ status }: Workflow, { status: old }: Workflow): Cause[] {
+  const authors = new Set(status.authors);
+  return [
+    ...(['templates', 'depth'] as const)
+      .filter((field) => !isDeepStrictEqual(status[field], old[field]))
+      .map((field) => forbidden(`status.${field}`, 'field is immutable')),
+    ...(old.authors?.some((name) => !authors.has(name))
+      ? [forbidden('status.authors', 'an author cannot be removed')]
+      : []),
+  ];
 }

@@ -5,6 +5,7 @@
 import { names } from '../../kinds/names.ts';
 import type { BatchCronJob, CronJob, CronWorkflow, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
+import type { WorkflowDefinition } from '../../kinds/workflows/definition.ts';
 import { jobSpecsIn, templatePath } from '../../kinds/workflows/workflow-state.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
@@ -19,23 +20,33 @@ export interface JobSpec {
  * Returns the job specs in an object, or an empty list for kinds that do not create jobs. `kind` is a value
  * returned by `kindId`.
  */
-export function jobSpecsOf(kind: string, { spec = {}, status = {} }: AnyObject): JobSpec[] {
+export function jobSpecsOf(kind: string, object: AnyObject): JobSpec[] {
+  const { spec = {} } = object;
   switch (kind) {
     case kindId(names.Job):
       return [{ spec: spec as Job['spec'], path: 'spec' }];
     case kindId(names.CronJob):
       return [{ spec: (spec as CronJob['spec']).jobTemplate.spec, path: 'spec.jobTemplate.spec' }];
+    default:
+      return definitionsOf(kind, object).flatMap(({ definition, path }) => jobSpecsIn(definition, path));
+  }
+}
+
+/** Returns the workflow definitions in an object, including a Workflow's copies of its templates. */
+export function definitionsOf(
+  kind: string,
+  { spec = {}, status = {} }: AnyObject,
+): { definition: Partial<WorkflowDefinition>; path: string }[] {
+  switch (kind) {
     case kindId(names.WorkflowTemplate):
-      return jobSpecsIn(spec, 'spec');
+      return [{ definition: spec, path: 'spec' }];
     case kindId(names.Workflow): {
       const { templates = [] } = status as Workflow['status'];
-      return [
-        ...jobSpecsIn(spec, 'spec'),
-        ...templates.flatMap((one) => jobSpecsIn(one.spec, templatePath(one.name))),
-      ];
+      const copies = templates.map((one) => ({ definition: one.spec, path: templatePath(one.name) }));
+      return [{ definition: spec, path: 'spec' }, ...copies];
     }
     case kindId(names.CronWorkflow):
-      return jobSpecsIn((spec as CronWorkflow['spec']).workflowSpec, 'spec.workflowSpec');
+      return [{ definition: (spec as CronWorkflow['spec']).workflowSpec, path: 'spec.workflowSpec' }];
     default:
       return [];
   }

@@ -21,7 +21,7 @@ import {
 
 export const securityPrefix = 'pod-security.kubernetes.io';
 const hostNetworkLabel = 'gantry.dev/host-network';
-const imagelessLabel = 'gantry.dev/imageless-tasks';
+export const imagelessLabel = 'gantry.dev/imageless-tasks';
 export const runtimeClassLabel = 'gantry.dev/runtime-class';
 
 export type Mode = 'enforce' | 'warn' | 'audit';

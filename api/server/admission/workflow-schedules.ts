@@ -4,49 +4,43 @@
  * and checks each run as if the author had submitted it.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { backfillLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Backfill, CronWorkflow } from '../../kinds/resources.ts';
 import { runCauses, workflowSpecPath } from '../../kinds/workflows/cron-workflow.ts';
-import { ApiError, hasReason } from '../../meta/api-error.ts';
-import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
-import { componentNames } from '../user.ts';
-import { admitPriority } from './priority-use.ts';
-import { admitQueue } from './queue-use.ts';
-import { admitSecretUse } from './secret-use.ts';
-import { resolveTemplates, storedTemplates } from './workflow-templates.ts';
+import { maxCauses } from '../schema/field-errors.ts';
+import { admitScheduledRun, recordAuthor, requireMayCall, requireMayUse } from './workflow-authors.ts';
+import { refuseIf, resolveTemplates, storedTemplates, warnOf } from './workflow-templates.ts';
 
 /** Throws ApiError Invalid or Forbidden. Must run after a Workflow has received the copies of its templates. */
 export function admitWorkflowSchedule(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
-  if (kind === kindId(names.Workflow) && !old) admitRun(call, object);
+  if (kind === kindId(names.Workflow) && !old) admitScheduledRun(call, object);
   const isCron = kind === kindId(names.CronWorkflow);
   if (!isCron && kind !== kindId(names.Backfill)) return;
-  // As with a CronJob, the permission to update is enough to suspend and resume. The author stays the same.
-  if (old && isDeepStrictEqual({ ...old.spec, suspend: true }, { ...object.spec, suspend: true })) return;
+  if (!changesSchedule(object, old)) return;
   const { user, backend } = call;
   const namespace = object.metadata.namespace ?? '';
   const { group, plural: resource } = names.Workflow;
   requireAuthorized({ user, verb: 'create', group, resource, namespace }, backend.grants);
   if (isCron) admitCronWorkflow(call, object as CronWorkflow);
   else admitBackfill(call, object as Backfill);
-  object.status = { ...object.status, author: { name: user.name, groups: [...user.groups] } };
+  recordAuthor(call, object);
+}
+
+/** As with a CronJob, the permission to update is enough to suspend and resume. The author stays the same. */
+export function changesSchedule({ spec }: AnyObject, old?: AnyObject): boolean {
+  return !old || !isDeepStrictEqual({ ...old.spec, suspend: true }, { ...spec, suspend: true });
 }
 
 function admitCronWorkflow(call: Call, cron: CronWorkflow): void {
   const { causes, isIncomplete } = checkRuns(call, cron);
   // A missing template may come later in the same manifest or Helm chart.
-  if (isIncomplete) call.warnings.push(...causes.map(({ field, message }) => `${field}: ${message}`));
-  else if (causes.length > 0)
-    throw invalidError(
-      call.served.kind,
-      cron.metadata.name,
-      causes.map((cause) => completeCause(cause, cron as AnyObject)),
-    );
+  if (isIncomplete) warnOf(call, causes);
+  else refuseIf(call, cron as AnyObject, causes);
 }
 
 /** A backfill has the same effect as a change of the schedule, so it needs the same permissions. */
@@ -62,56 +56,14 @@ function admitBackfill(call: Call, { metadata: { namespace = '' }, spec }: Backf
 /** Throws ApiError Forbidden if the user may not submit a run. Returns what is wrong with the templates. */
 function checkRuns(call: Call, cron: CronWorkflow) {
   const { metadata } = cron;
-  const stored = storedTemplates(call, metadata.namespace ?? '');
+  const find = storedTemplates(call, metadata.namespace ?? '');
   let isIncomplete = false;
-  const find: typeof stored = (name) => {
-    const found = stored(name);
-    isIncomplete ||= found === undefined;
-    return found;
-  };
   const causes = runCauses(cron, (spec) => {
-    const { templates, causes } = resolveTemplates(spec, workflowSpecPath, find);
+    const { templates, causes, missing } = resolveTemplates(spec, workflowSpecPath, find);
+    isIncomplete = missing > 0;
     requireMayUse(call, names.CronWorkflow, { ...cron, spec: { workflowSpec: spec } } as AnyObject);
-    requireMayUse(call, names.Workflow, { ...cron, spec: {}, status: { templates } } as AnyObject);
+    requireMayCall(call, cron as AnyObject, templates);
     return causes;
   });
   return { causes: causes.slice(0, maxCauses), isIncomplete };
-}
-
-/** Checks a workflow that a controller starts for a CronWorkflow against the permissions of its authors. */
-function admitRun(call: Call, run: AnyObject): void {
-  const owner = controllerOf(run);
-  if (call.user.name !== componentNames.controllers || owner?.kind !== names.CronWorkflow.kind) return;
-  const { namespace, labels } = run.metadata;
-  const sources = [
-    { kind: names.CronWorkflow, name: owner.name },
-    { kind: names.Backfill, name: labels?.[backfillLabel] },
-  ];
-  for (const { kind, name } of sources) {
-    if (name === undefined) continue;
-    const source = call.backend.cache.kind(kind).get(`${namespace}/${name}`);
-    const user = source?.parse<Backfill | CronWorkflow>().status.author;
-    if (!user) throw new ApiError('Conflict', `${kind.kind} "${name}" no longer exists`);
-    try {
-      requireMayUse({ ...call, user }, names.Workflow, run);
-    } catch (error) {
-      if (!hasReason(error, 'Forbidden')) throw error;
-      const advice = `runs have the permissions of the user who last changed ${kind.singular}/${name}`;
-      throw new ApiError('Forbidden', `${error.message}; ${advice}`);
-    }
-  }
-}
-
-/** Runs the checks that depend on the user, as if the user created `object` as a new object of `kind`. */
-function requireMayUse(
-  call: Call,
-  kind: typeof names.Workflow | typeof names.CronWorkflow,
-  object: AnyObject,
-): void {
-  const asKind = {
-    ...call,
-    warnings: [],
-    served: { ...call.served, kind: { ...call.served.kind, ...kind } },
-  };
-  for (const check of [admitQueue, admitPriority, admitSecretUse]) check(asKind, object);
 }

@@ -3,10 +3,11 @@
  * run. This runs before the checks of job specs, which therefore hold the Workflow's author to the same rules
  * as if the author had written the templates' jobs.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
 import type { Workflow, WorkflowTemplate } from '../../kinds/resources.ts';
 import type { NamedDefinition, WorkflowDefinition } from '../../kinds/workflows/definition.ts';
-import { callCauses } from '../../kinds/workflows/definition-rules.ts';
+import { jsonBytes } from '../../kinds/workflows/run-size.ts';
 import { argumentCauses } from '../../kinds/workflows/values.ts';
 import type { WorkflowSpec } from '../../kinds/workflows/workflow.ts';
 import {
@@ -24,15 +25,17 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
+import { recordAuthor, recordRunAuthors, requireMayCall, requireMayUse } from './workflow-authors.ts';
 
 const maxTemplates = 100;
 /** The room that the status needs later: for each step besides its name, and for messages and outputs. */
 const statusBytes = { perStep: 150, fixed: 128 * 1024 };
 
-/** Throws ApiError Invalid or Forbidden. A WorkflowTemplate only gets warnings, because others may follow it. */
+/** Throws ApiError Invalid or Forbidden. */
 export function admitWorkflow(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
-  if (kind === kindId(names.WorkflowTemplate)) warnOfCalls(call, object as WorkflowTemplate);
+  if (kind === kindId(names.WorkflowTemplate) && !isDeepStrictEqual(object.spec, old?.spec))
+    admitTemplate(call, object);
   if (kind !== kindId(names.Workflow) || old) return;
   const workflow = object as Workflow;
   const { metadata, spec } = workflow;
@@ -41,10 +44,37 @@ export function admitWorkflow(call: Call, object: AnyObject, old?: AnyObject): v
   const { templates, causes } = resolveTemplates(spec, 'spec', find);
   if (templates.length > 0) workflow.status = { templates };
   if (parent) workflow.status.depth = (parent.status.depth ?? 0) + 1;
-  causes.push(...sizeCauses(workflow));
+  recordRunAuthors(call, workflow, parent);
+  refuseIf(call, object, [...causes, ...sizeCauses(workflow)]);
+}
+
+/** Any change of a template can change what its jobs run, so the author is checked as for a new template. */
+function admitTemplate(call: Call, object: AnyObject): void {
+  const { templates, causes } = templatesCalledBy(call, object as WorkflowTemplate);
+  requireMayUse(call, names.WorkflowTemplate, object);
+  requireMayCall(call, object, templates);
+  recordAuthor(call, object);
+  // The templates that this one calls may follow it in the same manifest.
+  warnOf(
+    call,
+    causes.filter(({ field }) => field.startsWith('spec')),
+  );
+}
+
+export function templatesCalledBy(call: Call, { metadata, spec }: WorkflowTemplate): ResolvedTemplates {
+  const stored = storedTemplates(call, metadata.namespace ?? '');
+  return resolveTemplates(spec, 'spec', (name) => (name === metadata.name ? spec : stored(name)));
+}
+
+/** Throws ApiError Invalid if there are any causes. */
+export function refuseIf({ served }: Call, object: AnyObject, causes: readonly Cause[]): void {
   if (causes.length === 0) return;
   const complete = causes.slice(0, maxCauses).map((cause) => completeCause(cause, object));
-  throw invalidError(call.served.kind, metadata.name, complete);
+  throw invalidError(served.kind, object.metadata.name, complete);
+}
+
+export function warnOf({ warnings }: Call, causes: readonly Cause[]): void {
+  warnings.push(...causes.slice(0, maxCauses).map(({ field, message }) => `${field}: ${message}`));
 }
 
 type FindTemplate = (name: string) => WorkflowDefinition | undefined;
@@ -73,15 +103,18 @@ function parentOf({ user, backend }: Call, workflow: Workflow): Workflow | undef
   throw new ApiError('Conflict', `the parent workflow "${owner.name}" no longer exists`);
 }
 
+interface ResolvedTemplates {
+  templates: NamedDefinition[];
+  causes: Cause[];
+  /** The number of templates that do not exist. */
+  missing: number;
+}
+
 /**
- * Finds the templates that a workflow spec uses, directly or through sub-workflows, and checks all arguments
- * against them. `path` is the field path of the spec.
+ * Finds the templates that a workflow spec uses, directly or through sub-workflows, and checks the spec's own
+ * arguments. `path` is the field path of the spec.
  */
-export function resolveTemplates(
-  spec: WorkflowSpec,
-  path: string,
-  find: FindTemplate,
-): { templates: NamedDefinition[]; causes: Cause[] } {
+export function resolveTemplates(spec: WorkflowSpec, path: string, find: FindTemplate): ResolvedTemplates {
   const templates: NamedDefinition[] = [];
   const causes: Cause[] = [];
   const wanted = new Map<string, string>();
@@ -92,28 +125,21 @@ export function resolveTemplates(
   };
   if (spec.template !== undefined) wanted.set(spec.template, `${path}.template`);
   addCalls(spec, path);
+  let bytes = 0;
   for (const [name, field] of wanted) {
-    if (wanted.size > maxTemplates)
-      return { templates: [], causes: causeIf(path, `may use at most ${maxTemplates} templates`) };
     const found = find(name);
+    bytes += found ? jsonBytes(found) : 0;
+    if (wanted.size > maxTemplates || bytes > maxValueBytes) {
+      const limit = `may use at most ${maxTemplates} templates, with ${maxValueBytes / 1024} KiB in all`;
+      return { templates: [], causes: causeIf(path, limit), missing: 0 };
+    }
     if (found) templates.push({ name, spec: found });
     else causes.push({ field, message: templateNotFound(name) });
     addCalls(found ?? {}, templatePath(name));
   }
   const own = templates.find(({ name }) => name === spec.template)?.spec;
-  causes.push(
-    ...(own ? argumentCauses(own.parameters ?? [], spec.arguments ?? {}, `${path}.arguments`) : []),
-    ...callCauses(definitionOf({ spec }), path, templates),
-    ...templates.flatMap((template) => callCauses(template.spec, templatePath(template.name), templates)),
-  );
-  return { templates, causes };
-}
-
-function warnOfCalls(call: Call, { metadata, spec }: WorkflowTemplate): void {
-  const stored = storedTemplates(call, metadata.namespace ?? '');
-  const { causes } = resolveTemplates(spec, 'spec', (name) => (name === metadata.name ? spec : stored(name)));
-  const own = causes.filter(({ field }) => field.startsWith('spec')).slice(0, maxCauses);
-  call.warnings.push(...own.map(({ field, message }) => `${field}: ${message}`));
+  if (own) causes.push(...argumentCauses(own.parameters ?? [], spec.arguments ?? {}, `${path}.arguments`));
+  return { templates, causes, missing: wanted.size - templates.length };
 }
 
 function sizeCauses(workflow: Workflow): Cause[] {

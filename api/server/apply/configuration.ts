@@ -6,6 +6,7 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
+import { keepsNulls } from '../../kinds/shapes.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { canonicalForm } from '../../meta/quantity.ts';
@@ -43,6 +44,7 @@ function isEmptyList(value: unknown): boolean {
  * equal.
  */
 function normalized(schema: JsonSchema, value: unknown): unknown {
+  if (schema[keepsNulls]) return value;
   if (isQuantitySchema(schema)) return canonicalForm(value);
   const known = branchFor(schema, value);
   if (Array.isArray(value)) return value.map((item) => normalized(known.items ?? {}, item));

@@ -4,7 +4,7 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
-import type { absentMeans } from '../../kinds/shapes.ts';
+import type { absentMeans, keepsNulls } from '../../kinds/shapes.ts';
 
 export interface JsonSchema {
   type?: string;
@@ -18,6 +18,7 @@ export interface JsonSchema {
   items?: JsonSchema;
   anyOf?: readonly JsonSchema[];
   [absentMeans]?: 'empty' | 'other';
+  [keepsNulls]?: true;
   [keyword: string]: unknown;
 }
 

@@ -15,6 +15,7 @@ import { admittedPodOnlyFields, setPodOnlyFields } from '../admission/pod-only-f
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { populateServiceAccountSecret } from '../admission/service-account-secrets.ts';
 import { needsAllocation } from '../admission/service-address.ts';
+import { admitDefinition, writesDefinition } from '../admission/workflow-definitions.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Track, trackerOf } from '../apply/tracking.ts';
 import { dataTaskGuard } from '../binding/data-task-guard.ts';
@@ -128,6 +129,7 @@ async function create(
   validateObject(served, object);
   setPodOnlyFields(object, podOnlyFields);
   admit(call, object);
+  if (writesDefinition(call)) await admitDefinition(call, object);
   if (needsImageCheck(call)) await admitSignedImages(call, object);
   stampObject(object, { nowMs: clock.now(), random });
   served.kind.strategy.identify?.(object);

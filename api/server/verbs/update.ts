@@ -18,6 +18,7 @@ import {
   writesTask,
 } from '../admission/image-policies/admit-images.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
+import { admitDefinition, writesDefinition } from '../admission/workflow-definitions.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
@@ -115,7 +116,7 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
       (current) => decideReviewed(call, current, { propose, track, review }),
       options,
     );
-  if (needsImageCheck(call))
+  if (needsImageCheck(call) || writesDefinition(call))
     return backend.objects.changeAfter(
       served.kind,
       key,
@@ -167,12 +168,14 @@ interface ProposedUpdate {
   track: Track;
 }
 
-/** Like `decideChange`, but also applies image policies, which may have to ask a registry. */
+/** Like `decideChange`, but also runs the checks that take time: workflow definitions, and image policies. */
 async function decideVerified(call: Call, update: ProposedUpdate): Promise<Change> {
-  if (!needsImageCheck(call)) return decideChange(call, update);
-  if (writesTask(call)) keepPinnedDigests(call, update.proposed, update.old);
+  const checksImages = needsImageCheck(call);
+  if (checksImages && writesTask(call)) keepPinnedDigests(call, update.proposed, update.old);
   const change = decideChange(call, update);
-  if (change.type === 'put') await admitSignedImages(call, change.object, update.old);
+  if (change.type !== 'put') return change;
+  if (writesDefinition(call)) await admitDefinition(call, change.object, update.old);
+  if (checksImages) await admitSignedImages(call, change.object, update.old);
   return change;
 }
 

@@ -27,7 +27,9 @@ export const workflowActionHandlers: Record<WorkflowAction, VerbFunction> = {
   },
   retry: (call) => {
     const { from } = fieldsOf(call, ['from']);
-    return changeStatus(call, (workflow, nowMs) => withRetry(workflow, from, nowMs));
+    return changeStatus(call, (workflow, nowMs) =>
+      withRetry(workflow, { from, users: [call.user.name] }, nowMs),
+    );
   },
   stop: (call) => {
     fieldsOf(call, []);

@@ -13,6 +13,7 @@ import { hasReason } from '../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { mapInSlices } from '../../../lib/in-turns.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges } from '../../ignoring-changes.ts';
 import { stepDirectory } from './artifact-volumes.ts';
@@ -98,7 +99,7 @@ async function startCleanup(workflow: Workflow, context: ReconcileContext): Prom
   if (claimName !== undefined && (!claim || claim.metadata.deletionTimestamp)) return;
   if ((await client.get(Namespace, { name: namespace })).metadata.deletionTimestamp) return;
   const owners = claim ? { ownerReferences: [{ ...ownerReference(claim), controller: false }] } : {};
-  for (const spec of cleanupJobs(workflow, await releaseDirectories(workflow, context))) {
+  for (const spec of await cleanupJobs(workflow, await releaseDirectories(workflow, context))) {
     const jobName = `${name.slice(0, 30)}-cleanup-${digestOf([uid, spec]).slice(0, 8)}`;
     const metadata = { namespace, name: jobName, labels: { [cleanupLabel]: name }, ...owners };
     await client.create(Job, { metadata, spec }).catch((error) => {
@@ -127,7 +128,10 @@ async function releaseDirectories(
 }
 
 /** Steps may run as different users, who cannot delete each other's files. Steps that run alike share a job. */
-function cleanupJobs(workflow: Workflow, directories: readonly [string, WorkflowStep][]): StepJobSpec[] {
+async function cleanupJobs(
+  workflow: Workflow,
+  directories: readonly [string, WorkflowStep][],
+): Promise<StepJobSpec[]> {
   const definition = definitionOf(workflow);
   const jobOf = (step: WorkflowStep, args: readonly string[]): StepJobSpec =>
     scriptJob(
@@ -137,8 +141,9 @@ function cleanupJobs(workflow: Workflow, directories: readonly [string, Workflow
     );
   const groups: { step: WorkflowStep; args: string[] }[] = [];
   const open = new Map<string, (typeof groups)[number]>();
-  for (const [directory, step] of directories) {
-    const key = digestOf(jobOf(step, []));
+  const keys = await mapInSlices(directories, ([, step]) => digestOf(jobOf(step, [])));
+  for (const [position, [directory, step]] of directories.entries()) {
+    const key = keys[position]!;
     let group = open.get(key);
     if (!group || group.args.length === maxDirectoriesPerJob) {
       group = { step, args: [] };

@@ -71,9 +71,31 @@ if ! command -v rclone >/dev/null; then
 fi
 export LC_ALL=C RCLONE_CONFIG=/dev/null RCLONE_S3_NO_CHECK_BUCKET=true RCLONE_LINKS=true RCLONE_LOG_LEVEL=ERROR
 export RCLONE_RETRIES=1 RCLONE_LOW_LEVEL_RETRIES=5 RCLONE_CONTIMEOUT=15s RCLONE_TRANSFERS=8 RCLONE_BUFFER_SIZE=4M
-RCLONE_S3_ACCESS_KEY_ID=$(cat ${paths.secret}/accessKeyId)
-RCLONE_S3_SECRET_ACCESS_KEY=$(cat ${paths.secret}/secretAccessKey)
-export RCLONE_S3_ACCESS_KEY_ID RCLONE_S3_SECRET_ACCESS_KEY
+fromSecret() {
+  if [ -f "${paths.secret}/$2" ]; then value=$(cat "${paths.secret}/$2"); export "$1=$value"; fi
+}
+if [ -z "\${RCLONE_S3_ENV_AUTH:-}" ]; then
+  for key in accessKeyId secretAccessKey; do
+    [ -f "${paths.secret}/$key" ] && continue
+    echo "the Secret of the artifact store has no key $key; add it, or set artifactStore.s3.instanceRole" >&2
+    exit 1
+  done
+  fromSecret RCLONE_S3_ACCESS_KEY_ID accessKeyId
+  fromSecret RCLONE_S3_SECRET_ACCESS_KEY secretAccessKey
+  fromSecret RCLONE_S3_SESSION_TOKEN sessionToken
+fi
+fromSecret HTTPS_PROXY httpsProxy
+fromSecret HTTP_PROXY httpProxy
+fromSecret NO_PROXY noProxy
+if [ -n "\${RCLONE_S3_ENV_AUTH:-}" ]; then export NO_PROXY="\${NO_PROXY:+$NO_PROXY,}169.254.169.254"; fi
+rclone() {
+  command rclone "$@" 2> errors && return
+  cat errors >&2
+  if grep -q 'corrupted on transfer: [mM][dD]5' errors; then
+    echo "if the bucket uses SSE-KMS, set artifactStore.s3.serverSideEncryption to aws:kms" >&2
+  fi
+  exit 1
+}
 if [ -f ${paths.secret}/ca.crt ]; then export RCLONE_CA_CERT=${paths.secret}/ca.crt; fi
 mkdir -p ${paths.inputs}/work/store
 cd ${paths.inputs}/work

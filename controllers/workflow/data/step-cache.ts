@@ -15,7 +15,7 @@ import { found } from '../../found.ts';
 import { ignoringChanges } from '../../ignoring-changes.ts';
 import type { StepContext } from '../step-context.ts';
 import { stepDirectory } from './artifact-volumes.ts';
-import { chunkBytes, digestOf, readConfigMap } from './stored-entries.ts';
+import { chunkBytes, digestOfEntries, readConfigMap } from './stored-entries.ts';
 
 /** Label on a cache entry: the name of the step that stored it. */
 const cacheLabel = 'gantry.dev/step-cache';
@@ -31,6 +31,9 @@ export interface CachedResult {
   /** The directory of the step that produced the artifacts, if it has any. */
   directory: string | undefined;
 }
+
+/** More than the largest result needs. Users can write entries too. */
+const maxParts = 1000;
 
 const entryName = (inputs: string): string => `step-cache-${inputs.slice(0, 40)}`;
 
@@ -56,6 +59,7 @@ export async function readCache(inputs: string, context: StepContext): Promise<C
     Date.parse(creationTimestamp ?? '') + step.cache.ttlSeconds * 1000,
   );
   if (!(clock.now() < untilMs)) return undefined;
+  if (Number(annotations?.[partsAnnotation]) > maxParts) return undefined;
   const maps = [entry];
   for (let part = 1; part < Number(annotations?.[partsAnnotation]); part++) {
     const map = await readConfigMap(partName(entry, part), context);
@@ -63,16 +67,12 @@ export async function readCache(inputs: string, context: StepContext): Promise<C
     maps.push(map);
   }
   const results = maps.flatMap(({ data = {} }) => Object.entries(data));
-  if (annotations?.[digestAnnotation] !== resultDigest(results)) return undefined;
+  if (annotations?.[digestAnnotation] !== (await digestOfEntries(results))) return undefined;
   const directory = annotations[artifactsAnnotation];
   // The directory may later be deleted, so it must be that of a step in this namespace.
   const stepOfNamespace = new RegExp(`^${key.namespace}(/[a-z0-9][a-z0-9.-]*){2}$`);
   const isValid = step.artifacts?.outputs?.length ? stepOfNamespace.test(directory ?? '') : !directory;
   return isValid ? { entry, results, directory } : undefined;
-}
-
-function resultDigest(results: Entries): string {
-  return digestOf(Object.fromEntries(results));
 }
 
 /** Replaces the entry for these inputs. */
@@ -85,7 +85,7 @@ export async function writeCache(inputs: string, results: Entries, context: Step
   const annotations = {
     [expiresAnnotation]: timestamp(clock.now() + step.cache.ttlSeconds * 1000),
     [partsAnnotation]: String(1 + rest.length),
-    [digestAnnotation]: resultDigest(results),
+    [digestAnnotation]: await digestOfEntries(results),
     ...(step.artifacts?.outputs?.length ? { [artifactsAnnotation]: stepDirectory(workflow, step.name) } : {}),
   };
   const metadata = { ...key, labels: { [cacheLabel]: step.name }, annotations };

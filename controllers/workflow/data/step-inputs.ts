@@ -1,76 +1,67 @@
 /** Evaluates what a step's tasks receive: the items of a fan-out, the variables, and the input artifacts. */
-import { toCel } from '../../../api/kinds/workflows/expressions.ts';
 import type { ArtifactInput } from '../../../api/kinds/workflows/step-data.ts';
+import { mapInSlices } from '../../../lib/in-turns.ts';
 import type { Entries } from '../../config-map-chunks.ts';
 import { variableText } from '../job-variables.ts';
 import type { StartContext } from '../step-context.ts';
 import { StepError } from '../step-error.ts';
 import { sourceVariable } from './artifact-volumes.ts';
-import { loadResults } from './step-results.ts';
+import { type ItemResult, loadResultTexts } from './step-results.ts';
 
-type Variables = Record<string, string>;
-type Item = { item: unknown; index: number };
+export type Variables = Record<string, string>;
 
 export interface StepInputs {
-  /** The variables of each item of a fan-out. Any other step has one entry, for all its tasks. */
-  variables: Variables[];
+  /** The variables of each item of a fan-out, as JSON. Any other step has one entry, for all its tasks. */
+  variables: string[];
   /** For each input artifact, whether it consists of all items of a fan-out. */
   artifacts: { path: string; isGathered: boolean }[];
   /** One line for each item of the gathered artifacts, in the format of artifact-scripts.ts. */
   lines: string[];
 }
 
-/** The maximum of a job's `completions`. */
-const maxItems = 100_000;
 /** The variables of an item are annotations of its task, which may have 256 KiB in all. */
 const maxItemBytes = 100 * 1024;
 const maxFanOutBytes = 32 * 1024 ** 2;
+const maxSourceItems = 300_000;
 
 export async function inputsOf(context: StartContext): Promise<StepInputs> {
-  const { step } = context;
-  const sources: Source[] = [];
-  for (const input of step.artifacts?.inputs ?? []) sources.push(await sourceOf(input, context));
-  const variablesOf = (item?: Item): Variables => ({
-    ...Object.fromEntries(
-      Object.entries(step.env ?? {}).map(([name, source]) => [
-        name,
-        variableText(name, context.evaluate(source, `env.${name}`, item)),
-      ]),
-    ),
-    ...Object.fromEntries(
-      sources.flatMap((source, position) =>
-        source.isGathered ? [] : [[sourceVariable(position), selectedDirectory(source, item, context)]],
-      ),
-    ),
-  });
+  const { forEach, env = {}, artifacts: { inputs = [] } = {} } = context.step;
+  const names = Object.keys(env);
+  const indexed = inputs.filter(({ index }) => index !== undefined);
+  const expressions = [
+    ...Object.entries(env).map(([name, source]) => ({ field: `env.${name}`, source })),
+    ...indexed.map(({ name, index = '' }) => ({ field: `index of artifact "${name}"`, source: index })),
+  ];
+  const sources = await sourcesOf(inputs, context);
+  const rows = await context.evaluate({ expressions, forEach });
+  const variablesOf = (row: string): string => {
+    const values: unknown[] = JSON.parse(row);
+    const variables = names.map((name, position) => [name, variableText(name, values[position])]);
+    for (const [position, source] of sources.entries()) {
+      if (source.isGathered) continue;
+      const index =
+        source.input.index === undefined ? 0 : values[names.length + indexed.indexOf(source.input)];
+      variables.push([sourceVariable(position), selectedDirectory(source, index)]);
+    }
+    return JSON.stringify(Object.fromEntries(variables));
+  };
   return {
-    variables:
-      step.forEach === undefined ? [variablesOf()] : perItem(itemsOf(step.forEach, context), variablesOf),
+    variables: forEach === undefined ? rows.map(variablesOf) : await perItem(rows, variablesOf),
     artifacts: sources.map(({ input: { path }, isGathered }) => ({ path, isGathered })),
-    lines: sources.flatMap(({ isGathered, directories }, position) =>
-      isGathered ? directories.map((directory, index) => `${position}/${index} ${directory}\n`) : [],
+    lines: sources.flatMap(({ input, isGathered, directories }, position) =>
+      isGathered
+        ? directories.map((directory, index) => `${position}/${index} ${directory}/${input.name}\n`)
+        : [],
     ),
   };
 }
 
-function itemsOf(expression: string, context: StartContext): unknown[] {
-  const items = context.evaluate(expression, 'forEach');
-  if (!Array.isArray(items))
-    throw new StepError('InvalidExpression', `forEach must yield a list, but yields ${excerptOf(items)}`);
-  if (items.length > maxItems)
-    throw new StepError(
-      'InvalidExpression',
-      `forEach yields ${items.length} items; the limit is ${maxItems}`,
-    );
-  return items;
-}
-
-function perItem(items: readonly unknown[], variablesOf: (item: Item) => Variables): Variables[] {
+function perItem(rows: readonly string[], variablesOf: (row: string) => string): Promise<string[]> {
   let totalBytes = 0;
-  return items.map((item, index) => {
+  return mapInSlices(rows, (row, index) => {
     try {
-      const variables = variablesOf({ item: toCel(item), index });
-      const bytes = Buffer.byteLength(JSON.stringify(variables));
+      const variables = variablesOf(row);
+      const bytes = Buffer.byteLength(variables);
       totalBytes += bytes;
       if (bytes > maxItemBytes || totalBytes > maxFanOutBytes)
         throw new StepError(
@@ -88,36 +79,40 @@ function perItem(items: readonly unknown[], variablesOf: (item: Item) => Variabl
 
 interface Source {
   input: ArtifactInput;
-  /** The artifact's directory in the store, for each item of the step that produced it. */
+  /** The directory in the store that holds the artifact, for each item of the step that produced it. */
   directories: string[];
   isGathered: boolean;
 }
 
-async function sourceOf(input: ArtifactInput, context: StartContext): Promise<Source> {
-  const { step, status } = context.stepNamed(input.step) ?? {};
-  if (status?.phase !== 'Complete')
-    throw new StepError(
-      'ArtifactUnavailable',
-      `artifact "${input.name}" does not exist, because step "${input.step}" did not complete`,
-    );
-  const results = await loadResults(status.results ?? [], context);
-  const isFanOut = step?.forEach !== undefined;
-  return {
-    input,
-    directories: results.map(({ artifacts }) => `${artifacts}/${input.name}`),
-    isGathered: isFanOut && input.index === undefined,
-  };
+async function sourcesOf(inputs: readonly ArtifactInput[], context: StartContext): Promise<Source[]> {
+  const sources: Source[] = [];
+  let items = 0;
+  for (const input of inputs) {
+    const { step, status } = context.stepNamed(input.step) ?? {};
+    if (status?.phase !== 'Complete')
+      throw new StepError(
+        'ArtifactUnavailable',
+        `artifact "${input.name}" does not exist, because step "${input.step}" did not complete`,
+      );
+    const known = sources.find((other) => other.input.step === input.step)?.directories;
+    const texts = known ? [] : await loadResultTexts(status.results ?? [], context);
+    const directories =
+      known ?? (await mapInSlices(texts, (text) => (JSON.parse(text) as ItemResult).artifacts ?? ''));
+    const isGathered = step?.forEach !== undefined && input.index === undefined;
+    if (isGathered || !known) items += directories.length;
+    if (items > maxSourceItems)
+      throw new StepError(
+        'ArtifactUnavailable',
+        `the input artifacts may come from ${maxSourceItems} items in all; put the files of an item into one artifact`,
+      );
+    sources.push({ input, directories, isGathered });
+  }
+  return sources;
 }
 
-function selectedDirectory(
-  { input, directories }: Source,
-  item: Item | undefined,
-  context: StartContext,
-): string {
-  const index =
-    input.index === undefined ? 0 : context.evaluate(input.index, `index of artifact "${input.name}"`, item);
+function selectedDirectory({ input, directories }: Source, index: unknown): string {
   const directory = typeof index === 'number' ? directories[index] : undefined;
-  if (directory !== undefined) return directory;
+  if (directory !== undefined) return `${directory}/${input.name}`;
   const problem =
     directories.length === 0
       ? 'the step had no items'

@@ -4,12 +4,13 @@
  */
 import { parseRanges } from '../../../api/kinds/jobs/index-ranges.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
+import { TimeSlice } from '../../../lib/in-turns.ts';
 import type { Entries } from '../../config-map-chunks.ts';
 import { type IndexResult, readIndexResults } from '../../job/batch/job-outputs.ts';
 import type { StepContext } from '../step-context.ts';
 import { StepError } from '../step-error.ts';
 import { stepDirectory } from './artifact-volumes.ts';
-import { loadEntries } from './stored-entries.ts';
+import { type EntriesContext, loadEntries } from './stored-entries.ts';
 
 export interface ItemResult {
   /** The text of each output. */
@@ -18,10 +19,11 @@ export interface ItemResult {
   artifacts?: string;
 }
 
-export async function loadResults(names: readonly string[], context: StepContext): Promise<ItemResult[]> {
-  const results: ItemResult[] = [];
-  for (const [index, text] of await loadEntries(names, context)) results[Number(index)] = JSON.parse(text);
-  return results;
+/** Returns each `ItemResult` of a complete step as JSON, in the order of the items. */
+export async function loadResultTexts(names: readonly string[], context: EntriesContext): Promise<string[]> {
+  const texts: string[] = [];
+  for (const [index, text] of await loadEntries(names, context)) texts[Number(index)] = text;
+  return texts;
 }
 
 /** Returns the result of a complete job. Throws StepError if a part of it is missing. */
@@ -48,7 +50,9 @@ export async function succeededItems(job: Job, context: StepContext): Promise<Ma
       results.set(String(index), JSON.stringify(empty));
     return results;
   }
+  const slice = new TimeSlice();
   for (const [index, text] of await readIndexResults(job, context.client)) {
+    if (slice.isOver) await slice.next();
     const { task, outputs }: IndexResult = JSON.parse(text);
     if (spec.outputs.some(({ name }) => !Object.hasOwn(outputs, name))) continue;
     const hasFiles = context.step.artifacts?.outputs?.length;

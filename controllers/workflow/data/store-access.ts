@@ -33,15 +33,20 @@ export interface ScriptRun {
   mounts?: readonly VolumeMount[];
 }
 
-export function storeVolumes({ store: { s3, claimName }, lists = [] }: StoreAccess): Volume[] {
+export function storeVolumes({ store, lists = [] }: StoreAccess): Volume[] {
   const sources = lists.map((name) => ({ configMap: { name } }));
   return [
-    s3
-      ? { name: storeVolume, secret: { secretName: s3.secretName } }
-      : { name: storeVolume, persistentVolumeClaim: { claimName } },
+    { name: storeVolume, ...storeSource(store) },
     { name: inputsVolume, emptyDir: {} },
     ...(lists.length > 0 ? [{ name: listsVolume, projected: { sources } }] : []),
   ] as Volume[];
+}
+
+function storeSource({ s3, claimName }: ArtifactStore): Omit<Volume, 'name'> {
+  if (!s3) return { persistentVolumeClaim: { claimName } } as Volume;
+  return (
+    s3.secretName === undefined ? { emptyDir: {} } : { secret: { secretName: s3.secretName } }
+  ) as Volume;
 }
 
 const nobody = 65534;
@@ -75,11 +80,15 @@ export function scriptContainer(
   };
 }
 
-function bucketVariables({ url, region = '' }: NonNullable<ArtifactStore['s3']>): Record<string, string> {
+function bucketVariables(s3: NonNullable<ArtifactStore['s3']>): Record<string, string> {
+  const { url, region = '', instanceRole, serverSideEncryption, kmsKeyId } = s3;
   return {
     RCLONE_S3_PROVIDER: 'Other',
     RCLONE_S3_ENDPOINT: new URL(url).origin,
     RCLONE_S3_REGION: region,
+    ...(instanceRole ? { RCLONE_S3_ENV_AUTH: 'true' } : {}),
+    ...(serverSideEncryption ? { RCLONE_S3_SERVER_SIDE_ENCRYPTION: serverSideEncryption } : {}),
+    ...(kmsKeyId ? { RCLONE_S3_SSE_KMS_KEY_ID: kmsKeyId } : {}),
     BUCKET: url.replace(/^https?:\/\/[^/]+\//, '').replace(/\/$/, ''),
   };
 }

@@ -9,13 +9,15 @@ import { workflowLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
+import { mapInSlices, TimeSlice } from '../../../lib/in-turns.ts';
 import { type Entries, splitEntries } from '../../config-map-chunks.ts';
 import { found } from '../../found.ts';
 import { withSortedKeys } from '../../sort-keys.ts';
+import { maxItems } from '../expressions/evaluation.ts';
 import type { StepContext } from '../step-context.ts';
 import { StepError } from '../step-error.ts';
 
-type Context = Pick<StepContext, 'workflow' | 'client' | 'cache'>;
+export type EntriesContext = Pick<StepContext, 'workflow' | 'client' | 'cache'>;
 
 export const chunkBytes = 256 * 1024;
 
@@ -25,11 +27,22 @@ export function digestOf(value: unknown): string {
     .digest('hex');
 }
 
+/** Returns `digestOf` for the object with these entries, whose keys are indexes, without blocking for long. */
+export async function digestOfEntries(entries: Entries): Promise<string> {
+  const hash = createHash('sha256').update('{');
+  await mapInSlices(
+    entries.toSorted(([left], [right]) => Number(left) - Number(right)),
+    ([key, text], position) =>
+      hash.update(`${position > 0 ? ',' : ''}${JSON.stringify(key)}:${JSON.stringify(text)}`),
+  );
+  return hash.update('}').digest('hex');
+}
+
 /** Returns the names of the ConfigMaps. `purpose` is a word in each name. */
 export async function storeEntries(
   entries: Entries,
   purpose: string,
-  { workflow, client }: Context,
+  { workflow, client }: EntriesContext,
 ): Promise<string[]> {
   const { namespace, name: workflowName, uid } = workflow.metadata;
   const owned = { labels: { [workflowLabel]: workflowName }, ownerReferences: [ownerReference(workflow)] };
@@ -47,23 +60,34 @@ export async function storeEntries(
 }
 
 /** Throws StepError if one of the ConfigMaps has been deleted. */
-export async function loadEntries(names: readonly string[], context: Context): Promise<Entries> {
+export async function loadEntries(names: readonly string[], context: EntriesContext): Promise<Entries> {
   const chunks: Entries[] = [];
+  let count = 0;
+  const slice = new TimeSlice();
   for (const name of names) {
+    if (slice.isOver) await slice.next();
     const map = await readConfigMap(name, context);
     if (!map)
       throw new StepError(
         'ResultLost',
         `ConfigMap "${name}", which held the result of an earlier step, was deleted; repeat that step with gantry retry --from STEP`,
       );
-    chunks.push(Object.entries(map.data ?? {}));
+    const entries = Object.entries(map.data ?? {});
+    count += entries.length;
+    // A user can replace a ConfigMap, and the callers use its keys as positions in a list.
+    if (count > maxItems || !entries.every(([index]) => /^\d{1,5}$/.test(index)))
+      throw new StepError(
+        'ResultLost',
+        `ConfigMap "${name}" does not hold the result of a step; repeat that step with gantry retry --from STEP`,
+      );
+    chunks.push(entries);
   }
   return chunks.flat();
 }
 
 export async function readConfigMap(
   name: string,
-  { workflow, client, cache }: Context,
+  { workflow, client, cache }: EntriesContext,
 ): Promise<ConfigMap | undefined> {
   const key = { namespace: workflow.metadata.namespace, name };
   return cache(ConfigMap).get(key) ?? (await found(() => client.get(ConfigMap, key)));

@@ -1,7 +1,7 @@
 /** Tests the commands for workflows against the real API server and workflow controller. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
-import { Job, Task, Workflow } from '../../../api/kinds/resources.ts';
+import { CronWorkflow, Job, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { job, namespace, type WorkflowLine, workflowLine } from './workflow-line.ts';
 
 let line: WorkflowLine;
@@ -39,6 +39,31 @@ test("submit parses each value by its parameter's type, and keeps text unchanged
   expect((await line.workflows())[0]?.spec.arguments).toEqual({ day, epochs: 3, rates: [0.1, 2] });
 });
 
+test.each(['apply -f -', 'apply --server-side -f -'])(
+  '%s keeps a null in an argument or a default',
+  async (command) => {
+    const metadata = { namespace, name: 'nulls' };
+    for (const value of [
+      { a: 1 },
+      { a: null, b: { c: null }, d: [{ e: null }] },
+      { a: null },
+      { a: null },
+      { a: 2 },
+    ]) {
+      const workflowSpec = {
+        parameters: [{ name: 'p', type: 'object', default: value }],
+        arguments: { p: value },
+        steps: chain,
+      };
+      const spec = { schedule: '@yearly', workflowSpec };
+      const stdin = JSON.stringify({ apiVersion: 'gantry.dev/v1', kind: 'CronWorkflow', metadata, spec });
+      expect(await line.gantry(command, { stdin })).toMatchObject({ code: 0 });
+      const stored = (await line.cluster.client.get(CronWorkflow, metadata)).spec.workflowSpec;
+      expect([stored.arguments?.['p'], stored.parameters?.[0]?.default]).toEqual([value, value]);
+    }
+  },
+);
+
 test('submit refuses wrong arguments, and creates nothing', async () => {
   await line.createTemplate('train', { parameters, steps: chain });
   for (const [words, message] of Object.entries({
@@ -46,6 +71,7 @@ test('submit refuses wrong arguments, and creates nothing', async () => {
     'train -p day=1 -p epochs=1.5': 'parameter epochs: expected an integer, such as 3, but got "1.5"',
     'train -p day=1 -p rates=a,b': 'expected a JSON list',
     'train -p day=1 -p day=2': 'given more than once',
+    'train -p day=a\uFFFD': 'parameter day: the value is not valid UTF-8',
     'train -p day': 'expected NAME=VALUE',
     train: 'add -p day=STRING',
     'job/train': 'specify one WorkflowTemplate',

@@ -106,7 +106,7 @@ describe('a fan-out', () => {
   });
 
   test.each([
-    [{ forEach: 'steps.split.outputs.out[0]' }, 'forEach must yield a list'],
+    [{ forEach: 'steps.split.outputs.out[0]' }, 'forEach: must yield a list'],
     [{ env: { ITEM: 'item.missing' } }, 'item 0'],
   ])('with %j fails with a clear message', async (work, message) => {
     const { steps } = await run(pipeline([{}], { work }));

@@ -7,6 +7,7 @@ import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import type { Evaluator } from '../../../controllers/workflow/expressions/evaluation-process.ts';
 import { workflowController } from '../../../controllers/workflow/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
@@ -26,14 +27,16 @@ export class WorkflowCluster {
   /** The client of the current controller. */
   faulty!: FaultyClient;
   #runtime: ControllerRuntime | undefined;
+  readonly #evaluate: Evaluator | undefined;
 
-  private constructor(cluster: TestCluster) {
+  private constructor(cluster: TestCluster, evaluate: Evaluator | undefined) {
+    this.#evaluate = evaluate;
     this.cluster = cluster;
     this.client = cluster.client;
   }
 
-  static async start(): Promise<WorkflowCluster> {
-    const started = new WorkflowCluster(await testCluster());
+  static async start(evaluate?: Evaluator): Promise<WorkflowCluster> {
+    const started = new WorkflowCluster(await testCluster(), evaluate);
     await started.restartController();
     return started;
   }
@@ -43,7 +46,7 @@ export class WorkflowCluster {
     const { clock, random } = this.cluster;
     this.faulty = new FaultyClient(this.cluster.clientAs(controllers));
     const options = { logger: silentLogger, client: this.faulty.client, clock, random, component: 'test' };
-    const runtime = new ControllerRuntime(options).add(workflowController());
+    const runtime = new ControllerRuntime(options).add(workflowController(this.#evaluate));
     this.#runtime = runtime;
     const started = runtime.start();
     await this.cluster.until(() => runtime.hasSynced);

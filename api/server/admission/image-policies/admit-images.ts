@@ -20,6 +20,7 @@ import { qualified } from '../../objects/object-lifecycle.ts';
 import { componentNames } from '../../user.ts';
 import { taskSpecsOf, workloadSpecsOf } from '../job-specs.ts';
 import { admitStoredImages } from '../stored-images.ts';
+import { artifactImagesOf } from '../workflow-artifacts.ts';
 import { type ImageUse, imageUses } from './image-uses.ts';
 import { pullSecretsOf } from './pull-secrets.ts';
 
@@ -112,11 +113,14 @@ const isPlaceholder = ({ spec, image }: SpecImage): boolean =>
 
 function imagesOf({ served }: Call, object: AnyObject): SpecImage[] {
   const kind = kindId(served.kind);
-  return [...taskSpecsOf(kind, object), ...workloadSpecsOf(kind, object)].flatMap(({ spec, path }) =>
+  const written = [...taskSpecsOf(kind, object), ...workloadSpecsOf(kind, object)].flatMap(({ spec, path }) =>
     imageUses(spec)
       .map((use) => ({ ...use, spec, field: `${path}.${use.field}` }))
       .filter((use) => !isPlaceholder(use)),
   );
+  // Only the images of a task are pinned, so nothing sets these.
+  const added = artifactImagesOf(kind, object).map((use) => ({ ...use, owner: use.field, set: () => {} }));
+  return [...written, ...added];
 }
 
 const asPolicy = (object: AnyObject): ImagePolicy => object as ImagePolicy;

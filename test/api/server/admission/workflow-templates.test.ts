@@ -96,11 +96,28 @@ describe('an expression', () => {
 
 describe('a workflow variable', () => {
   const env = { DAY: 'parameters.day' };
+  const warningsFor = (container: object): string[] =>
+    definitionWarnings(
+      { steps: [{ name: 'a', env, job: jobWith({ ...container, resources: {} }) }] } as never,
+      'spec',
+    );
 
   test.each([
     { command: ['sh', '-c', 'echo $(DAY)'] },
     { command: ['/bin/bash', '-eo', 'pipefail', '-c'], args: ['echo $(DAY)'] },
     { command: ['env', 'python3', '-uc', 'print("$(DAY)")'] },
+    { command: ['su', 'root', '-c', 'echo $(DAY)'] },
+    { command: ['flock', '/lock', '--command=echo $(DAY)'] },
+    { command: ['bash', '--rcfile', 'F', '-c', 'echo $(DAY)'] },
+    { command: ['bash', '-co', 'pipefail', 'echo $(DAY)'] },
+    { command: ['node', '-p', '$(DAY)'] },
+    { command: ['php', '-r', 'echo "$(DAY)";'] },
+    { command: ['pwsh', '-NoProfile', '-Command', 'echo $(DAY)'] },
+    { command: ['perl', '-e', 'use strict;', '-e', 'print $(DAY)'] },
+    { command: ['python', '-cprint("$(DAY)")'] },
+    { command: ['awk', '-F', ',', '{ print "$(DAY)" }'] },
+    { command: ['sh', '-c', 'exec "$@"', 'sh', 'bash', '-c', 'echo $(DAY)'] },
+    { image: 'shell', args: ['-c', 'echo $(DAY)'] },
     { command: ['sh', '-ec', 'echo $(FILE)'], env: [{ name: 'FILE', value: '/$(DAY)' }] },
   ])('may not be pasted into the script of %j', async (container) => {
     expect(await stepRefusal({ env, job: jobWith(container) })).toMatch(
@@ -112,8 +129,22 @@ describe('a workflow variable', () => {
     { command: ['sh', '-c', 'echo "$DAY" $(date) $$(DAY)'] },
     { command: ['sh', '-c', 'echo "$1"', 'sh', '$(DAY)'] },
     { command: ['python', 'train.py', '-c', '$(DAY)'] },
+    { command: ['awk', '-v', 'day=$(DAY)', '{ print day }', '/data/$(DAY)'] },
+    { command: ['echo', 'today is $(DAY)'] },
+    { image: 'tool', args: ['load', '-c', '/etc/$(DAY).yaml'] },
   ])('may be used as in %j', async (container) => {
     expect(await stepRefusal({ env, job: jobWith(container) })).toBe('');
+    expect(warningsFor(container)).toEqual([]);
+  });
+
+  test.each([
+    { command: ['psql', '-c', "select '$(DAY)'"] },
+    { command: ['tool', '--eval=run($(DAY));'] },
+    { image: 'shell', args: ['echo $(DAY)'] },
+    { image: 'tool', args: ['-c', '$(DAY)'] },
+  ])('gets a warning in %j, which may be a script', async (container) => {
+    expect(await stepRefusal({ env, job: jobWith(container) })).toBe('');
+    expect(warningsFor(container)).toEqual([expect.stringContaining('looks like a script')]);
   });
 });
 

@@ -1,0 +1,26 @@
+/**
+ * Runs the checks of a workflow definition whose time is not proportional to its size. A job template, for example,
+ * is checked against each step that uses it.
+ */
+import { TimeSlice } from '../../../lib/in-turns.ts';
+import type { Cause } from '../../meta/api-error.ts';
+
+/** Yields the causes of each check, if any. One check must be short, because other work runs only in between. */
+export type Checks = Generator<readonly Cause[], void>;
+
+/** Enough to show what is wrong. Suggesting names for thousands of mistakes would take seconds. */
+export const maxCauses = 50;
+
+/** Returns the first causes that the checks find. Throws the reason of `signal` if it aborts. */
+export async function runChecks(checks: Checks, signal?: AbortSignal): Promise<Cause[]> {
+  const slice = new TimeSlice();
+  const causes: Cause[] = [];
+  for (const found of checks) {
+    causes.push(...found.slice(0, maxCauses - causes.length));
+    if (causes.length === maxCauses) break;
+    if (!slice.isOver) continue;
+    await slice.next();
+    signal?.throwIfAborted();
+  }
+  return causes;
+}

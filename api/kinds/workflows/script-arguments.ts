@@ -1,0 +1,105 @@
+/** Finds the arguments of a command that a shell or an interpreter runs as code. Pure functions. */
+
+export interface Command {
+  words: readonly string[];
+  /** Whether the words are arguments of the image's entrypoint, which is unknown and often a shell. */
+  followsEntrypoint: boolean;
+}
+
+export interface ScriptArguments {
+  certain: string[];
+  /** Arguments that look like code, although no known program runs them. */
+  possible: string[];
+}
+
+interface Interpreter {
+  name: RegExp;
+  /** Matches the start of an option that introduces code. The code follows in the same word, or as an operand. */
+  option?: RegExp;
+  /** The options whose value is the next word, and is not code. */
+  withValue?: RegExp;
+  /** Whether options may follow operands, as in `su root -c SCRIPT`. */
+  mixesOptions?: true;
+}
+
+/** An entry without `option` runs its first operand, unless that names a file. */
+const interpreters: readonly Interpreter[] = [
+  {
+    name: /^((a|ba|da|k|mk|z|c|tc|fi|ya)?sh)$/,
+    option: /^(-[a-zA-Z]{0,20}c[a-zA-Z]{0,20}$|--command\b)/,
+    withValue: /^([-+][a-zA-Z]{0,20}[oO]|--rcfile|--init-file)$/,
+  },
+  { name: /^(su|runuser|flock)$/, option: /^(-[a-z]{0,5}c|--(session-)?command\b)/, mixesOptions: true },
+  { name: /^env$/, option: /^(-[iv]?S|--split-string\b)/, withValue: /^-[uC]$/ },
+  { name: /^(i?python|pypy)[\d.]{0,10}$/, option: /^-[bBdEiIOPqsSuvx]{0,20}c/, withValue: /^-[WX]$/ },
+  {
+    name: /^(node|nodejs|bun|tsx|ts-node)$/,
+    option: /^(-[ep]|--(eval|print)\b)/,
+    withValue: /^(-r|--(require|import|loader|input-type|env-file))$/,
+  },
+  { name: /^deno$/, option: /^eval$/ },
+  { name: /^(perl|ruby)[\d.]{0,10}$/, option: /^-[0-9aclnpstTwW]{0,20}[eE]/, withValue: /^-[ICr]$/ },
+  { name: /^php[\d.]{0,10}$/, option: /^(-[rBRE]|--run\b)/, withValue: /^-[cd]$/ },
+  {
+    name: /^(R|Rscript|julia|lua[\d.]{0,10}|luajit|groovy)$/,
+    option: /^(-[eE]|--eval\b)/,
+    withValue: /^-[lpt]$/,
+  },
+  { name: /^(pwsh|powershell)(\.exe)?$/, option: /^--?(c|command)$/i, mixesOptions: true },
+  { name: /^[gm]?awk$/, withValue: /^-[vF]$/ },
+];
+
+/** Bounds the search after each name of an interpreter, because a command may consist of nothing else. */
+const maxOptions = 50;
+const maxWordsPerCommand = 200;
+const codeOption = /^(-[a-z]{0,5}[ce]|-{1,2}(command|eval|exec|execute|script|run|query|sql))(=|$)/i;
+const shellSyntax = /[\s;|&<>`]/;
+
+export function scriptArguments({ words, followsEntrypoint }: Command): ScriptArguments {
+  const certain = new Set<string>();
+  for (const [at, word] of words.slice(0, maxWordsPerCommand).entries()) {
+    const program = word.slice(word.lastIndexOf('/') + 1);
+    const interpreter = interpreters.find(({ name }) => name.test(program));
+    if (interpreter)
+      for (const script of scriptsOf(interpreter, words.slice(at + 1, at + 1 + maxOptions)))
+        certain.add(script);
+  }
+  // Many programs have an option such as `-c CONFIG`, but its value is a single word.
+  if (followsEntrypoint && words[0]?.startsWith('-'))
+    for (const script of scriptsOf(interpreters[0]!, words.slice(0, maxOptions)))
+      if (shellSyntax.test(script)) certain.add(script);
+  const possible = words.filter((word, at) => {
+    if (certain.has(word)) return false;
+    const followsOption = codeOption.test(words[at - 1] ?? '');
+    // Such an argument is the whole script if the entrypoint is a shell.
+    if (followsEntrypoint && at === 1 && followsOption) return true;
+    const mayBeCode = followsOption || codeOption.test(word) || (followsEntrypoint && at === 0);
+    return mayBeCode && /[\s;|&<>`'"]/.test(word);
+  });
+  return { certain: [...certain], possible };
+}
+
+function scriptsOf({ option, withValue, mixesOptions }: Interpreter, args: readonly string[]): string[] {
+  const scripts: string[] = [];
+  let takesScript = option === undefined;
+  for (let at = 0; at < args.length; at++) {
+    const word = args[at]!;
+    const start = option?.exec(word)?.[0];
+    if (start !== undefined) {
+      // What follows the option in the same word is code, unless it is only more option letters.
+      if (/^[a-zA-Z]*$/.test(word.slice(start.length))) takesScript = true;
+      else scripts.push(word);
+      // In `-co pipefail`, one word has both kinds of option.
+      if (withValue?.test(word)) at++;
+    } else if (option === undefined && word === '-f') break;
+    else if (/^[-+]\S*$/.test(word)) {
+      if (withValue?.test(word)) at++;
+    } else if (takesScript) {
+      scripts.push(word);
+      takesScript = false;
+      // Perl and others accept several scripts, but the next operand is an argument of the script.
+      if (!option?.test(args[at + 1] ?? '') && !mixesOptions) break;
+    } else if (!mixesOptions) break;
+  }
+  return scripts;
+}
