@@ -293,6 +293,15 @@ export const places: Readonly<Record<string, Place>> = {
         });
       }),
   },
+  claims: {
+    once: () => {
+      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } };
+      const volumeClaimTemplates = times(100, (index) => ({ metadata: { name: `v${index}` }, spec }));
+      return [
+        job('claims', nowhere, { replicas: 100_000, suspend: true, identity: { volumeClaimTemplates } }),
+      ];
+    },
+  },
   'network-policies': {
     once: () => [
       policy('product', { rules: 6, peers: 1000, namedPorts: 1000 }),

@@ -94,34 +94,24 @@ export async function expandClaims(
   job: Job,
   { cache, client, events }: Pick<ReconcileContext, 'cache' | 'client'> & { events: Events },
 ): Promise<Result | undefined> {
-  const { namespace } = job.metadata;
-  const first = firstIndex(job);
   let retry: Result | undefined;
-  for (const { metadata, spec } of job.spec.identity?.volumeClaimTemplates ?? []) {
-    const { requests } = spec.resources;
-    for (let index = first; index < first + desiredTaskCount(job); index++) {
-      const name = claimNameOf(metadata.name, taskName(job, index, 0));
-      const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
-      if (
-        !claim ||
-        isBeingDeleted(claim) ||
-        storageBytes(claim.spec.resources.requests) >= storageBytes(requests)
-      )
-        continue;
-      const resources = {
-        ...claim.spec.resources,
-        requests: { ...claim.spec.resources.requests, ...requests },
-      };
-      const expand = () =>
-        client.update(PersistentVolumeClaim, { ...claim, spec: { ...claim.spec, resources } });
-      try {
-        if (claim.status.phase !== 'Bound' || !(await isWritten(expand))) retry ??= afterChange;
-      } catch (error) {
-        if (!isApiRejection(error)) throw error;
-        const message = `cannot expand claim ${name} to ${requests['storage']}: ${messageOf(error)}`;
-        events.record(job, { type: 'Warning', reason: 'VolumeResizeFailed', message });
-        retry = afterRefusal;
-      }
+  for (const { claim, template } of existingClaims(job, cache)) {
+    const { requests } = template.spec.resources;
+    const { name } = claim.metadata;
+    if (storageBytes(claim.spec.resources.requests) >= storageBytes(requests)) continue;
+    const resources = {
+      ...claim.spec.resources,
+      requests: { ...claim.spec.resources.requests, ...requests },
+    };
+    const expand = () =>
+      client.update(PersistentVolumeClaim, { ...claim, spec: { ...claim.spec, resources } });
+    try {
+      if (claim.status.phase !== 'Bound' || !(await isWritten(expand))) retry ??= afterChange;
+    } catch (error) {
+      if (!isApiRejection(error)) throw error;
+      const message = `cannot expand claim ${name} to ${requests['storage']}: ${messageOf(error)}`;
+      events.record(job, { type: 'Warning', reason: 'VolumeResizeFailed', message });
+      retry = afterRefusal;
     }
   }
   return retry;
@@ -135,19 +125,11 @@ export async function syncClaimOwners(
   job: Job,
   { cache, client }: ReconcileContext,
 ): Promise<Result | undefined> {
-  const { volumeClaimTemplates = [] } = job.spec.identity ?? {};
-  const { namespace } = job.metadata;
-  const first = firstIndex(job);
   let retry: Result | undefined;
-  for (const { metadata } of volumeClaimTemplates) {
-    for (let index = first; index < first + desiredTaskCount(job); index++) {
-      const name = claimNameOf(metadata.name, taskName(job, index, 0));
-      const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
-      if (!claim || isBeingDeleted(claim)) continue;
-      const settled = ownedBy(claim, job, ownersWithJob(job));
-      if (isDeepStrictEqual(settled, claim)) continue;
-      if (!(await isWritten(() => client.update(PersistentVolumeClaim, settled)))) retry = afterChange;
-    }
+  for (const { claim } of existingClaims(job, cache)) {
+    const settled = ownedBy(claim, job, ownersWithJob(job));
+    if (isDeepStrictEqual(settled, claim)) continue;
+    if (!(await isWritten(() => client.update(PersistentVolumeClaim, settled)))) retry = afterChange;
   }
   return retry;
 }
@@ -171,4 +153,35 @@ function ownedBy(
     ...claim,
     metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata,
   };
+}
+
+type ClaimTemplate = NonNullable<NonNullable<Job['spec']['identity']>['volumeClaimTemplates']>[number];
+
+/** Up to this number of desired claims are looked up by name. A job can desire ten million. */
+const maxLookups = 1000;
+
+/** Returns the claims of the job's desired tasks that exist and are not being deleted. */
+export function existingClaims(
+  job: Job,
+  cache: ReconcileContext['cache'],
+): { claim: PersistentVolumeClaim; template: ClaimTemplate }[] {
+  const templates = job.spec.identity?.volumeClaimTemplates ?? [];
+  if (templates.length === 0) return [];
+  const claims = cache(PersistentVolumeClaim);
+  const { namespace } = job.metadata;
+  const [first, count] = [firstIndex(job), desiredTaskCount(job)];
+  const indexes =
+    templates.length * count <= maxLookups
+      ? Array.from({ length: count }, (_, at) => first + at)
+      : [...new Set(claims.list(namespace).map(({ metadata: { name } }) => Number(name.split('-').at(-1))))]
+          .filter((index) => index >= first && index < first + count)
+          .sort((left, right) => left - right);
+  return templates.flatMap((template) =>
+    indexes.flatMap((index) => {
+      const claim = claims.get(
+        `${namespace}/${claimNameOf(template.metadata.name, taskName(job, index, 0))}`,
+      );
+      return claim && !isBeingDeleted(claim) ? [{ claim, template }] : [];
+    }),
+  );
 }

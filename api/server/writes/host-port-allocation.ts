@@ -32,8 +32,13 @@ export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: st
   const taken = new Set(Object.values(tasks).flatMap(({ ports }) => ports.map(withoutAddress)));
   const choices = candidates(task, apart);
   let isShort = false;
+  // A task can ask for thousands of ports, so each search continues where the last one ended.
+  const positions = new Map<string, number>();
   const anyPort = (protocol: string): number => {
-    const found = choices.find((number) => !taken.has(`${protocol}/${number}`));
+    let at = positions.get(protocol) ?? 0;
+    while (at < choices.length && taken.has(`${protocol}/${choices[at]}`)) at++;
+    positions.set(protocol, at);
+    const found = choices[at];
     isShort ||= found === undefined;
     return found ?? 0;
   };

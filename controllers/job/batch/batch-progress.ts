@@ -119,9 +119,11 @@ function earlySuccess({ spec }: Job, { completed }: BatchProgress): Outcome | un
   const rules = spec.successPolicy?.rules ?? [];
   const met = rules.findIndex(({ succeededIndexes, succeededCount }) => {
     if (succeededIndexes === undefined) return completed.size >= (succeededCount ?? 0);
+    const needed = succeededCount ?? sizeOfRanges(succeededIndexes);
+    if (completed.size < needed) return false;
     const counted = parseRanges(succeededIndexes, Number.POSITIVE_INFINITY);
     const succeeded = [...counted].filter((index) => completed.has(index)).length;
-    return succeeded >= (succeededCount ?? sizeOfRanges(succeededIndexes));
+    return succeeded >= needed;
   });
   return met < 0
     ? undefined
