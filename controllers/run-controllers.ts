@@ -109,6 +109,7 @@ type Settings = Pick<
   | 'clusterRanges'
   | 'alerts'
   | 'loadBalancerPool'
+  | 'turns'
   | 'openStream'
 >;
 
@@ -121,11 +122,12 @@ const controllers = (
     alerts,
     loadBalancerPool,
     openStream,
+    turns,
   }: Settings = {},
   calls?: ProviderCalls,
   members: MemberPool = new MemberPool(),
 ): ControllerDefinition[] => [
-  jobController(),
+  jobController(turns),
   cronJobController,
   batchJobController(),
   batchCronJobController,

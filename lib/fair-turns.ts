@@ -15,7 +15,7 @@ const longTurnMs = 20;
 const maxPauseMs = 2000;
 
 export class FairTurns {
-  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   /** The waiting callers of each tenant that is not paused. The first tenant is next. */
   readonly #ready = new Map<string, (() => void)[]>();
   readonly #paused = new Map<string, (() => void)[]>();
@@ -23,7 +23,7 @@ export class FairTurns {
   #sinceIoMs = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
-    this.#clock = clock;
+    this.clock = clock;
   }
 
   /** Resolves when it is the tenant's turn. The callers of one tenant are served in order. */
@@ -46,10 +46,10 @@ export class FairTurns {
     // The work that is already under way must not count for the first tenant.
     await microtasksDone();
     for (const [tenant, waiting] of this.#ready) {
-      const startMs = this.#clock.monotonicMs();
+      const startMs = this.clock.monotonicMs();
       waiting.shift()?.();
       await microtasksDone();
-      const spentMs = this.#clock.monotonicMs() - startMs;
+      const spentMs = this.clock.monotonicMs() - startMs;
       this.#ready.delete(tenant);
       if (spentMs >= longTurnMs) this.#pause(tenant, waiting, spentMs);
       else this.#enqueue(tenant, waiting);
@@ -63,7 +63,7 @@ export class FairTurns {
 
   #pause(tenant: string, waiting: (() => void)[], spentMs: number): void {
     this.#paused.set(tenant, waiting);
-    this.#clock.after(Math.min(spentMs, maxPauseMs), () => {
+    this.clock.after(Math.min(spentMs, maxPauseMs), () => {
       this.#paused.delete(tenant);
       this.#enqueue(tenant, waiting);
     });

@@ -54,7 +54,9 @@ function inBulk<T>(
   { bulk }: ActContext,
   write: () => Promise<T>,
 ): Promise<T> {
-  return bulk && tasks > deletesAtOnce ? bulk.run(job.metadata.namespace ?? '', write) : write();
+  return bulk && tasks > deletesAtOnce
+    ? bulk.run({ namespace: job.metadata.namespace ?? '', tasks }, write)
+    : write();
 }
 
 /**

@@ -2,18 +2,48 @@
  * Limits the requests with which the job controller creates and deletes many tasks at once. The API server
  * handles the controllers' requests in order, so each batch in flight delays the jobs of all namespaces.
  */
+
 import type { Job } from '../../api/kinds/resources.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { CreateTask } from './plan.ts';
 
 /** With two batches, the controller can prepare one while the API server stores the other. */
 const batchesPerNamespace = 2;
 
+/** For this long after a job of another namespace was reconciled, its tasks may still wait for the scheduler. */
+const contendedMs = 2000;
+/** A smaller change is over too soon to hold anyone up. */
+const minTasksToPause = 5000;
+const maxPauseMs = 2000;
+
+type PauseClock = Pick<Clock, 'monotonicMs' | 'after'>;
+
 export class BulkWrites {
   readonly #namespaces = new Map<string, { limit: InFlightLimit; batches: number }>();
+  readonly #clock: PauseClock | undefined;
+  /** The two namespaces whose jobs were reconciled last, the latest first. */
+  #active: { namespace: string; atMs: number }[] = [];
 
-  /** Runs `write` when the namespace has few enough batches in flight. */
-  async run<T>(namespace: string, write: () => Promise<T>): Promise<T> {
+  /** Without a clock, batches never pause. */
+  constructor(clock?: PauseClock) {
+    this.#clock = clock;
+  }
+
+  noteReconcile(namespace: string): void {
+    if (!this.#clock) return;
+    const other = this.#active.filter((each) => each.namespace !== namespace).slice(0, 1);
+    this.#active = [{ namespace, atMs: this.#clock.monotonicMs() }, ...other];
+  }
+
+  /**
+   * Runs `write` when the namespace has few enough batches in flight. `tasks` is the size of the whole change.
+   * While other namespaces have work, a huge change pauses after each batch for as long as the batch took.
+   */
+  async run<T>(
+    { namespace, tasks }: { namespace: string; tasks: number },
+    write: () => Promise<T>,
+  ): Promise<T> {
     const use = this.#namespaces.get(namespace) ?? {
       limit: new InFlightLimit(batchesPerNamespace),
       batches: 0,
@@ -21,10 +51,21 @@ export class BulkWrites {
     this.#namespaces.set(namespace, use);
     use.batches++;
     try {
-      return await use.limit.run(write);
+      return await use.limit.run(tasks < minTasksToPause ? write : () => this.#withPause(namespace, write));
     } finally {
       if (--use.batches === 0) this.#namespaces.delete(namespace);
     }
+  }
+
+  async #withPause<T>(namespace: string, write: () => Promise<T>): Promise<T> {
+    const clock = this.#clock;
+    if (!clock) return write();
+    const startMs = clock.monotonicMs();
+    const result = await write();
+    const endMs = clock.monotonicMs();
+    if (this.#active.some((each) => each.namespace !== namespace && endMs - each.atMs < contendedMs))
+      await new Promise<void>((resolve) => clock.after(Math.min(endMs - startMs, maxPauseMs), resolve));
+    return result;
   }
 }
 

@@ -22,6 +22,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import type { FairTurns } from '../../lib/fair-turns.ts';
 import { sameJson } from '../../lib/json.ts';
 import { labelIndex, labelKeysOf, possiblySelected } from '../label-index.ts';
 import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
@@ -60,11 +61,17 @@ export class JobMemory {
   readonly pacer = new ReconcilePacer();
   readonly limiter = new ProgressLimiter();
   readonly expectedTasks = new ExpectedTasks();
-  readonly bulk = new BulkWrites();
+  readonly bulk: BulkWrites;
+  readonly turns: FairTurns | undefined;
+
+  constructor(turns?: FairTurns) {
+    this.turns = turns;
+    this.bulk = new BulkWrites(turns?.clock);
+  }
 }
 
-export function jobController(): ControllerDefinition {
-  const memory = new JobMemory();
+export function jobController(turns?: FairTurns): ControllerDefinition {
+  const memory = new JobMemory(turns);
   const recent = new RecentSettings();
   return controller(Job)
     .owns(Task)
@@ -119,6 +126,7 @@ export async function reconcileJob(
 ): Promise<Result | undefined> {
   const { cache, client, clock, events, key } = context;
   const { pacer } = memory;
+  memory.bulk.noteReconcile(job.metadata.namespace ?? '');
   const pauseMs = pacer.pauseMs(key, clock.monotonicMs(), job.metadata.resourceVersion);
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
   const tasks = cache(Task).ownedBy(job);
@@ -225,6 +233,8 @@ async function actOnLive(
 ): Promise<Decided | undefined> {
   const live = await readLive(cached, context.client);
   if (!live) return undefined;
+  // The reads have ended the namespace's turn, and deciding about 100,000 tasks takes long.
+  await memory.turns?.take(live.job.metadata.namespace ?? '');
   const nodes = nodesFor(live.job, context);
   const decision = decideJob(live.job, { tasks: live.tasks, nodes }, context.clock.now());
   await saveOutputsOrReport(live, context);

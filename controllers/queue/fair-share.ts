@@ -34,6 +34,8 @@ import { type Claim, type Victim, VictimSelector } from './victims.ts';
  * This keeps the number of steps small for large jobs.
  */
 const portionsPerJob = 100;
+/** How many tasks a preemption takes one by one before it checks that it can succeed. */
+const takenBeforeCheck = 100;
 
 export function allocateShares(applications: Applications): Shares {
   const barred = new Set<string>();
@@ -338,9 +340,11 @@ class ShareAllocator {
     { job, portion, lowerPriority }: { job: Applicant; portion: number; lowerPriority: Applicant[] },
   ): boolean {
     const before = new Map<Applicant, number>();
-    for (;;) {
+    for (let taken = 0; ; taken++) {
       const short = this.#ledger.shortOf(queue, job.requests, portion);
       if (short.length === 0) return true;
+      // Victims can have millions of tasks, so check whether taking all of them would be enough.
+      if (taken === takenBeforeCheck && !this.#fitsWithout(queue, { job, portion, lowerPriority })) break;
       const victim = this.#victims.lastOf(lowerPriority, short);
       if (!victim) break;
       if (!before.has(victim)) before.set(victim, this.#countOf(victim));
@@ -348,6 +352,19 @@ class ShareAllocator {
     }
     for (const [one, count] of before) this.#set(queue, one, count);
     return false;
+  }
+
+  #fitsWithout(
+    queue: QueueTerms,
+    { job, portion, lowerPriority }: { job: Applicant; portion: number; lowerPriority: Applicant[] },
+  ): boolean {
+    const chargeVictims = (sign: number): void => {
+      for (const one of lowerPriority) this.#ledger.charge(queue, one.requests, sign * this.#countOf(one));
+    };
+    chargeVictims(-1);
+    const fits = this.#ledger.shortOf(queue, job.requests, portion).length === 0;
+    chargeVictims(1);
+    return fits;
   }
 
   /**

@@ -1,6 +1,6 @@
 /** CEL's regular expression functions. They use RE2, so one search takes time linear in the text's length. */
 import type { Environment } from '@marcbachmann/cel-js';
-import { compilePattern } from './regular-expression.ts';
+import { compilePattern, compileWork, patternSize } from './regular-expression.ts';
 
 /**
  * The name of the linear-time function that replaces CEL's `matches`. The CEL library's own `matches` uses
@@ -11,8 +11,24 @@ export const linearMatch = 'matchesInLinearTime';
 /** Each search of `findAll` may read the rest of the text, so this limits the matches times the text's length. */
 const maxSearchedCharacters = 10_000_000;
 
+/** A budget cannot interrupt one compilation or search. Each of these limits stands for about 0.1 to 0.3 s. */
+const maxCompileWork = 50_000;
+const maxSearchWork = 5_000_000;
+/** A smaller pattern can search a text of any length, because it rarely follows many paths at once. */
+const ordinarySize = 300;
+
+/** Throws if the pattern is invalid or too expensive. */
+function compileFor(text: string, pattern: string): ReturnType<typeof compilePattern> {
+  if (pattern.length > maxCompileWork || compileWork(pattern) > maxCompileWork)
+    throw new Error('the regular expression is too complex; use a shorter one with smaller repeat counts');
+  const size = patternSize(pattern);
+  if (size > ordinarySize && size * text.length > maxSearchWork)
+    throw new Error(`the regular expression is too complex for a text of ${text.length} characters`);
+  return compilePattern(pattern);
+}
+
 export function regularExpressions(environment: Environment): void {
-  const matches = (text: string, pattern: string): boolean => compilePattern(pattern).test(text);
+  const matches = (text: string, pattern: string): boolean => compileFor(text, pattern).test(text);
   environment
     .registerFunction(`string.${linearMatch}(string): bool`, matches)
     .registerFunction('matches(string, string): bool', matches)
@@ -26,7 +42,7 @@ export function regularExpressions(environment: Environment): void {
 
 /** Returns at most `limit` matches, or all of them if `limit` is negative. */
 function findAll(text: string, pattern: string, limit = -1n): string[] {
-  const matcher = compilePattern(pattern).matcher(text);
+  const matcher = compileFor(text, pattern).matcher(text);
   const found: string[] = [];
   let lastEnd = -1;
   while (found.length !== Number(limit) && matcher.find()) {

@@ -3,13 +3,14 @@
  * grace period and finalizers are done.
  */
 
-import { forEachInTurns } from '../../../lib/in-turns.ts';
+import { nextTurn } from '../../../lib/in-turns.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
 import { ApiError, asApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
+import { turnFor } from '../access/request-turns.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
 import { authorOf } from '../apply/field-manager.ts';
@@ -60,21 +61,46 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
     found = (await backend.converter.readAll(served.kind, found)).filter((object) =>
       selectsConverted(selection, object),
     );
-  await forEachInTurns(found, (object) => checkDeletion(call, object.read(), parameters));
+  await inPortions(call, found, async (portion) => {
+    for (const object of portion) checkDeletion(call, object.read(), parameters);
+  });
   const deleted: CachedObject[] = [];
-  await mapConcurrently(found, 32, async ({ key }) => {
+  const deleteFound = async ({ key }: CachedObject): Promise<void> => {
     try {
       deleted.push((await deleteOne(call, key, parameters)).object);
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
     }
-  }).catch((error: unknown) => {
-    if (deleted.length === 0 || parameters.dryRun) throw error;
-    const { reason, message, details } = asApiError(error);
-    const progress = `${deleted.length} of the ${found.length} selected objects were deleted`;
-    throw new ApiError(reason, `${message} (${progress})`, details, error);
-  });
+  };
+  await inPortions(call, found, (portion) => mapConcurrently(portion, 32, deleteFound)).catch(
+    (error: unknown) => {
+      if (deleted.length === 0 || parameters.dryRun) throw error;
+      const { reason, message, details } = asApiError(error);
+      const progress = `${deleted.length} of the ${found.length} selected objects were deleted`;
+      throw new ApiError(reason, `${message} (${progress})`, details, error);
+    },
+  );
   return listResponse(call, deleted, { resourceVersion: String(revision) });
+}
+
+/** Each object is parsed several times, so a portion of this size takes a few hundredths of a second. */
+const portionBytes = 512 * 1024;
+
+/** Visits the objects in portions, each in a turn of its own. */
+async function inPortions(
+  { backend, user, path: { namespace } }: Call,
+  objects: readonly CachedObject[],
+  visit: (portion: CachedObject[]) => Promise<unknown>,
+): Promise<void> {
+  let [start, bytes] = [0, 0];
+  for (const [index, object] of objects.entries()) {
+    bytes += object.bytes.length;
+    if (bytes < portionBytes && index < objects.length - 1) continue;
+    if (start > 0) await nextTurn();
+    await turnFor(backend.turns, { user, namespace, bytes });
+    await visit(objects.slice(start, index + 1));
+    [start, bytes] = [index + 1, 0];
+  }
 }
 
 /** Deletes one object, or marks it as terminating. Throws ApiError NotFound, Conflict or Forbidden. */

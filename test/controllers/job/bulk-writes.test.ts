@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { BulkWrites, fittingBatch } from '../../../controllers/job/bulk-writes.ts';
 import type { CreateTask } from '../../../controllers/job/plan.ts';
+import { sleep, VirtualClock } from '../../../lib/clock.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 
 const jobWith = (bytes: number) =>
@@ -20,9 +21,28 @@ it('a namespace has two batches in flight, and does not hold up another', async 
   const bulk = new BulkWrites();
   const ends: (() => void)[] = [];
   for (let batch = 0; batch < 5; batch++)
-    void bulk.run('a', () => new Promise<void>((end) => ends.push(end)));
-  expect(await bulk.run('b', async () => ends.length)).toBe(2);
+    void bulk.run({ namespace: 'a', tasks: 100 }, () => new Promise<void>((end) => ends.push(end)));
+  expect(await bulk.run({ namespace: 'b', tasks: 100 }, async () => ends.length)).toBe(2);
   ends[0]?.();
   await nextTurn();
   expect(ends).toHaveLength(3);
 });
+
+it.each([
+  ['a', 100],
+  ['b', 200],
+])(
+  'after a reconcile in namespace %s, a batch of 100 ms of a huge job in a ends after %i ms',
+  async (active, ms) => {
+    const clock = new VirtualClock();
+    const bulk = new BulkWrites(clock);
+    bulk.noteReconcile(active);
+    bulk.noteReconcile('a');
+    const startMs = clock.monotonicMs();
+    const took = bulk
+      .run({ namespace: 'a', tasks: 100_000 }, () => sleep(clock, 100))
+      .then(() => clock.monotonicMs() - startMs);
+    await clock.advance(1000);
+    expect(await took).toBe(ms);
+  },
+);

@@ -3,7 +3,7 @@
  * invariants.
  */
 import fc from 'fast-check';
-import { describe, expect, it, test } from 'vitest';
+import { describe, expect, it, test, vi } from 'vitest';
 import { allocateShares } from '../../../controllers/queue/fair-share.ts';
 import { Ledger, type QueueTerms } from '../../../controllers/queue/ledger.ts';
 import type { Applicant } from '../../../controllers/queue/shares.ts';
@@ -383,3 +383,15 @@ function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): 
     ).toBeLessThan(portion);
   }
 }
+
+it('a preemption that cannot succeed does not try every task of its victims', () => {
+  const queues = [queue('a', { guaranteed: { cpu: 100_000 }, limit: { cpu: 100_000 } })];
+  const low = job('low', 'a', { wanted: 100_000, tasks: 100_000 });
+  const high = (cpu: number) => job('high', 'a', { priority: 100, wanted: 1, requests: { cpu } });
+  const checks = vi.spyOn(Ledger.prototype, 'shortOf');
+  expect(tasksOf(queues, [low, high(100_001)])).toEqual({ low: 100_000, high: 0 });
+  const count = checks.mock.calls.length;
+  checks.mockRestore();
+  expect(count).toBeLessThan(1000);
+  expect(tasksOf(queues, [low, high(500)])['low']).toBe(99_500);
+});

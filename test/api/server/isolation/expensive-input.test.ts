@@ -55,6 +55,17 @@ describe('turns', () => {
       ).toEqual([user, user]);
   });
 
+  it('are taken for each portion of a collection that is deleted', async () => {
+    for (const name of ['a', 'b', 'c']) {
+      const metadata = { name, labels: { size: 'large' } };
+      await server.post(configMaps, { metadata, data: { a: 'x'.repeat(600_000) } });
+    }
+    const taken = await turnsOf(() =>
+      server.delete(`${configMaps}?labelSelector=size=large`, undefined, asAnn),
+    );
+    expect(taken).toHaveLength(7);
+  });
+
   it('are taken for each operation of a transaction', async () => {
     const operations = times(3, (index) => ({
       method: 'POST',

@@ -1,0 +1,33 @@
+import { expect, it } from 'vitest';
+import { compileCel } from '../../../../api/kinds/custom/cel-program.ts';
+import { compilePattern, patternSize } from '../../../../api/kinds/custom/regular-expression.ts';
+
+it.each([
+  '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$',
+  '(ab){100}',
+  '((a{10}){10}){10}',
+  '[\\]{]{50}\\x{41}',
+  'a|b|cd*',
+])('the size of %s is estimated within a factor of three', (pattern) => {
+  const ratio = patternSize(pattern) / compilePattern(pattern).programSize();
+  expect(ratio).toBeGreaterThan(1 / 3);
+  expect(ratio).toBeLessThan(3);
+});
+
+const matches = (text: string, pattern: string): unknown =>
+  compileCel('text.matches(pattern)', { variables: { text: 'string', pattern: 'string' } }).run({
+    text,
+    pattern,
+  });
+
+it.each([
+  ['repeat counts', '', 'a{1000}'.repeat(100)],
+  ['wide ranges that ignore case', '', `(?i)${'[B-\\x{1e900}]'.repeat(20)}`],
+  ['a large pattern on a long text', 'ab'.repeat(50_000), 'a[ab]{1000}\\d'],
+])('CEL refuses %s', (_what, text, pattern) => {
+  expect(() => matches(text, pattern)).toThrow(/too complex|cost limit/);
+});
+
+it('CEL matches an ordinary pattern on a long text', () => {
+  expect(matches('a'.repeat(100_000), '^[a-z0-9]+$')).toBe(true);
+});
