@@ -3,6 +3,13 @@
  * (docs/security/tenant-limits.md). Where a limit refuses the worst input, the largest admitted one follows.
  */
 import { generateKeyPairSync } from 'node:crypto';
+import {
+  selfCallingTemplate,
+  withExpression,
+  worstExpressions,
+  worstToRun,
+  worstToValidate,
+} from '../../test/kit/worst-workflows.ts';
 
 export interface Request {
   /** A path, in which `~` stands for `namespaces/` and the tenant's namespace. */
@@ -34,6 +41,7 @@ const services = '/api/v1/~/services';
 const policies = '/apis/networking.k8s.io/v1/~/networkpolicies';
 const ingresses = '/apis/networking.k8s.io/v1/~/ingresses';
 const gatewayApi = '/apis/gateway.networking.k8s.io/v1/~';
+const workflows = '/apis/gantry.dev/v1/~/workflows';
 const widgets = '/apis/bench.example.com/v1/~/widgets';
 
 const create = (path: string, name: string, fields: object): Request => ({
@@ -353,6 +361,22 @@ export const places: Readonly<Record<string, Place>> = {
       route('listeners', { hosts: 280, matches: 64 }),
       route('fitting', { hosts: 4, matches: 60 }),
       route('grpc', { hosts: 60, kind: 'grpcroutes' }),
+    ],
+  },
+  'workflow-validation': {
+    repeated: () => Object.values(worstToValidate).map(({ spec }) => dryRun(workflows, { spec: spec() })),
+  },
+  'workflow-expressions': {
+    once: () =>
+      Object.values(worstExpressions).map((source, index) =>
+        create(workflows, `w${index}`, { spec: withExpression(source) }),
+      ),
+  },
+  'workflow-steps': {
+    once: () => [
+      ...Object.values(worstToRun).map((spec, index) => create(workflows, `w${index}`, { spec: spec() })),
+      create('/apis/gantry.dev/v1/~/workflowtemplates', 'self', { spec: selfCallingTemplate('self') }),
+      create(workflows, 'self', { spec: { template: 'self' } }),
     ],
   },
   'large-tasks': {

@@ -20,9 +20,9 @@ import { UsageError } from '../kit/usage-error.ts';
 import { type Place, places, type Request } from '../kit/worst-inputs.ts';
 
 const requiredMs = 2000;
-const inParallel = 24;
+const inParallel = 12;
 /** How long the measurement goes on while the tenant's namespace is deleted. */
-const maxCleanupMs = 8000;
+const maxCleanupMs = 6000;
 
 interface Setting {
   cluster: LocalCluster;
@@ -33,7 +33,7 @@ interface Setting {
 
 /** Runs the benchmark. Arguments: `[place…] [--seconds N] [--responses]`. */
 export async function run(args: string[]): Promise<Table> {
-  const options = { seconds: { type: 'string', default: '3' }, responses: { type: 'boolean' } } as const;
+  const options = { seconds: { type: 'string', default: '2' }, responses: { type: 'boolean' } } as const;
   const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
   const unknown = positionals.find((name) => !Object.hasOwn(places, name));
   if (unknown)

@@ -5,11 +5,13 @@
  *
  * Invariant: a function or an operator runs only after the size of its operands has been charged.
  */
+
 import { type Environment, Optional } from '@marcbachmann/cel-js';
 import { systemClock } from '../../../lib/clock.ts';
 import { loopNames } from './cel-comprehensions.ts';
 import { type CelNode, type CelType, evaluatorOf, isCelNode } from './cel-extension.ts';
 import { linearMatch } from './cel-regex.ts';
+import { compileWork, patternSize } from './regular-expression.ts';
 
 /** This many steps take one or two seconds on a slow machine. */
 export const maxCost = 10_000_000;
@@ -202,6 +204,20 @@ function assignSearchCosts(call: CelNode, [text, pattern]: CelNode[], charge: Ch
     return 0;
   });
   charge(text, (value, run) => (lengthOf(value) * lengthOf(run.firstOperands.get(call))) / pairsPerStep);
+  if (!isPlain && pattern.op !== 'value')
+    charge(text, (value, run) => computedPatternCost(run.firstOperands.get(call), lengthOf(value)));
+}
+
+const stepsPerInstruction = 40;
+
+/**
+ * A pattern that is not a literal can come from the object under validation. It may differ in each call, and may
+ * be written to follow all its paths at once.
+ */
+function computedPatternCost(pattern: unknown, textLength: number): number {
+  if (typeof pattern !== 'string') return 0;
+  if (pattern.length > maxCost / stepsPerInstruction) return Number.POSITIVE_INFINITY;
+  return compileWork(pattern) * stepsPerInstruction + (patternSize(pattern) * textLength) / 2;
 }
 
 function assignOperatorCosts(node: CelNode, charge: Charge): void {

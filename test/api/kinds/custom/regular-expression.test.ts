@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { CelBudget } from '../../../../api/kinds/custom/cel-budget.ts';
 import { compileCel } from '../../../../api/kinds/custom/cel-program.ts';
 import { compilePattern, patternSize } from '../../../../api/kinds/custom/regular-expression.ts';
 
@@ -30,4 +31,12 @@ it.each([
 
 it('CEL matches an ordinary pattern on a long text', () => {
   expect(matches('a'.repeat(100_000), '^[a-z0-9]+$')).toBe(true);
+});
+
+it('compiling the patterns of an object counts against its budget', () => {
+  const program = compileCel("patterns.all(p, !''.matches(p))", { variables: { patterns: 'list' } });
+  const run = (count: number) =>
+    program.run({ patterns: Array(count).fill('a{1000}') }, new CelBudget({ maxSteps: 100_000 }));
+  expect(run(2)).toBe(true);
+  expect(() => run(3)).toThrow('cost limit');
 });
