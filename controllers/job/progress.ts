@@ -59,7 +59,10 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
   const isLate = nowMs >= Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
   const keepsFailing = counts.latest.failing > 0 && nowMs >= (failedRepeatedlyAtMs(job, record) ?? never);
-  const isTriedOut = !isReleasing && available === wanted && haveCanaries(job, updatedReplicas);
+  // Beside a surge task, the old task keeps its index available although the canary may never start.
+  const areCanariesReady = counts.latest.ready >= updatedReplicas && !waitsToSurge(job);
+  const isTriedOut =
+    !isReleasing && available === wanted && haveCanaries(job, updatedReplicas) && areCanariesReady;
   const { isStableFailing = false } = record;
   const hasDeadline = !isSettled && !isTriedOut && mayProgress(job) && !(isReleasing && isStableFailing);
   const isStuck = hasDeadline && (isLate || keepsFailing);

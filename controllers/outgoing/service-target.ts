@@ -2,7 +2,9 @@
  * Resolves a Service name to one of its ready tasks. This is needed because the control plane's machine does
  * not use the cluster DNS.
  */
-import { Service, Task } from '../../api/kinds/resources.ts';
+import { EndpointSlice, Service, Task } from '../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { trafficShareOf } from '../../api/kinds/services/traffic-share.ts';
 import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
 import { taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
@@ -40,7 +42,7 @@ export function serviceTarget(
   if (!service || !wanted)
     throw new ApiError('NotFound', `Service ${other}/${name} does not exist or has no port ${port}`);
   const { targetPort = port, protocol } = wanted;
-  for (const task of [...(other === namespace ? preferredTasks : []), ...cache(Task).list(other)]) {
+  for (const task of [...(other === namespace ? preferredTasks : []), ...candidatesFor(service, { cache })]) {
     if (!isMember(service, task) || !isServing(task)) continue;
     const address = taskAddress(task);
     const number = targetPortNumber(task.spec, { targetPort, protocol });
@@ -48,6 +50,23 @@ export function serviceTarget(
     return { address, port: number, isDeclared: listensAt(task, number), service, task };
   }
   throw new ApiError('ServiceUnavailable', `Service ${other}/${name} has no ready endpoints`);
+}
+
+/** The caller always uses the first task that is ready, so a new version with a limited share comes last, if at all. */
+function candidatesFor({ metadata: { namespace, name } }: Service, { cache }: Caches): Task[] {
+  const shares = new Map(
+    cache(EndpointSlice)
+      .list(namespace)
+      .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name)
+      .flatMap(({ endpoints }) =>
+        endpoints.map((one) => [one.targetRef?.name, trafficShareOf(one)] as const),
+      ),
+  );
+  const tasks = cache(Task).list(namespace);
+  return [
+    ...tasks.filter(({ metadata }) => !shares.get(metadata.name)),
+    ...tasks.filter(({ metadata }) => shares.get(metadata.name)?.isStrict === false),
+  ];
 }
 
 /**

@@ -190,10 +190,16 @@ function promoted(release: ReleaseStatus, message: string): ReleaseStatus {
   return { ...withTraffic(release, undefined), phase: 'Promoted', reason: 'Promoted', message };
 }
 
-function withResults(release: ReleaseStatus, { plan, results, nowMs }: Observation): ReleaseStatus {
+function withResults(release: ReleaseStatus, { plan, results, stable, nowMs }: Observation): ReleaseStatus {
   if (!results)
     return release.gates ? { ...release, gates: release.gates.slice(0, plan.gates?.length ?? 0) } : release;
-  const gates = results.map((gate, at) => {
+  // The gates have nothing to compare with if the failure has made all stable tasks unready.
+  const isStableDown = stable.length > 0 && stable.every(({ ready }) => !ready);
+  const gates = results.map((found, at) => {
+    const gate: GateStatus =
+      isStableDown && found.result === 'Failed'
+        ? { ...found, result: 'NoData', message: `${found.message}, but no stable task is ready either` }
+        : found;
     const { failures = 0 } = release.gates?.[at] ?? {};
     return { ...gate, failures: { Passed: 0, NoData: failures, Failed: failures + 1 }[gate.result] };
   });

@@ -33,6 +33,12 @@ test.each([
   await web.until(async () => (await web.tasks()).every(({ spec }) => spec.containers[0]?.image === 'v1'));
 });
 
+test('autoRevert undoes a canary that never starts beside the task that it should replace', async () => {
+  await web.deploy({ autoRevert: true, canary: 1 });
+  await web.setContainer({ image: 'broken' });
+  expect(await minutesUntil(isReverted)).toBeCloseTo(10, 0);
+});
+
 test('a rolling update is stuck although one of its tasks keeps recovering', async () => {
   await web.deploy({});
   web.isReady = ({ spec }) => spec.containers[0]?.image === 'v1' || (spec.index === 0 && isUpFor20Seconds());

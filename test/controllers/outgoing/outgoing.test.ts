@@ -1,8 +1,10 @@
 /** Tests the guard's decisions about the addresses of Services. No test opens a connection or queries DNS. */
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import type { Task } from '../../../api/kinds/resources.ts';
 import { externalAddressesCondition } from '../../../api/kinds/services/external-addresses.ts';
 import { wakesAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { trafficShareHint } from '../../../api/kinds/services/traffic-share.ts';
 import { type OutgoingOptions, outgoing } from '../../../controllers/outgoing/outgoing.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
 import { plainCaches } from '../../kit/plain-caches.ts';
@@ -121,4 +123,28 @@ test("--notify-addresses can allow a Service's address or its endpoint", () => {
     const guard = guardWith([inbox, sliceOf('inbox', [node])], { allowed: addressRanges(range) });
     expect(guard.targetOf('10.96.0.7', 80)).toBeUndefined();
   }
+});
+
+test('the name of a Service leads to a new version with a limited share only on request', () => {
+  const metadata = { namespace: 'default', name: 'web' };
+  const [canary, stable] = ['new', 'stable'].map((name, at) => ({
+    kind: 'Task',
+    metadata: { ...metadata, name, labels: { app: 'web' } },
+    spec: { hostNetwork: false, containers: [{ ports: [{ containerPort: 80, protocol: 'TCP' }] }] },
+    status: {
+      phase: 'Running',
+      addresses: [`10.64.1.${at + 1}`],
+      conditions: [{ type: 'Ready', status: 'True' }],
+    },
+  })) as unknown as [Task, Task];
+  const hints = { [trafficShareHint]: { job: 'web', percent: 5, isStrict: true } };
+  const objects = [
+    { kind: 'Service', metadata, spec: { selector: { app: 'web' }, ports: [{ port: 80, protocol: 'TCP' }] } },
+    { ...sliceOf('web', []), endpoints: [{ addresses: ['10.64.1.1'], targetRef: { name: 'new' }, hints }] },
+    canary,
+    stable,
+  ];
+  const reached = (preferredTasks: Task[]) =>
+    guardWith(objects, { preferredTasks }).targetOf('web', 80)?.task;
+  expect([reached([]), reached([canary])]).toEqual([stable, canary]);
 });

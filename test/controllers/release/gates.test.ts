@@ -81,6 +81,23 @@ test.each([
   expect(after(minutes * 60_000).phase).toBe('Promoted');
 });
 
+test.each([
+  ['RollingBack', true],
+  ['Paused', false],
+])('a failing gate leads to the phase %s if it is %s that a stable task is ready', (phase, ready) => {
+  const plan = { steps: [{ replicas: 1 }], gates: [{ probe: 'web' }], failureThreshold: 1 };
+  const spec = { type: 'Service', replicas: 2, template: { spec: {} }, update: { release: plan } };
+  const next = advanceRelease({ phase: 'Paused', step: 1 } as ReleaseStatus, {
+    job: { metadata: {}, spec, status: {} } as Job,
+    plan,
+    canaries: [{ available: true } as TaskFacts],
+    stable: [{ ready } as TaskFacts],
+    results: [{ result: 'Failed', message: '' }],
+    nowMs: clock.now(),
+  });
+  expect(next.phase).toBe(phase);
+});
+
 test('a query is not sent to an address that tenants may not reach', async () => {
   expect(await check(vector(['0']), new BlockList())).toEqual({
     result: 'NoData',
