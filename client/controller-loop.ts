@@ -16,6 +16,7 @@ import {
   type Result,
   TerminalError,
 } from './controller.ts';
+import type { WorkGuard } from './quarantine/work-guard.ts';
 import type { WorkQueue } from './work-queue.ts';
 
 /**
@@ -38,6 +39,7 @@ export interface ControllerLoopOptions {
   definition: ControllerDefinition;
   queue: WorkQueue;
   context: SharedContext;
+  guard?: WorkGuard | undefined;
 }
 
 export class ControllerLoop {
@@ -53,11 +55,13 @@ export class ControllerLoop {
   readonly #definition: ControllerDefinition;
   readonly #queue: WorkQueue;
   readonly #context: SharedContext;
+  readonly #guard: WorkGuard | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #running = new Set<Cancellation>();
 
-  constructor({ definition, queue, context }: ControllerLoopOptions) {
+  constructor({ definition, queue, context, guard }: ControllerLoopOptions) {
+    this.#guard = guard;
     this.#definition = definition;
     this.#queue = queue;
     this.#context = context;
@@ -87,7 +91,7 @@ export class ControllerLoop {
     this.metrics.total++;
     this.metrics.active++;
     try {
-      this.#onSuccess(key, await this.#reconcile(key));
+      this.#onSuccess(key, await this.#reconcileUnlessHeld(key));
     } catch (error) {
       if (!signal.aborted) this.#onError(key, error);
     } finally {
@@ -130,6 +134,20 @@ export class ControllerLoop {
       );
     }
     this.#queue.retry(key, retryAfterMsOf(error));
+  }
+
+  #reconcileUnlessHeld(key: string): Promise<Result | undefined> | undefined {
+    const { name, resources } = this.#definition;
+    const [guard, resource] = [this.#guard, resources[0]];
+    if (!guard || !resource) return this.#reconcile(key);
+    const work = {
+      worker: `${name} controller`,
+      resource,
+      key,
+      object: this.#context.cache(resource).get(key),
+    };
+    if (guard.holds(work, () => this.#queue.add(key))) return undefined;
+    return guard.run(work, () => this.#reconcile(key));
   }
 
   /** Runs the reconcile function until it returns or times out. */

@@ -115,7 +115,7 @@ export interface ControllerDefinition {
   name: string;
   options: Required<Omit<ControllerOptions, 'name'>>;
   sources: readonly Source[];
-  /** The kinds whose caches the reconcile function may read. */
+  /** The kinds whose caches the reconcile function may read, starting with the primary resource. */
   resources: readonly Resource<KubeObject>[];
   reconcile: (key: string, context: ReconcileContext) => Reconciliation;
 }

@@ -18,6 +18,8 @@ import type { Random } from '../lib/random.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import type { Client } from './client.ts';
 import { type IndexFunction, ObjectCache, type ObjectReader } from './object-cache.ts';
+import { GuardedDelivery } from './quarantine/guarded-delivery.ts';
+import type { WorkGuard } from './quarantine/work-guard.ts';
 import { type ObjectEvent, Reflector, type ReflectorState, type Scope } from './reflector.ts';
 
 /** A change to one object. The objects are shared with the cache and must be treated as read-only. */
@@ -40,6 +42,8 @@ export interface InformerOptions<T extends KubeObject> {
    * Transforms each object before it is cached, for example to drop unused fields or to freeze it in tests.
    */
   transform?: (object: T) => T;
+  /** Decides which objects to withhold from the handlers because they made a process hang or crash. */
+  guard?: WorkGuard | undefined;
   pageSize?: number;
   stallMs?: number;
   clock?: Clock;
@@ -58,12 +62,17 @@ export class Informer<T extends KubeObject> {
   readonly #transform: ((object: T) => T) | undefined;
   readonly #logger: Logger;
   readonly #reflector: Reflector<T>;
+  readonly #guarded: GuardedDelivery<T> | undefined;
   #hasSynced = false;
   readonly #awaitingSync: (() => void)[] = [];
 
-  constructor({ transform, ...options }: InformerOptions<T>) {
+  constructor({ transform, guard, ...options }: InformerOptions<T>) {
     this.resource = options.resource;
     this.#transform = transform;
+    const redeliver = (key: string): void =>
+      this.#deliver([{ type: 'added', object: this.#cache.get(key)! }]);
+    if (guard && options.resource.namespaced)
+      this.#guarded = new GuardedDelivery(guard, options.resource, redeliver);
     this.#logger = options.logger ?? stderrLogger;
     this.#reflector = new Reflector({
       ...options,
@@ -103,7 +112,11 @@ export class Informer<T extends KubeObject> {
    */
   onChange(handler: ChangeHandler<T>): () => void {
     this.#handlers.add(handler);
-    for (const object of this.#cache.list()) this.#notify(handler, { type: 'added', object });
+    for (const object of this.#cache.list()) {
+      const notify = (): void => this.#notify(handler, { type: 'added', object });
+      if (this.#guarded) this.#guarded.replay(object, notify);
+      else notify();
+    }
     return () => this.#handlers.delete(handler);
   }
 
@@ -176,8 +189,17 @@ export class Informer<T extends KubeObject> {
     // Iterate over a copy of the handler list, to skip handlers that are registered during this delivery.
     // Such a handler already sees these changes in its initial `added` notifications.
     const handlers = [...this.#handlers];
-    for (const change of changes) {
+    const notifyAll = (change: Change<T>): void => {
       for (const handler of handlers) this.#notify(handler, change);
+    };
+    for (const change of changes) {
+      const { object } = change;
+      if (!this.#guarded) notifyAll(change);
+      else if (change.type === 'deleted') this.#guarded.deliverDeletion(object, () => notifyAll(change));
+      else
+        this.#guarded.deliver(object, change.type === 'updated' ? change.old : undefined, (old) =>
+          notifyAll(old ? { type: 'updated', object, old } : { type: 'added', object }),
+        );
     }
   }
 

@@ -27,6 +27,7 @@ import { ControllerLoop, type ControllerMetrics } from './controller-loop.ts';
 import { EventRecorder } from './event-recorder.ts';
 import { Informer, type InformerOptions } from './informer.ts';
 import type { ObjectReader } from './object-cache.ts';
+import type { WorkGuard } from './quarantine/work-guard.ts';
 import type { SharedInformers } from './shared-informers.ts';
 import { WorkQueue } from './work-queue.ts';
 
@@ -46,6 +47,8 @@ export interface RuntimeOptions {
    * with several workers gets a quarter more, which a namespace that occupies all others cannot use.
    */
   turns?: FairTurns | undefined;
+  /** Decides which objects to skip because they made a process hang or crash. By default, none. */
+  guard?: WorkGuard | undefined;
   clock?: Clock;
   random?: Random;
   /** The logger to use. By default, warnings and errors are written to stderr. */
@@ -98,10 +101,10 @@ export class ControllerRuntime {
   }
 
   #newInformer(resource: Resource<KubeObject>): Informer<KubeObject> {
-    const { client, informers, shared } = this.#options;
+    const { client, informers, shared, guard } = this.#options;
     if (shared) return shared.borrow(resource);
     const common = { client, clock: this.#clock, random: this.#random, logger: this.#logger };
-    return new Informer({ ...informers, ...common, resource });
+    return new Informer({ ...informers, ...common, resource, guard });
   }
 
   /** Registers a controller. Must be called before `start`. */
@@ -129,7 +132,8 @@ export class ControllerRuntime {
       random: this.#random,
       logger: this.#logger,
     };
-    this.#controllers.push({ definition, queue, loop: new ControllerLoop({ definition, queue, context }) });
+    const loop = new ControllerLoop({ definition, queue, context, guard: this.#options.guard });
+    this.#controllers.push({ definition, queue, loop });
     return this;
   }
 

@@ -114,5 +114,7 @@ export interface SupervisedHome {
    */
   recordFile: string;
   partsFile: string;
+  /** The directory of the components' heartbeat files. It should be in memory, because they change constantly. */
+  heartbeats: string;
   logs: string;
 }

@@ -1,6 +1,6 @@
 /**
  * Reports control plane health from the API: each API server and etcd member, the elected leaders, expired
- * leases, running versions, and API server warnings.
+ * leases, quarantined objects, running versions, and API server warnings.
  */
 
 import {
@@ -20,8 +20,11 @@ import type { Clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { formatTable } from '../lib/terminal/table.ts';
 import type { Output } from './output.ts';
+import { quarantineMessages } from './quarantine-status.ts';
 
 const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
+
+export const quarantinePart = 'quarantine';
 
 interface Row {
   part: string;
@@ -66,7 +69,12 @@ function stateOf({ isHealthy, isAtRisk }: Row): string {
 
 async function generalRows(client: Client, nowMs: number): Promise<Row[]> {
   try {
-    return [await apiServer(client), ...(await leaders(client, nowMs)), await nodes(client)];
+    const server = await apiServer(client);
+    const { items: leases } = await client.list(Lease, { namespace: systemNamespace });
+    const quarantined = (await quarantineMessages(client, leases, nowMs)).map(
+      (message): Row => ({ part: quarantinePart, isHealthy: true, isAtRisk: true, message }),
+    );
+    return [server, ...leaders(leases, nowMs), await nodes(client), ...quarantined];
   } catch (error) {
     return [{ part: 'API server', isHealthy: false, message: messageOf(error) }];
   }
@@ -132,8 +140,7 @@ async function apiServer(client: Client): Promise<Row> {
   return { part: 'API server', isHealthy: true, message: gitVersion };
 }
 
-async function leaders(client: Client, nowMs: number): Promise<Row[]> {
-  const { items } = await client.list(Lease, { namespace: systemNamespace });
+function leaders(items: readonly Lease[], nowMs: number): Row[] {
   const names = new Set<string>([
     ...elected,
     ...items.map(({ metadata }) => metadata.name).filter((name) => name.startsWith('gantry-scheduler-')),

@@ -1,5 +1,5 @@
 /**
- * The supervisor starts a cluster's components, and restarts any that exit or whose configuration changes.
+ * The supervisor starts a cluster's components, and restarts any that exit, hang or whose configuration changes.
  *
  * Each component runs in its own session and logs to a file, so it survives the supervisor. A new supervisor
  * adopts the components listed in parts.json, identified by PID and start time.
@@ -8,8 +8,11 @@
  */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { ExecaMethod } from 'execa';
 import type { Clock } from '../lib/clock.ts';
+import { readHeartbeat } from '../lib/heartbeat.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
 import { outputTo } from '../lib/output-to.ts';
@@ -24,6 +27,7 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
+import { defaultHangLimits, type HangLimits, observe, ProgressMonitor } from './progress-monitor.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /**
@@ -57,6 +61,7 @@ export interface RunningComponent extends ProcessIdentity {
 /** The exit of a child process wakes the supervisor. Only polling shows the exit of an adopted component. */
 const checkEveryMs = 5000;
 const checkAdoptedEveryMs = 500;
+const checkStalledEveryMs = 1000;
 const restartBackoff = { baseMs: 200, maxMs: 10_000 };
 /** A component's restart backoff resets after it has run for this long. */
 const healthyAfterMs = 10_000;
@@ -71,6 +76,10 @@ const graceMs = 5000;
 interface ComponentState {
   part: Component;
   running?: RunningComponent;
+  progress: ProgressMonitor;
+  /** How the last process ended. Known only if this supervisor started it, and shortly after it is gone. */
+  exit?: { signal: string | undefined } | undefined;
+  goneSinceMs?: number | undefined;
   /** Whether an earlier supervisor started the running process. */
   isAdopted?: boolean;
   restarts: number;
@@ -85,12 +94,20 @@ interface ComponentState {
   frozenSinceMs?: number | undefined;
 }
 
+export interface SupervisorOptions {
+  clock: Clock;
+  logger: Logger;
+  self: SupervisorIdentity;
+  hangLimits?: HangLimits;
+}
+
 export async function readComponents(home: Pick<SupervisedHome, 'partsFile'>): Promise<ComponentsRecord> {
   return (await readJson<ComponentsRecord>(home.partsFile)) ?? { parts: {} };
 }
 
 export class Supervisor {
-  readonly #home: Pick<SupervisedHome, 'partsFile'>;
+  readonly #home: Pick<SupervisedHome, 'partsFile' | 'heartbeats'>;
+  readonly #hangLimits: HangLimits;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #self: SupervisorIdentity;
@@ -106,9 +123,10 @@ export class Supervisor {
   readonly #logs: Loop;
 
   constructor(
-    home: Pick<SupervisedHome, 'partsFile'>,
-    { clock, logger, self }: { clock: Clock; logger: Logger; self: SupervisorIdentity },
+    home: Pick<SupervisedHome, 'partsFile' | 'heartbeats'>,
+    { clock, logger, self, hangLimits = defaultHangLimits }: SupervisorOptions,
   ) {
+    this.#hangLimits = hangLimits;
     this.#home = home;
     this.#clock = clock;
     this.#logger = logger;
@@ -134,6 +152,7 @@ export class Supervisor {
     // Fail before starting anything if the file cannot be written. The next supervisor would not know the
     // components that this one started, and would start them a second time.
     await writeJson(this.#home.partsFile, known);
+    await mkdir(this.#home.heartbeats, { recursive: true });
     this.setParts(parts, known.parts);
     await this.#check();
     await this.#save();
@@ -174,6 +193,7 @@ export class Supervisor {
   #adopt(part: Component, running: RunningComponent | undefined): ComponentState {
     const state: ComponentState = {
       part,
+      progress: new ProgressMonitor(join(this.#home.heartbeats, part.name), this.#hangLimits),
       restarts: running?.restarts ?? 0,
       startedMs: this.#clock.monotonicMs(),
       failures: 0,
@@ -197,9 +217,16 @@ export class Supervisor {
     let nextMs = checkEveryMs;
     for (const state of this.#states.values()) {
       this.#endFrozen(state, nowMs);
+      this.#endHung(state, nowMs);
+      if (state.progress.isStalled) nextMs = Math.min(nextMs, checkStalledEveryMs);
       if (state.isAdopted) nextMs = Math.min(nextMs, checkAdoptedEveryMs);
       if (state.running && isAlive(state.running)) continue;
-      if (state.running) this.#died(state, nowMs);
+      if (state.running && !state.isAdopted && !state.exit) {
+        // The exit event wakes the loop. It is late only if a thread of the process is stuck in the kernel.
+        state.goneSinceMs ??= nowMs;
+        if (nowMs - state.goneSinceMs < graceMs) continue;
+      }
+      if (state.running) this.#died(state, state.running, nowMs);
       if (state.retryAtMs <= nowMs) changed = this.#launch(state, nowMs, execa) || changed;
       if (!state.running) nextMs = Math.min(nextMs, state.retryAtMs - nowMs);
     }
@@ -228,11 +255,30 @@ export class Supervisor {
     signal(running, 'SIGKILL');
   }
 
-  #died(state: ComponentState, nowMs: number): void {
-    const { part, running } = state;
+  #endHung({ part, running, progress }: ComponentState, nowMs: number): void {
+    if (!running || !progress.check(observe(progress.file, running.pid), nowMs)) return;
+    if (signal(running, 'SIGKILL'))
+      this.#logger.error(
+        { part: part.name, pid: running.pid },
+        'component has stopped making progress; killing and restarting it',
+      );
+  }
+
+  #died(state: ComponentState, { pid }: RunningComponent, nowMs: number): void {
+    const { part, progress } = state;
+    const failure = progress.exited(readHeartbeat(progress.file, pid), state.exit?.signal, nowMs);
     state.failures = nowMs - state.startedMs > healthyAfterMs ? 1 : state.failures + 1;
     state.retryAtMs = nowMs + (state.failures === 1 ? 0 : backoffMs(restartBackoff, state.failures - 1));
-    this.#logger.warn({ part: part.name, pid: running?.pid, failures: state.failures }, 'component exited');
+    this.#logger.warn(
+      {
+        part: part.name,
+        pid,
+        failures: state.failures,
+        cause: failure?.cause,
+        culprit: failure?.culprit?.id,
+      },
+      'component exited',
+    );
     state.restarts++;
     state.isAdopted = false;
     delete state.running;
@@ -250,7 +296,7 @@ export class Supervisor {
       const child = execa(part.command, part.args, {
         detached: true,
         stdio: outputTo(log),
-        env: { ...componentEnvironment(process.env), ...part.env },
+        env: { ...componentEnvironment(process.env), ...part.env, ...state.progress.launch() },
         extendEnv: false,
         cwd: '/',
         reject: false,
@@ -259,7 +305,12 @@ export class Supervisor {
         void child.then(({ cause }) =>
           this.#logger.error({ part: part.name, err: cause }, 'cannot start component'),
         );
-      child.on('exit', () => this.#loop.wake());
+      state.exit = undefined;
+      state.goneSinceMs = undefined;
+      child.on('exit', (_code, name) => {
+        if (state.running?.pid === child.pid) state.exit = { signal: name ?? undefined };
+        this.#loop.wake();
+      });
       child.unref();
       const identity = child.pid === undefined ? undefined : identify(child.pid);
       state.startedMs = nowMs;

@@ -12,6 +12,7 @@ import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
+import { Quarantine } from '../client/quarantine/quarantine.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
 import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { openStream } from '../client/transport/open-stream.ts';
@@ -21,6 +22,7 @@ import { durationError, durationMs } from '../lib/duration.ts';
 import { FairTurns } from '../lib/fair-turns.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
+import { startHeartbeat } from '../lib/work-tracer.ts';
 import type { CaFiles, SignerConfig } from './certificate-signer/signing.ts';
 import { parseControllersFlag } from './enabled-controllers.ts';
 import { type ControllersFlags, controllersCommand } from './flags.ts';
@@ -69,7 +71,8 @@ async function main(): Promise<void> {
   const config = await loadConfigFile(flags.kubeconfig);
   const { caFile } = config;
   const client = connect(config, { openTransport: multiplexed });
-  const shared = new SharedInformers({ client, logger });
+  const guard = new Quarantine({ client, component, tracer: startHeartbeat(process.env), logger });
+  const shared = new SharedInformers({ client, logger, guard });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
   const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({
@@ -81,6 +84,7 @@ async function main(): Promise<void> {
       runControllers({
         client: election.fence(client),
         shared,
+        guard,
         component,
         logger,
         signal,
@@ -97,9 +101,10 @@ async function main(): Promise<void> {
       }),
   });
   await waitForServerStart(config);
-  election.start();
+  void guard.start().then(() => election.start());
   logger.info({ identity }, 'started');
   await terminated();
+  await guard.stop();
   await election.stop();
   await shared.stop();
   for (const each of [client, leaseClient]) each.close();

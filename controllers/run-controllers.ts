@@ -6,6 +6,7 @@
 import { builtinResources } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
 import type { ControllerDefinition } from '../client/controller.ts';
+import type { WorkGuard } from '../client/quarantine/work-guard.ts';
 import { ControllerRuntime } from '../client/runtime.ts';
 import type { SharedInformers } from '../client/shared-informers.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
@@ -219,6 +220,8 @@ export interface RunOptions {
    * are discarded when leadership is lost.
    */
   shared?: SharedInformers;
+  /** Decides which objects to skip because they made a process hang or crash. */
+  guard?: WorkGuard;
   /** The source component of the events that the controllers record. */
   component: string;
   logger: Logger;
@@ -271,6 +274,7 @@ export async function runControllers(options: RunOptions): Promise<void> {
     ...common,
     component,
     turns: options.turns,
+    guard: options.guard,
     ...(shared ? { shared } : {}),
   });
   const kinds = new CollectedKinds();

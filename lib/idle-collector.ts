@@ -50,7 +50,7 @@ export function collectWhenIdle(): void {
   if (gc) idleCollector({ cpuMs: ownCpuMs, oldSpaceBytes, collect: () => gc() }, backgroundClock).start();
 }
 
-function ownCpuMs(): number {
+export function ownCpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }

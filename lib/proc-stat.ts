@@ -22,8 +22,17 @@ export interface ProcStat {
  * several times cheaper than the asynchronous `procStat`.
  */
 export function procStatSync(pid: number): ProcStat | undefined {
+  return readStatSync(`/proc/${pid}/stat`);
+}
+
+/** Like `procStatSync`, but `cpuTicks` leaves out the other threads of the process. */
+export function mainThreadStatSync(pid: number): ProcStat | undefined {
+  return readStatSync(`/proc/${pid}/task/${pid}/stat`);
+}
+
+function readStatSync(file: string): ProcStat | undefined {
   try {
-    return parseProcStat(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+    return parseProcStat(readFileSync(file, 'latin1'));
   } catch {
     return undefined;
   }

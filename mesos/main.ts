@@ -7,6 +7,7 @@ import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
+import { startHeartbeat } from '../lib/work-tracer.ts';
 import { type MesosProcessFlags, mesosCommand } from './flags.ts';
 import { serveMesos } from './serve.ts';
 
@@ -25,4 +26,5 @@ async function main(): Promise<void> {
   logger.info({}, 'stopped');
 }
 
+startHeartbeat(process.env);
 runProcess(main);

@@ -12,6 +12,7 @@ import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { systemClock } from '../lib/clock.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
+import { startHeartbeat } from '../lib/work-tracer.ts';
 import { NodeAgent } from './agent.ts';
 import { credentialLoops } from './credentials/credential-loops.ts';
 import { NodeShutdown } from './eviction/node-shutdown.ts';
@@ -381,4 +382,5 @@ function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   return () => fence.renew(sentAtSeconds, () => agent.fence(fence.message));
 }
 
+startHeartbeat(process.env);
 runProcess(main);

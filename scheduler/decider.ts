@@ -69,7 +69,16 @@ interface ParkRequest {
   reclaimedExplanation?: Explanation;
 }
 
+/** Calls `decide` for a task or the members of a gang, or returns false if they must be skipped for now. */
+export type Attempt = (tasks: readonly QueuedTask[], decide: () => void) => boolean;
+
+const alwaysAttempt: Attempt = (_tasks, decide) => {
+  decide();
+  return true;
+};
+
 export interface DeciderOptions {
+  attempt?: Attempt | undefined;
   profile: Profile;
   state: ClusterState;
   queue: SchedulingQueue;
@@ -98,6 +107,7 @@ export class Decider {
   readonly #queue: SchedulingQueue;
   readonly #mayPreempt: (task: SchedulingTask) => boolean;
   readonly #lends: boolean;
+  readonly #attempt: Attempt;
   readonly #index: ClassIndex;
   readonly #preemptions: PreemptionIndex;
   readonly #gangTools: GangTools;
@@ -105,12 +115,20 @@ export class Decider {
   readonly #moves: MoveSearch;
   readonly #refusals: RejectionCache;
 
-  constructor({ profile, state, queue, mayPreempt = () => false, lends = true }: DeciderOptions) {
+  constructor({
+    profile,
+    state,
+    queue,
+    mayPreempt = () => false,
+    lends = true,
+    attempt = alwaysAttempt,
+  }: DeciderOptions) {
     this.#profile = profile;
     this.#state = state;
     this.#queue = queue;
     this.#mayPreempt = mayPreempt;
     this.#lends = lends;
+    this.#attempt = attempt;
     this.#index = new ClassIndex(profile, state.snapshot);
     this.#refusals = new RejectionCache(state.snapshot);
     this.#preemptions = new PreemptionIndex(profile, state);
@@ -145,8 +163,10 @@ export class Decider {
       const together = this.#together(queued);
       for (const member of together ?? []) decided.add(member);
       try {
-        if (together) this.#decideGang(together, batch);
-        else this.#decideOne(queued, batch);
+        const tasks = together ?? [queued];
+        const decide = (): void =>
+          together ? this.#decideGang(together, batch) : this.#decideOne(queued, batch);
+        if (!this.#attempt(tasks, decide)) for (const one of tasks) this.#queue.retry(one);
       } catch (error) {
         for (const one of together ?? [queued]) {
           this.#queue.retry(one);

@@ -13,9 +13,11 @@ import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { waitForServerStart } from '../client/access/server-start.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
+import { Quarantine } from '../client/quarantine/quarantine.ts';
 import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
+import { startHeartbeat } from '../lib/work-tracer.ts';
 import { type SchedulerFlags, schedulerCommand } from './flags.ts';
 import { chooseProfile } from './profile-choice.ts';
 import { leaseNameOf, profileAnnotation, Scheduler } from './scheduler.ts';
@@ -34,7 +36,17 @@ async function main(): Promise<void> {
   const record = recording && ((line: string) => void recording.write(`${line}\n`));
   const lends = flags.lending === 'on';
   record?.(JSON.stringify({ name, settings, lends }));
-  const scheduler = new Scheduler({ client, name, lends, logger, ...chosen, ...(record ? { record } : {}) });
+  const tracer = startHeartbeat(process.env);
+  const guard = new Quarantine({ client, component: leaseNameOf(name), tracer, logger });
+  const scheduler = new Scheduler({
+    client,
+    name,
+    lends,
+    logger,
+    guard,
+    ...chosen,
+    ...(record ? { record } : {}),
+  });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
   const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({
@@ -51,10 +63,13 @@ async function main(): Promise<void> {
       ? undefined
       : await (await import('./debug-server.ts')).serveDebug(scheduler, metricsAddress);
   await waitForServerStart(config);
-  scheduler.watch();
-  election.start();
+  void guard.start().then(() => {
+    scheduler.watch();
+    election.start();
+  });
   logger.info({ identity, name, ...(debug ? { metricsAddress: debug.address } : {}) }, 'started');
   await terminated();
+  await guard.stop();
   await election.stop();
   await scheduler.stop();
   await debug?.close();

@@ -19,7 +19,7 @@ import { Profile } from './core/profile.ts';
 import { onReclaimedResources } from './core/reclaimed-resources.ts';
 import { byName, type NodeOrder } from './core/snapshot/node-order.ts';
 import { type SchedulingTask, schedulingTask } from './core/snapshot/scheduling-task.ts';
-import { Decider } from './decider.ts';
+import { type Attempt, Decider } from './decider.ts';
 import { SchedulingQueue } from './queue.ts';
 
 export interface SchedulerCoreOptions {
@@ -45,6 +45,7 @@ export interface SchedulerCoreOptions {
   lends?: boolean;
   /** Called when a task may have become ready to schedule. */
   onWork?: () => void;
+  attempt?: Attempt;
 }
 
 /**
@@ -105,7 +106,8 @@ export class SchedulerCore {
         return mayPreempt(task) && mayEnablePreemption(profile, this.state, question);
       },
     });
-    this.#decider = new Decider({ profile, state: this.state, queue: this.queue, mayPreempt, lends });
+    const { state, queue } = this;
+    this.#decider = new Decider({ profile, state, queue, mayPreempt, lends, attempt: options.attempt });
   }
 
   /**

@@ -16,6 +16,7 @@ import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { Informer } from '../client/informer.ts';
+import type { WorkGuard } from '../client/quarantine/work-guard.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { aborted } from '../lib/linked-abort.ts';
 import { type Logger, silentLogger } from '../lib/logger.ts';
@@ -27,6 +28,7 @@ import { observedKinds } from './cluster-objects.ts';
 import type { Explanation } from './core/explain.ts';
 import { Profile } from './core/profile.ts';
 import { byName, type NodeOrder, orderOf } from './core/snapshot/node-order.ts';
+import type { Attempt } from './decider.ts';
 import { DecisionRing } from './decision-ring.ts';
 import { MaintenanceLoop } from './maintenance/maintenance-loop.ts';
 import { MovePlacer } from './move-placement.ts';
@@ -76,6 +78,8 @@ export interface SchedulerOptions {
    * text for every input that can affect a decision.
    */
   record?: (line: string) => void;
+  /** Decides which objects to skip because they made a process hang or crash. */
+  guard?: WorkGuard;
   clock?: Clock;
   random?: Random;
   logger?: Logger;
@@ -159,6 +163,7 @@ export class Scheduler {
       name,
       profile = new Profile(),
       lends = true,
+      guard,
       clock = systemClock,
       random = systemRandom,
     } = options;
@@ -176,13 +181,14 @@ export class Scheduler {
       order: nodeOrderOf(name),
       movesAfterMs,
       onWork: () => this.#term?.loop.wake(),
+      ...(guard ? { attempt: this.#attemptUnder(guard) } : {}),
     };
     this.#core = options.record ? recorded(core, options.record) : new SchedulerCore(core);
     const shared = { client, clock, random, logger: this.#logger };
-    this.#tasks = new Informer({ ...shared, resource: Task });
+    this.#tasks = new Informer({ ...shared, resource: Task, guard });
     this.#tasks.onChange(({ type, object }) => this.#onTask(object, type === 'deleted'));
     const others = [PriorityClass, ...observedKinds.map(({ resource }) => resource)].map((resource) => {
-      const informer = new Informer<KubeObject>({ ...shared, resource });
+      const informer = new Informer<KubeObject>({ ...shared, resource, guard });
       informer.onChange(({ type, object }) =>
         type === 'deleted' ? this.#core.remove(object) : this.#core.set(object),
       );
@@ -193,6 +199,20 @@ export class Scheduler {
     if (name === defaultScheduler) this.#moves = new Informer({ ...shared, resource: VolumeMove });
     if (name === defaultScheduler)
       this.#maintenances = new Informer({ ...shared, resource: NodeMaintenance });
+  }
+
+  #attemptUnder(guard: WorkGuard): Attempt {
+    return (tasks, decide) => {
+      const all = tasks.map(({ task: { key } }) => ({
+        worker: 'scheduler',
+        resource: Task,
+        key,
+        object: this.#tasks.cache.get(key),
+      }));
+      if (all.some((work) => guard.holds(work))) return false;
+      guard.run(all[0]!, decide);
+      return true;
+    };
   }
 
   #onTask(task: Task, isDeleted: boolean): void {

@@ -9,6 +9,7 @@ import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { familyOf, parseRanges, rangeFamily } from '../../lib/ip-address.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { startHeartbeat } from '../../lib/work-tracer.ts';
 import { recoveryAdvice } from '../kinds/control-plane/control-plane.ts';
 import { builtinKinds } from '../kinds/registry.ts';
 import { followFiles, rereadMs } from '../meta/certificates/certificate.ts';
@@ -239,6 +240,7 @@ function stopOnSignal(stop: () => Promise<void>): void {
   }
 }
 
+startHeartbeat(process.env);
 collectWhenIdle();
 main().catch((error: unknown) => {
   logger.error({ err: error }, 'could not start');

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { isInRange, networkOf } from '../../lib/ip-address.ts';
-import { controlPlaneHealth } from '../control-plane-status.ts';
+import { controlPlaneHealth, quarantinePart } from '../control-plane-status.ts';
 import { skewText, synchronizeAdvice, toleratedSkewMs } from './clock.ts';
 import { type Finding, findingsOf, problemsOr } from './finding.ts';
 
@@ -79,6 +79,7 @@ async function checkControlPlane({ client, clock }: CheckedCluster): Promise<Fin
   const parts = rows.filter(({ part }) => part !== 'nodes');
   const problems = parts.flatMap(({ part, isHealthy, isAtRisk, message }) => {
     if (!isHealthy) return failure(`${part}: ${message}`, "run 'gantry doctor --only host' on each server");
+    if (part === quarantinePart) return warning(`${part}: ${message}`, "run 'gantry why' on the object");
     return isAtRisk ? warning(`${part}: ${message}`, 'run three or five healthy servers') : [];
   });
   const reported = warnings.map((text) => warning(text, "run 'gantry status' to see whether it persists"));

@@ -132,6 +132,7 @@ export function machineHome(directories: MachineDirectories): MachineHome {
     logs: join(data, 'logs'),
     nodeRoot: join(data, 'node'),
     partsFile: join(run, 'parts.json'),
+    heartbeats: join(run, 'heartbeats'),
     nodeRun: join(run, 'node'),
   };
 }

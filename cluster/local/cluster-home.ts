@@ -140,14 +140,16 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
   if (problem) throw new ApiError('BadRequest', `--name ${JSON.stringify(name)} ${problem}`);
   const { directory, machineName, contextName } = clusterNames(name, { home, gantryHome });
   const path = (...parts: string[]): string => join(directory, ...parts);
+  const runDirectory = isRoot ? `/run/gantry/${machineName}` : path('run');
   return {
     name,
     machineName,
     contextName,
     directory,
-    runDirectory: isRoot ? `/run/gantry/${machineName}` : path('run'),
+    runDirectory,
     recordFile: path('cluster.json'),
     partsFile: path('parts.json'),
+    heartbeats: join(runDirectory, '.heartbeats'),
     kubeconfigFile: path('kubeconfig'),
     pki: path('pki'),
     storePki: path('pki', 'store'),

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
 import { collectWhenIdle } from '../../lib/idle-collector.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { startHeartbeat } from '../../lib/work-tracer.ts';
 import { serveClusterDashboard } from './cluster-dashboard.ts';
 import { dashboardCommand } from './flags.ts';
 
@@ -20,6 +21,7 @@ const stop = new AbortController();
 // Lift the limit on listeners, because every request in progress adds a listener to this abort signal.
 setMaxListeners(0, stop.signal);
 collectWhenIdle();
+startHeartbeat(process.env);
 
 try {
   const ca = (): Promise<string> => readFile(caFile, 'utf8');

@@ -5,6 +5,7 @@ import { connect } from '../../client/http-client.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { runProcess, terminated } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { startHeartbeat } from '../../lib/work-tracer.ts';
 import { simulatedNodesCommand } from './flags.ts';
 import { simulatedOvercommit } from './overcommit.ts';
 import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
@@ -28,4 +29,5 @@ async function main(): Promise<void> {
   client.close();
 }
 
+startHeartbeat(process.env);
 runProcess(main);

@@ -21,6 +21,7 @@ import { readChange, readEvents, readLog } from './evidence.ts';
 import { type FindScope, findObject } from './find-object.ts';
 import { readMemberEvidence } from './member-evidence.ts';
 import { ObjectGraph } from './object-graph.ts';
+import { quarantineCause } from './quarantine-why.ts';
 import { ObjectReader } from './read-objects.ts';
 import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
 import { refineCause } from './refine-cause.ts';
@@ -62,11 +63,12 @@ export async function diagnoseInDetail(
   const traced = await traceObject(object, scope);
   const { graph, context } = traced;
   const subjects = detailSubjects(traced, graph);
+  const quarantine = await quarantineCause(traced.chain, scope);
   const [{ evidence, secrets, undo }, details] = await Promise.all([
-    collectEvidence(traced, scope),
+    collectEvidence({ ...traced, cause: quarantine ?? traced.cause }, scope),
     readDetails(subjects, scope),
   ]);
-  const cause = refineCause(traced, { evidence, details }, graph);
+  const cause = quarantine ?? refineCause(traced, { evidence, details }, graph);
   const safe = (text: string): string => safeLine(text, secrets);
   const linkTo = (each: KubeObject): ChainLink => {
     const health = graph.health(each);

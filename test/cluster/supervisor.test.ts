@@ -102,7 +102,7 @@ describe('the supervisor', () => {
   it('starts nothing if it cannot record what it starts', async () => {
     const self = identify(process.pid)!;
     const partsFile = join(scratch, 'missing/parts.json');
-    const supervisor = new Supervisor({ partsFile }, { clock, logger: silentLogger, self });
+    const supervisor = new Supervisor({ ...home, partsFile }, { clock, logger: silentLogger, self });
     await expect(supervisor.start([part('a', 'sleep 1')])).rejects.toThrow('ENOENT');
     expect(supervisor.pidOf('a')).toBeUndefined();
   });

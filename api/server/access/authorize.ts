@@ -164,8 +164,9 @@ const schedulerRules: readonly Rule[] = [
   // The scheduler chooses the target node of each volume move.
   { verbs: read, group: 'gantry.dev', resources: ['volumemoves'] },
   { verbs: ['update'], group: 'gantry.dev', resources: ['volumemoves/status'] },
+  // These Leases elect the leader, and record the objects in quarantine.
   {
-    verbs: ['get', ...write],
+    verbs: [...read, ...write, 'delete'],
     group: 'coordination.k8s.io',
     resources: ['leases'],
     namespace: systemNamespace,

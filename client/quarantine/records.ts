@@ -1,0 +1,143 @@
+/**
+ * The stored form of the quarantine (design 0099). Each time that an object makes a component hang or crash, the
+ * component creates a Lease in kube-system, where tenants can neither forge nor remove it.
+ *
+ * A record holds one version of one object, so editing the object releases it without any write. The record then
+ * remains for an hour, and counts towards the limit of its namespace.
+ */
+import { createHash } from 'node:crypto';
+import { systemNamespace } from '../../api/kinds/names.ts';
+import type { Lease, Resource } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { Failure } from '../../lib/heartbeat.ts';
+import { isJsonObject } from '../../lib/json.ts';
+import type { Client, Draft } from '../client.ts';
+
+/** The Lease's label, whose value is the object's namespace, and its annotation, which holds the record. */
+export const quarantineKey = 'gantry.dev/quarantine';
+export const quarantineScope = { namespace: systemNamespace, labelSelector: quarantineKey };
+export const quarantinedReason = 'Quarantined';
+export const releasedReason = 'QuarantineReleased';
+/** A component repeats the event of a held object this often, so an event that is much older is outdated. */
+export const repeatEventMs = 5 * 60_000;
+
+const keepForMs = 3600_000;
+/** Each failure interrupts all tenants, so a namespace that causes this many in an hour is held as a whole. */
+const maxFailuresPerNamespace = 3;
+
+export interface QuarantineRecord {
+  component: string;
+  worker: string;
+  resource: Resource<KubeObject>;
+  key: string;
+  /** The `contentOf` the object. Empty if the object had already changed when the record was made. */
+  content: string;
+  cause: Failure['cause'];
+  time: string;
+}
+
+/** The content of a key without an object. */
+const noObject = 'none';
+
+/** Returns a digest that changes when a user edits, deletes or recreates the object, but not with its status. */
+export function contentOf(object: KubeObject | undefined): string {
+  if (!object) return noObject;
+  const { metadata, status: _status, apiVersion: _apiVersion, kind: _kind, ...content } = object as AnyObject;
+  const { uid, labels, annotations, deletionTimestamp } = metadata;
+  return digestOf([uid, labels, annotations, deletionTimestamp, content]);
+}
+
+function digestOf(value: unknown): string {
+  const sorted = (_key: string, each: unknown): unknown =>
+    isJsonObject(each) ? Object.entries(each).sort(([left], [right]) => (left < right ? -1 : 1)) : each;
+  return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 16);
+}
+
+export function namespaceOf({ resource, key }: Pick<QuarantineRecord, 'resource' | 'key'>): string {
+  return resource.namespaced && key.includes('/') ? key.slice(0, key.indexOf('/')) : '';
+}
+
+/** Returns the same text for all objects of one kind and namespace that one worker processes. */
+export function groupOf(work: Pick<QuarantineRecord, 'component' | 'worker' | 'resource' | 'key'>): string {
+  const { component, worker, resource } = work;
+  return `${component}/${worker}/${resource.apiVersion}/${resource.plural}/${namespaceOf(work)}`;
+}
+
+export function isRecent({ time }: QuarantineRecord, nowMs: number): boolean {
+  return nowMs - Date.parse(time) < keepForMs;
+}
+
+/** Returns whether a record holds an object with this content. Nobody can edit a pass, so its record expires. */
+export function holdsContent(record: QuarantineRecord, content: string, nowMs: number): boolean {
+  return record.content === content && (content !== noObject || isRecent(record, nowMs));
+}
+
+/** Returns whether the records of one group hold all of its objects. */
+export function holdsGroup(records: readonly QuarantineRecord[], nowMs: number): boolean {
+  const recent = records.filter((record) => isRecent(record, nowMs));
+  return recent.length >= maxFailuresPerNamespace && !['', systemNamespace].includes(namespaceOf(recent[0]!));
+}
+
+/** Leaders that fail on the same version of an object choose the same name, so the failure counts once. */
+export function leaseNameOf(record: QuarantineRecord): string {
+  return `gantry-quarantine-${digestOf([groupOf(record), record.key, record.content || record.time])}`;
+}
+
+export function leaseOf(record: QuarantineRecord): Draft<Lease> {
+  return {
+    metadata: {
+      namespace: systemNamespace,
+      name: leaseNameOf(record),
+      labels: { [quarantineKey]: namespaceOf(record) },
+      annotations: { [quarantineKey]: JSON.stringify(record) },
+    },
+    spec: { holderIdentity: record.component },
+  };
+}
+
+/** Returns undefined for a Lease without a record, or with one that was changed by hand. */
+export function recordOf(lease: Lease): QuarantineRecord | undefined {
+  const record = jsonAnnotation(lease, quarantineKey) as QuarantineRecord | undefined;
+  const isWhole = typeof record?.key === 'string' && typeof record.resource?.plural === 'string';
+  return isWhole && leaseNameOf(record) === lease.metadata.name ? record : undefined;
+}
+
+/** Reads the object that a record refers to. Returns undefined if there is none. */
+export async function readObject(
+  client: Client,
+  { resource, key }: Pick<QuarantineRecord, 'resource' | 'key'>,
+): Promise<KubeObject | undefined> {
+  const namespace = namespaceOf({ resource, key });
+  const name = namespace ? key.slice(namespace.length + 1) : key;
+  if (name === '' || name.includes('/') || (resource.namespaced && !namespace)) return undefined;
+  return client.get(resource, namespace ? { namespace, name } : { name }).catch((error: unknown) => {
+    if (hasReason(error, 'NotFound', 'BadRequest')) return undefined;
+    throw error;
+  });
+}
+
+const outcomes: Record<Failure['cause'], string> = {
+  hang: 'hang',
+  abort: 'run out of memory or abort',
+  error: 'crash with an uncaught error',
+  unknown: 'fail',
+};
+
+/** Says why the record holds its object, and how to release it. */
+export function recordMessage(record: QuarantineRecord): string {
+  const { component, worker, resource, key, cause, time, content } = record;
+  const failure = `made ${component} ${outcomes[cause]} at ${time}`;
+  const command = `'gantry delete lease ${leaseNameOf(record)} -n ${systemNamespace}'`;
+  return content === noObject
+    ? `the ${worker} ${failure}, so its work on ${JSON.stringify(key)} is paused for an hour. Fix or delete the objects that changed before that time, then run ${command}`
+    : `${resource.kind} ${key} ${failure}, so it is skipped by the ${worker}. Edit or delete it to release it; an administrator can retry it unchanged with ${command}`;
+}
+
+/** Says why the records of one group hold all of its objects, and how to release them. */
+export function groupMessage([record]: readonly QuarantineRecord[]): string {
+  const { component, worker, resource } = record!;
+  const namespace = namespaceOf(record!);
+  return `${resource.plural} in namespace ${namespace} made ${component} fail ${maxFailuresPerNamespace} times within an hour, so all of them are skipped by the ${worker} for up to an hour. Fix or delete the quarantined ones; an administrator can then release the rest with 'gantry delete leases -n ${systemNamespace} -l ${quarantineKey}=${namespace}'`;
+}

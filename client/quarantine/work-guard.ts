@@ -1,0 +1,20 @@
+/** The interface through which informers, controllers and the scheduler consult the quarantine (quarantine.ts). */
+import type { Resource } from '../../api/kinds/resources.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+
+/** The processing of one object by one part of a component. */
+export interface Work {
+  /** The part, as messages name it, such as `workflows controller`. */
+  worker: string;
+  resource: Resource<KubeObject>;
+  key: string;
+  /** Undefined if the object was deleted, or if the key stands for a pass over the whole cluster. */
+  object: KubeObject | undefined;
+}
+
+export interface WorkGuard {
+  /** Returns whether the work must be skipped. If so, `retry` is called once it is worth asking again. */
+  holds(work: Work, retry?: () => void): boolean;
+  /** Runs `body`, and holds the work responsible if that makes the process hang or crash. */
+  run<R>(work: Work, body: () => R): R;
+}

@@ -1,0 +1,32 @@
+/** Describes what is in quarantine (client/quarantine), for `gantry status`. */
+import type { Lease } from '../api/kinds/resources.ts';
+import type { Client } from '../client/client.ts';
+import {
+  contentOf,
+  groupMessage,
+  groupOf,
+  holdsContent,
+  holdsGroup,
+  readObject,
+  recordMessage,
+  recordOf,
+} from '../client/quarantine/records.ts';
+import { groupBy } from '../lib/group-by.ts';
+
+/** Returns a message for each object and namespace that is still held. `leases` are those of kube-system. */
+export async function quarantineMessages(
+  client: Client,
+  leases: readonly Lease[],
+  nowMs: number,
+): Promise<string[]> {
+  const records = leases.flatMap((lease) => recordOf(lease) ?? []);
+  const objects = await Promise.all(
+    records.map(async (record) => {
+      // A caller who may not read the object cannot tell whether it was released, and is shown the record.
+      const content = await readObject(client, record).then(contentOf, () => record.content);
+      return content !== '' && holdsContent(record, content, nowMs) ? [recordMessage(record)] : [];
+    }),
+  );
+  const groups = [...groupBy(records, groupOf).values()].filter((group) => holdsGroup(group, nowMs));
+  return [...objects.flat(), ...groups.map(groupMessage)];
+}

@@ -1,0 +1,95 @@
+/**
+ * A component's heartbeat: a small file in which the process counts the turns of its event loop, so that its
+ * supervisor can detect a hang (cluster/progress-monitor.ts, design 0099). While the process traces its work
+ * (work-tracer.ts), the file also names the work in progress.
+ *
+ * Invariant: a heartbeat that cannot be written is removed, so that a full disk never looks like a hang.
+ */
+import { openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+
+/** The environment variable with which the supervisor names the file. */
+export const heartbeatVariable = 'GANTRY_HEARTBEAT_FILE';
+/** The environment variable with which the supervisor passes a `Failure` of the previous process, as JSON. */
+export const failureVariable = 'GANTRY_LAST_FAILURE';
+
+/** A piece of work, in any form that survives JSON. Only the component itself interprets the other fields. */
+export interface TracedWork {
+  /** The same for each attempt at the work. */
+  id: string;
+}
+
+export interface HeartbeatRecord {
+  pid: number;
+  beats: number;
+  work?: TracedWork;
+  /** Set when the process exits with an uncaught error. `work` is then the work that caused the error. */
+  hasCrashed?: true;
+}
+
+export interface Failure {
+  /** `abort` is a fatal error of the runtime or a kill during a long computation, usually for lack of memory. */
+  cause: 'hang' | 'abort' | 'error' | 'unknown';
+  /** Set only if the evidence shows that this work caused the failure. */
+  culprit?: TracedWork;
+}
+
+export class Heartbeat {
+  readonly #file: string;
+  #fd: number | undefined;
+  #beats = 0;
+  #work: TracedWork | undefined;
+
+  constructor(file: string) {
+    this.#file = file;
+    try {
+      this.#fd = openSync(file, 'w', 0o600);
+    } catch {
+      // The supervisor does not monitor a process that has no heartbeat.
+    }
+  }
+
+  beat(): void {
+    this.#beats++;
+    this.#write();
+  }
+
+  setWork(work: TracedWork | undefined): void {
+    this.#work = work;
+    this.#write();
+  }
+
+  reportCrash(work: TracedWork | undefined): void {
+    this.#work = work;
+    this.#write(true);
+  }
+
+  /** Overwrites the first line in place, which takes one system call and no new space. */
+  #write(hasCrashed?: true): void {
+    if (this.#fd === undefined) return;
+    const record = { pid: process.pid, beats: this.#beats, work: this.#work, hasCrashed };
+    try {
+      writeSync(this.#fd, `${JSON.stringify(record)}\n`, 0);
+    } catch {
+      this.#fd = undefined;
+      removeHeartbeat(this.#file);
+    }
+  }
+}
+
+/** Returns undefined if the process has written no heartbeat, or is overwriting it at this moment. */
+export function readHeartbeat(file: string, pid: number): HeartbeatRecord | undefined {
+  try {
+    const record = JSON.parse(readFileSync(file, 'utf8').split('\n', 1)[0]!) as HeartbeatRecord;
+    return record.pid === pid ? record : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function removeHeartbeat(file: string): void {
+  try {
+    rmSync(file, { force: true });
+  } catch {
+    // The file system has become read-only, and nothing else can be done.
+  }
+}
