@@ -39,6 +39,7 @@ export interface DeleteOptions extends FileOptions {
 
 export const deleteObjects: CommandFunction<DeleteOptions> = async (context, args, options) => {
   const request = deleteRequest(options);
+  const timeoutMs = parseTimeout(options.timeout);
   const session = await context.session();
   const doomed = options.filename
     ? await fromManifests(context, session, options)
@@ -58,6 +59,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   });
   if (!waits(options)) return code;
   const left = new Set(gone.map(({ target: one }) => shownName(one.resource, one.key.name)));
+  const deadlineMs = context.clock.monotonicMs() + timeoutMs;
   const waited = await withProgress(
     context,
     () => `waiting for ${countedNames([...left])} to be deleted`,
@@ -65,7 +67,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
       severalReported(
         context,
         gone,
-        (one) => waitUntilDeleted(context, session, { ...one, options, left }),
+        (one) => waitUntilDeleted(context, session, { ...one, deadlineMs, left }),
         maxConcurrentWrites,
       ),
   );
@@ -125,7 +127,7 @@ function countedNames([first = '', ...others]: readonly string[]): string {
 interface PendingDeletion {
   target: Located;
   uid: string;
-  options: DeleteOptions;
+  deadlineMs: number;
   /**
    * The names of all objects that the command is still waiting for. `waitUntilDeleted` removes an object's
    * name once that object is deleted.
@@ -139,12 +141,12 @@ interface PendingDeletion {
 async function waitUntilDeleted(
   { clock, signal }: CommandContext,
   { client }: Session,
-  { target, uid, options, left }: PendingDeletion,
+  { target, uid, deadlineMs, left }: PendingDeletion,
 ): Promise<PrintResult> {
   const name = shownName(target.resource, target.key.name);
   const isGone = (object: KubeObject | undefined): boolean =>
     object === undefined || object.metadata.uid !== uid;
-  const timeoutMs = parseTimeout(options.timeout);
+  const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
   await waitForObject(client, target, isGone, {
     clock,
     signal,

@@ -28,11 +28,12 @@ export interface RolloutStatusOptions {
 }
 
 export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (context, args, { timeout }) => {
-  const timeoutMs = parseTimeout(timeout);
+  const deadlineMs = context.clock.monotonicMs() + parseTimeout(timeout);
   const session = await context.session();
   const { client } = session;
   return eachReported(context, await rolloutTargets(args, session), async (located) => {
     const { resource, key } = located;
+    const timeoutMs = Math.max(0, deadlineMs - context.clock.monotonicMs());
     if (isJob(located)) return followJob(context, client, { key, timeoutMs });
     const read = () => client.get(resource as Resource<Workload>, key);
     const { selector } = (await read()).spec;

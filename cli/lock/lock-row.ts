@@ -9,7 +9,7 @@ export const lockRow: CommandRow = {
   flags: [
     {
       flags: '--timeout <duration>',
-      description: 'maximum time to wait for another holder (default: no limit)',
+      description: 'maximum time to wait for the lock (default: no limit)',
     },
     { flags: '--no-wait', description: 'exit with code 75 if another holder is running' },
     {

@@ -26,7 +26,7 @@ const drainFlags: readonly CommandFlag[] = [
     description:
       'total time for the drain; each priority band (range of task priority), lowest first, gets a share of the time, with the largest share for production; tasks still running when their share ends are deleted',
   },
-  { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
+  { flags: '--timeout <duration>', description: 'give up on a node after this time; it stays cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
 ];
 

@@ -9,7 +9,8 @@ import type { Client } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
 import { type Clock, waitAtMost } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { silentLogger } from '../../lib/logger.ts';
+import { ignore, silentLogger } from '../../lib/logger.ts';
+import { freeIfAbandoned } from './abandoned-lease.ts';
 
 export interface LockRequest {
   client: Client;
@@ -17,7 +18,10 @@ export interface LockRequest {
   lease: { namespace: string; name: string };
   identity: string;
   ttlMs: number;
-  /** How long to wait for a live holder. The Lease of a dead one is always given the time to expire. */
+  /**
+   * How long to wait. 0 ends the wait as soon as the holder proves to be alive, which gives the Lease of a dead
+   * holder the time to expire.
+   */
   timeoutMs: number;
   /** Cancels the wait. */
   signal: AbortSignal;
@@ -36,11 +40,36 @@ export interface HeldLock {
 /** Shares of the TTL. A holder gives up after `renewDeadline`, and its work must end within `grace` of that. */
 export const lockTiming = { retry: 0.1, renewDeadline: 0.6, grace: 0.2 };
 
+/** Even the shortest timeout leaves the time to acquire a free lock. */
+const minTimeoutMs = 1000;
+
 /** Throws ApiError Timeout if the wait ends first, or the API server's error if a retry cannot help. */
-export function acquireLock(request: LockRequest): Promise<HeldLock> {
+export async function acquireLock(request: LockRequest): Promise<HeldLock> {
+  const { clock, lease, timeoutMs } = request;
+  if (timeoutMs === 0 || !Number.isFinite(timeoutMs)) return campaign(request, waitChecker(request));
+  const deadline = new AbortController();
+  let failure: unknown = notAcquired(lease.name, 'the API server did not respond');
+  const timer = clock.after(Math.max(timeoutMs, minTimeoutMs), () => deadline.abort(failure));
+  const bounded = { ...request, signal: AbortSignal.any([request.signal, deadline.signal]) };
+  const checkWait = waitChecker(request);
+  try {
+    // The campaign reports any error that persists.
+    await freeIfAbandoned(bounded).catch(ignore);
+    return await campaign(bounded, (election, error) => {
+      if (!hasReason(error, 'Conflict', 'AlreadyExists'))
+        failure = error ?? notAcquired(lease.name, holderText(election));
+      return checkWait(election, error);
+    });
+  } finally {
+    timer.cancel();
+  }
+}
+
+type WaitCheck = (election: LeaderElection, error: unknown) => unknown;
+
+function campaign(request: LockRequest, checkWait: WaitCheck): Promise<HeldLock> {
   const { client, clock, lease, identity, ttlMs, signal } = request;
   signal.throwIfAborted();
-  const checkWait = waitChecker(request);
   return new Promise((resolve, reject) => {
     const release = (): Promise<void> => waitAtMost(clock, ttlMs * lockTiming.grace, election.stop());
     const giveUp = (error: unknown): void => {
@@ -78,13 +107,7 @@ export function acquireLock(request: LockRequest): Promise<HeldLock> {
 }
 
 /** Returns a function that reports why an attempt did not get the lock, and returns an error to end the wait. */
-function waitChecker({
-  clock,
-  lease: { name },
-  timeoutMs,
-  onWait,
-}: LockRequest): (election: LeaderElection, error: unknown) => unknown {
-  const deadlineMs = clock.monotonicMs() + timeoutMs;
+function waitChecker({ lease: { name }, timeoutMs, onWait }: LockRequest): WaitCheck {
   let previous: { version: string | undefined; reason: string } | undefined;
   return (election, error) => {
     if (hasReason(error, 'Conflict', 'AlreadyExists')) return undefined;
@@ -93,12 +116,15 @@ function waitChecker({
     const reason = error ? messageOf(error) : holderText(election);
     const version = election.lease?.metadata.resourceVersion;
     const isHolderAlive = previous?.version !== undefined && version !== previous.version;
-    if (clock.monotonicMs() >= deadlineMs && (error || isHolderAlive))
-      return error ?? new ApiError('Timeout', `lock "${name}" was not acquired: ${reason}`);
+    if (timeoutMs === 0 && (error || isHolderAlive)) return error ?? notAcquired(name, reason);
     if (reason !== previous?.reason) onWait(reason);
     previous = { version, reason };
     return undefined;
   };
+}
+
+function notAcquired(name: string, reason: string): ApiError {
+  return new ApiError('Timeout', `lock "${name}" was not acquired: ${reason}`);
 }
 
 function holderText({ leaderIdentity, lease }: LeaderElection): string {

@@ -1,7 +1,10 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Lease } from '../../../api/kinds/resources.ts';
+import { microTimestamp } from '../../../api/meta/object-meta.ts';
+import type { Client } from '../../../client/client.ts';
 import { fencedClient } from '../../../client/client-interceptor.ts';
 import { onClock, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { aborted } from '../../../lib/linked-abort.ts';
 import { ignore } from '../../../lib/logger.ts';
 import { acquireLock, type HeldLock, type LockRequest, lockTiming } from '../../../operations/lock/lock.ts';
 
@@ -84,6 +87,54 @@ it.each(['kept', 'deleted during the wait'])(
     expect(Number(second.token)).toBeGreaterThan(Number(first.token));
   },
 );
+
+/** Stores the Lease of a holder that has just crashed, and whose clock was `skewMs` ahead. */
+async function leaveLease(skewMs = 0): Promise<void> {
+  const renewTime = microTimestamp(cluster.clock.now() + skewMs);
+  await cluster.client.create(Lease, {
+    metadata: lease,
+    spec: { holderIdentity: 'dead', leaseDurationSeconds: 900, renewTime },
+  });
+}
+
+it('the timeout bounds the wait for the Lease of a dead holder, until that Lease is clearly abandoned', async () => {
+  await leaveLease();
+  const startMs = cluster.clock.monotonicMs();
+  await expect(acquire('a', { timeoutMs: 2000 })).rejects.toThrow(
+    'lock "backup" was not acquired: it is held by dead',
+  );
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2100);
+  await cluster.clock.advance(1800_000);
+  await acquire('a', { timeoutMs: 2000 });
+});
+
+it('a wrong clock of the holder does not make a Lease look abandoned', async () => {
+  await leaveLease(-86_400_000);
+  await expect(acquire('a', { timeoutMs: 2000 })).rejects.toThrow('it is held by dead');
+});
+
+it('an old Lease that its holder keeps renewing does not look abandoned to a waiter with a wrong clock', async () => {
+  const first = await acquire('a');
+  const { clock } = cluster;
+  const laterMs = clock.now() + 3 * ttlMs;
+  await cluster.until(() => clock.now() > laterMs, { stepMs: 100 });
+  const ahead = {
+    now: () => clock.now() + 86_400_000,
+    monotonicMs: () => clock.monotonicMs(),
+    after: clock.after.bind(clock),
+  };
+  await expect(acquire('b', { clock: ahead, timeoutMs: 2000 })).rejects.toThrow('it is held by a');
+  expect(first.lost.aborted).toBe(false);
+});
+
+it('the timeout bounds the wait for an API server that does not respond', async () => {
+  const get = (_resource: unknown, _key: unknown, { signal }: { signal: AbortSignal }) =>
+    aborted(signal).then(() => Promise.reject(signal.reason));
+  const client = { get } as unknown as Client;
+  const startMs = cluster.clock.monotonicMs();
+  await expect(acquire('a', { client, timeoutMs: 2000 })).rejects.toThrow('the API server did not respond');
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(2100);
+});
 
 it('a missing permission or namespace ends the wait', async () => {
   const timeoutMs = Number.POSITIVE_INFINITY;

@@ -1,0 +1,37 @@
+/**
+ * Frees the Lease of a holder that crashed long ago. A waiter normally watches a Lease for its whole duration, which
+ * needs no clock to be right. A waiter with a shorter timeout would then never get the lock, however often it tried.
+ *
+ * Invariant: no single wrong clock frees a Lease. The API server's clock must show it as abandoned, and so must
+ * the clock of this machine compared with that of the holder.
+ */
+import { Lease } from '../../api/kinds/resources.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+
+interface LeaseRequest {
+  client: Client;
+  clock: Clock;
+  lease: { namespace: string; name: string };
+  signal: AbortSignal;
+}
+
+/** Throws the API server's error, such as Conflict if the Lease changes meanwhile. */
+export async function freeIfAbandoned({ client, clock, lease, signal }: LeaseRequest): Promise<void> {
+  const found = await client.get(Lease, lease, { signal });
+  const { holderIdentity, renewTime = '', leaseDurationSeconds } = found.spec;
+  if (!holderIdentity || !leaseDurationSeconds) return;
+  const isOld = (time: string, nowMs: number): boolean =>
+    nowMs - Date.parse(time) > 2000 * leaseDurationSeconds;
+  if (!isOld(renewTime, clock.now())) return;
+  // The API server stamps each write, and a dry run reveals its current time.
+  const writtenAt =
+    (found.metadata.managedFields ?? [])
+      .map(({ time = '' }) => time)
+      .sort()
+      .at(-1) ?? '';
+  const probe = { metadata: { namespace: lease.namespace, generateName: 'clock-' } };
+  const { creationTimestamp = '' } = (await client.create(Lease, probe, { dryRun: true, signal })).metadata;
+  if (!isOld(writtenAt, Date.parse(creationTimestamp))) return;
+  await client.update(Lease, { ...found, spec: { ...found.spec, holderIdentity: '' } }, { signal });
+}
