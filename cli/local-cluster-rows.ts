@@ -304,6 +304,10 @@ export const machineRows: readonly CommandRow[] = [
           'number of nodes to upgrade in parallel once the first node is upgraded; servers are always upgraded one at a time',
         default: '1',
       },
+      {
+        flags: '--force',
+        description: 'install the build even if it lacks kinds or fields that stored objects use',
+      },
       ...directoryFlags,
     ],
     examples: '  gantry upgrade\n  gantry upgrade --to ./gantry-0.2.0.tgz --at-once 20',

@@ -16,12 +16,14 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { requestNode } from '../../client/transport/node-request.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { pollPause } from '../../lib/poll-pause.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
 import type { Output } from '../output.ts';
+import { missingFeatures, schemasOfBuild } from './missing-features.ts';
 import { packRelease } from './pack-release.ts';
 import { type Release, withRelease } from './release.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
@@ -35,6 +37,8 @@ export interface UpgradeFlags extends DirectoryFlags {
   to?: string;
   /** The number of nodes to upgrade concurrently. Servers are always upgraded one at a time. */
   atOnce: string;
+  /** Whether to install a build that lacks features which stored objects use. */
+  force?: boolean;
 }
 
 export interface UpgradeContext {
@@ -66,6 +70,8 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     throw new ApiError('BadRequest', `--at-once must be a whole number of at least 1, not ${flags.atOnce}`);
   return withRelease(flags.to ?? own, output, async (release) => {
     const order = await orderFor(release.version, context);
+    if (order.servers.length + order.others.length + order.serversWithoutAgent.length > 0)
+      await checkStoredObjects(release, flags, context);
     for (const { metadata } of order.lost)
       output.err(`Warning: node ${metadata.name} is not Ready, so it will not be upgraded\n`);
     const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
@@ -86,6 +92,36 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     );
     return left === 0 ? 0 : 1;
   });
+}
+
+const maxNamedObjects = 20;
+
+/** Throws ApiError Conflict if stored objects use features that the release lacks, unless `force` is set. */
+async function checkStoredObjects(
+  { directory, version }: Release,
+  { force }: UpgradeFlags,
+  { client, output }: UpgradeContext,
+): Promise<void> {
+  const schemas = await schemasOfBuild(directory).catch((error: unknown) => {
+    output.err(
+      `Warning: cannot check whether build ${version} supports the stored objects: ${messageOf(error)}\n`,
+    );
+  });
+  const missing = schemas ? await missingFeatures(client, schemas) : [];
+  if (missing.length === 0) return;
+  const lines = missing
+    .slice(0, maxNamedObjects)
+    .map(
+      ({ object, fields }) => `  ${object}: ${fields.slice(0, 3).join(', ') || 'the build lacks this kind'}`,
+    );
+  if (missing.length > maxNamedObjects) lines.push(`  and ${missing.length - maxNamedObjects} more`);
+  const problem = `build ${version} lacks features that these objects use:\n${lines.join('\n')}\n`;
+  if (force) output.err(`Warning: ${problem}`);
+  else
+    throw new ApiError(
+      'Conflict',
+      `${problem}No machine was changed. Edit or delete these objects first, or pass --force to install the build anyway`,
+    );
 }
 
 async function orderFor(version: string, { client }: UpgradeContext): Promise<UpgradeOrder> {

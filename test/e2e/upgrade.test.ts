@@ -1,5 +1,5 @@
 /** Tests `gantry upgrade` on separate machines, with a working build and a broken one. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -52,7 +52,8 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
   const before = await pids();
   expect(before).toHaveLength(2);
   const supervisors = [server.supervisor, node.supervisor];
-  const { stdout } = await server.run('upgrade', '--to', copyBuildAs('aaaaaaa', scratch));
+  const { stdout, stderr } = await server.run('upgrade', '--to', copyBuildAs('aaaaaaa', scratch));
+  expect(stderr).not.toContain('cannot check');
   expect(stdout).toMatch(/up1 runs .*\+aaaaaaa\nup2 runs .*\+aaaaaaa\nall machines run/);
   expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
   expect((await server.gantry('version')).stdout).toContain('.aaaaaaa');
@@ -61,6 +62,23 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
     expect(machine.supervisor).not.toBe(supervisors[at]);
     expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain('aaaaaaa/dist');
   }
+});
+
+it('a build that lacks a field of a stored object is refused', async () => {
+  const older = copyBuildAs('ddddddd', scratch);
+  const chunks = join(older, 'dist/chunks');
+  for (const file of readdirSync(chunks).map((name) => join(chunks, name)))
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/\bapproval: optional/, 'other: optional'));
+  await server.apply({
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Workflow',
+    metadata: { name: 'gated' },
+    spec: { steps: [{ name: 'ask', approval: {} }] },
+  });
+  await expect(server.run('upgrade', '--to', older)).rejects.toThrow(
+    /lacks features that these objects use:\s+Workflow default\/gated: spec.steps\[0\].approval\s+No machine was changed/,
+  );
+  expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
 });
 
 it('an upgrade to a broken build is rolled back', async () => {
