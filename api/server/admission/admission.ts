@@ -104,6 +104,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (id === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
   if (old && id === kindId(names.CustomResourceDefinition)) warnOfDataLoss(call, object, old);
   if (served.kind.group === names.Role.group) admitGrants(call, object, old);
+  if (path.subresource === 'ephemeralcontainers') admitQueue(call, object, old);
   if (path.subresource === undefined || path.subresource === 'ephemeralcontainers')
     admitSecurity(call, object, old);
   if (!old && served.kind.plural === names.Pod.plural && served.kind.group === names.Pod.group)

@@ -52,6 +52,11 @@ export function definitionsOf(
   }
 }
 
+/** Returns what decides the code that a job runs from `template`. A distributed job adds a launcher and variables. */
+export function codeOf({ distributed }: Job['spec'], template: { spec: object }): unknown {
+  return [template.spec, distributed?.launcher, distributed?.leader];
+}
+
 /** A task spec within an object, and its field path. */
 export interface TaskSpecLocation {
   spec: TaskSpec;

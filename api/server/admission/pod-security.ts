@@ -74,11 +74,13 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
 /**
  * Returns the list of specs in a task that must be checked against the namespace's security policy, each with
  * its field path. The list normally has one entry, the task's own spec. It is empty for a placeholder task
- * that only holds node capacity for a Reservation, because such a task is never started.
+ * that only holds node capacity for a Reservation, because such a task is never started. Users can write such
+ * a task too, so one with ports is checked: the node would set those ports aside for it.
  */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;
-  if (spec.reservation !== undefined) return [];
+  const hasPorts = [...spec.containers, ...(spec.initContainers ?? [])].some(({ ports }) => ports?.length);
+  if (spec.reservation !== undefined && !hasPorts) return [];
   if (!isStored) return [{ spec, path: 'spec' }];
   // Leave tolerations, scheduling gates and the deadline out of the check, because they grant no privileges.
   // Users can then still update them on a task that was created before the namespace's policy was tightened.

@@ -8,7 +8,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Reservation } from '../../kinds/resources.ts';
-import { needsPermission, type PriorityClass } from '../../kinds/scheduling/priority-class.ts';
+import {
+  defaultPriorityClassName,
+  needsPermission,
+  type PriorityClass,
+} from '../../kinds/scheduling/priority-class.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
@@ -16,7 +20,9 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { qualified } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
-import { jobSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import { imageListOf } from './image-policies/image-uses.ts';
+import { codeOf, jobSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import { globalDefault } from './task-priority.ts';
 
 interface ClassUse {
   className: string | undefined;
@@ -40,21 +46,34 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
   const { user, served, backend, path } = call;
   const kind = kindId(served.kind);
   const isTask = kind === kindId(names.Task);
-  // Task updates need no check, because a task's priority is immutable.
-  if (user.name === componentNames.controllers || path.subresource === 'scale' || (isTask && old)) return;
+  if (user.name === componentNames.controllers || path.subresource === 'scale') return;
+  if (isTask && (path.subresource === 'status' || path.subresource === 'resize')) return;
+  const classes = backend.cache.kind(names.PriorityClass);
   for (const use of usesOf(kind, object)) {
-    const { className, content } = use;
+    const className = use.className ?? implicitClassOf(call, old);
     if (className === undefined) continue;
-    const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
+    const isGuarded = classes.get(className)?.fact(isGuardedClass);
     // If a task template names a PriorityClass that does not exist, still require the RBAC verb `use` on that
     // class. Someone could later create the class with a high priority. A Task that names a missing class can
     // skip this check, because another admission step rejects it.
-    if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
+    if (!(isGuarded ?? (!isTask && use.className !== undefined)) || mayUse(call, className)) continue;
     const isSame = (one: ClassUse): boolean =>
-      one.className === className && isDeepStrictEqual(one.content, content);
+      one.className === use.className && isDeepStrictEqual(one.content, use.content);
     if (old && usesOf(kind, old).some(isSame)) continue;
-    throw forbiddenError(call, object, { ...use, exists: isGuarded !== undefined });
+    throw forbiddenError(call, object, { ...use, className, exists: isGuarded !== undefined });
   }
+}
+
+/** Returns the class that tasks get if their spec names none, unless everyone may use that class anyway. */
+function implicitClassOf(
+  { served: { kind }, backend }: Call,
+  old: AnyObject | undefined,
+): string | undefined {
+  // Kubernetes' pods get no class, and a stored task already names the class that it got.
+  const isGantryTemplate = kind.group === names.Job.group && kind.kind !== names.FleetDeployment.kind;
+  if (!isGantryTemplate || (old && kind.kind === names.Task.kind)) return undefined;
+  const hasGlobalDefault = backend.cache.kind(names.PriorityClass).fact(globalDefault) !== undefined;
+  return hasGlobalDefault ? undefined : defaultPriorityClassName;
 }
 
 export function isGuardedClass(object: AnyObject): boolean {
@@ -69,7 +88,7 @@ function mayUse({ user, backend, path: { namespace = '' } }: Call, name: string)
 function usesOf(kind: string, object: AnyObject): ClassUse[] {
   switch (kind) {
     case kindId(names.Task):
-      return [useIn(object.spec ?? {}, 'spec')];
+      return [{ ...useIn(object.spec ?? {}, 'spec'), content: imageListOf(object) }];
     case kindId(names.Reservation): {
       const { count: _count, ...unit } = (object as Reservation).spec;
       return [useIn(unit, 'spec')];
@@ -96,11 +115,12 @@ function jobUses(kind: string, object: AnyObject): ClassUse[] {
       ...templatesOf(spec).map((one) => ({ ...one, path: one.path.replace('spec', path) })),
       ...(stable ? [{ template: stable, path: 'status.stableTemplate' }] : []),
       ...(released ? [{ template: released.template, path: 'status.released.template' }] : []),
-    ].map(({ template, path: at }) =>
-      template.spec.priorityClassName === undefined
-        ? { className: spec.priorityClassName, path, content: template.spec }
-        : useIn(template.spec, `${at}.spec`),
-    ),
+    ].map(({ template, path: at }) => ({
+      ...(template.spec.priorityClassName === undefined
+        ? { className: spec.priorityClassName, path }
+        : useIn(template.spec, `${at}.spec`)),
+      content: codeOf(spec, template),
+    })),
   );
 }
 

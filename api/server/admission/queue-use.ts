@@ -10,8 +10,12 @@
  * that launches it assigns the queue. Otherwise it waits until its namespace's queue admits it
  * (api/kinds/jobs/queued-task.ts).
  */
+
+import { groupBy } from '../../../lib/group-by.ts';
+import { sameJson } from '../../../lib/json.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
+import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import {
   isStandalone,
   outsideQueue,
@@ -28,9 +32,11 @@ import { formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
+import { qualified } from '../objects/object-lifecycle.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
-import { jobSpecsOf } from './job-specs.ts';
+import { imageListOf } from './image-policies/image-uses.ts';
+import { codeOf, jobSpecsOf } from './job-specs.ts';
 
 /**
  * Sets the default queue of a job or a standalone task, and checks that the user may use the queue. Throws
@@ -43,14 +49,22 @@ export function admitQueue(call: Call, object: AnyObject, old?: AnyObject): void
   if (jobs.length === 0) return;
   const own = namespaceQueue(call, object);
   if (kind === kindId(names.Job)) chooseQueue(call, { object, old, own });
-  const before = new Set(old ? jobSpecsOf(kind, old).map(({ spec }) => spec.queue) : []);
+  const before = groupBy(old ? jobSpecsOf(kind, old) : [], ({ spec }) => spec.queue);
   for (const { spec, path } of jobs) {
     const { queue } = spec;
-    if (queue === undefined || before.has(queue)) continue;
-    warnIfMissing(call, queue, `${path}.queue`);
+    if (queue === undefined) continue;
+    if (!before.has(queue)) warnIfMissing(call, queue, `${path}.queue`);
     if (queue === own) continue;
-    requireUse(call, object, { queue, path });
+    // As with a PriorityClass, running other code in the queue needs the permission, but scaling does not.
+    const isKnown = (code: unknown): boolean =>
+      (before.get(queue) ?? []).some((one) => codesOf(one.spec).some((other) => sameJson(other, code)));
+    if (mayUse(call, object, queue) || codesOf(spec).every(isKnown)) continue;
+    throw forbiddenError(call, object, { queue, field: `${path}.queue` });
   }
+}
+
+function codesOf(spec: Job['spec']): unknown[] {
+  return templatesOf(spec).map(({ template }) => codeOf(spec, template));
 }
 
 function namespaceQueue({ backend }: Call, { metadata: { namespace = '' } }: AnyObject): string | undefined {
@@ -69,6 +83,7 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   const isController = call.user.name === componentNames.controllers;
   if (old) {
     refuseLabel(call, object, old);
+    if (!isController && !sameJson(imageListOf(object), imageListOf(old))) requireUseOfTask(call, object);
     if (!isController && isStandalone(task) && waitsForQueue(old as Task) && !waitsForQueue(task))
       throw invalidError(call.served.kind, object.metadata.name, [
         forbidden(
@@ -96,6 +111,13 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   task.metadata.labels = { ...task.metadata.labels, [queueLabel]: queue, [standaloneLabel]: 'true' };
   if (!waitsForQueue(task))
     task.spec.schedulingGates = [...(task.spec.schedulingGates ?? []), { name: queueGate }];
+}
+
+/** Requires the permission for a task's queue, unless that is the queue of its namespace. */
+function requireUseOfTask(call: Call, task: AnyObject): void {
+  const queue = task.metadata.labels?.[queueLabel];
+  if (queue !== undefined && queue !== namespaceQueue(call, task) && !mayUse(call, task, queue))
+    throw forbiddenError(call, task, { queue, field: `metadata.labels[${queueLabel}]` });
 }
 
 /** The labels that determine how a queue accounts for a task. */
@@ -202,22 +224,20 @@ function chooseQueue(
   ]);
 }
 
-function requireUse(
-  { user, backend, served: { kind } }: Call,
-  { metadata: { name, namespace = '' } }: AnyObject,
-  { queue, path }: { queue: string; path: string },
-): void {
+function mayUse({ user, backend }: Call, { metadata: { namespace = '' } }: AnyObject, name: string): boolean {
   const { group, plural: resource } = names.Queue;
-  const requested = { user, verb: 'use', group, resource, name: queue, namespace };
-  if (authorize(requested, backend.grants).allowed) return;
-  const why = `${path}.queue: user ${JSON.stringify(user.name)} may not use queue ${JSON.stringify(queue)}`;
-  throw new ApiError(
-    'Forbidden',
-    `${kind.plural}.${kind.group} ${JSON.stringify(name)} is forbidden: ${why}`,
-    {
-      group: kind.group,
-      kind: kind.plural,
-      name,
-    },
-  );
+  return authorize({ user, verb: 'use', group, resource, name, namespace }, backend.grants).allowed;
+}
+
+function forbiddenError(
+  { user, served: { kind } }: Call,
+  { metadata: { name } }: AnyObject,
+  { queue, field }: { queue: string; field: string },
+): ApiError {
+  const why = `${field}: user ${JSON.stringify(user.name)} may not use queue ${JSON.stringify(queue)}`;
+  return new ApiError('Forbidden', `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${why}`, {
+    group: kind.group,
+    kind: kind.plural,
+    name,
+  });
 }

@@ -59,7 +59,7 @@ export function resolvePriority(
   return { className, priority, causes: [], warnings: written === priority ? [] : [overridden] };
 }
 
-function globalDefault(classes: Iterable<CachedObject>): string | undefined {
+export function globalDefault(classes: Iterable<CachedObject>): string | undefined {
   for (const object of classes) if (object.fact(isGlobalDefault)) return object.key;
   return undefined;
 }

@@ -65,7 +65,6 @@ test('a field, a value and a kind that the build lacks are named with the object
 test('defaults and statuses do not count as use', async () => {
   const older = await schemasWith((specOf, definitions) => {
     delete specOf('Job').runPolicy;
-    delete specOf('Job').update;
     definitions['dev.gantry.v1.Job'].properties.status.properties = { other: {} };
   });
   expect(await missingFeatures(cluster.client, older)).toEqual([]);

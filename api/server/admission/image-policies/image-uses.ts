@@ -18,6 +18,14 @@ export function imageUses(spec: unknown): ImageUse[] {
   });
 }
 
+/**
+ * Returns a value that differs after an update exactly if the task runs other code. An update can only replace an
+ * image or add an ephemeral container.
+ */
+export function imageListOf({ spec }: { spec?: unknown }): (string | undefined)[] {
+  return imageUses(spec).map(({ image }) => image);
+}
+
 function useIn(item: unknown, list: string, index: number): ImageUse | undefined {
   if (!isJsonObject(item)) return undefined;
   const [holder, key, path] =
