@@ -16,6 +16,15 @@ export function copyJson<T>(value: T): T {
   return copy;
 }
 
+/** Returns JSON with sorted keys, so that equal values have the same text. */
+export function sortedJson(value: unknown): string {
+  return JSON.stringify(value, (_field, member: unknown) =>
+    isJsonObject(member)
+      ? Object.fromEntries(Object.entries(member).sort(([left], [right]) => (left < right ? -1 : 1)))
+      : member,
+  );
+}
+
 /** Returns whether two JSON values are equal, ignoring key order and undefined fields. */
 export function sameJson(left: unknown, right: unknown): boolean {
   if (left === right) return true;

@@ -12,7 +12,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Failure } from '../../lib/heartbeat.ts';
-import { isJsonObject } from '../../lib/json.ts';
+import { sortedJson } from '../../lib/json.ts';
 import type { Client, Draft } from '../client.ts';
 
 /** The Lease's label, whose value is the object's namespace, and its annotation, which holds the record. */
@@ -50,9 +50,7 @@ export function contentOf(object: KubeObject | undefined): string {
 }
 
 function digestOf(value: unknown): string {
-  const sorted = (_key: string, each: unknown): unknown =>
-    isJsonObject(each) ? Object.entries(each).sort(([left], [right]) => (left < right ? -1 : 1)) : each;
-  return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 16);
+  return createHash('sha256').update(sortedJson(value)).digest('hex').slice(0, 16);
 }
 
 export function namespaceOf({ resource, key }: Pick<QuarantineRecord, 'resource' | 'key'>): string {

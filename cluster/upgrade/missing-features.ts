@@ -35,8 +35,8 @@ export interface MissingFeature {
 }
 
 /** `gantry/testing` is part of every build, and runs that build's API server without a port or a disk. */
-const printSchemas = `
-const { testCluster } = await import(process.argv[1]);
+const printSchemas = (module: URL): string => `
+const { testCluster } = await import(${JSON.stringify(module)});
 const { client } = await testCluster();
 process.stdout.write(JSON.stringify(await client.raw('/openapi/v2')), () => process.exit(0));`;
 
@@ -44,7 +44,7 @@ process.stdout.write(JSON.stringify(await client.raw('/openapi/v2')), () => proc
 export async function schemasOfBuild(directory: string): Promise<ApiSchemas> {
   const module = join(directory, 'dist/cluster/testing.js');
   if (!existsSync(module)) throw new Error(`${module} does not exist`);
-  const args = ['--input-type=module', '--eval', printSchemas, pathToFileURL(module).href];
+  const args = ['--input-type=module', '--eval', printSchemas(pathToFileURL(module))];
   const { failed, stdout, stderr } = await execa(process.execPath, args, { reject: false, timeout: 120_000 });
   if (failed) throw new Error(/^\w*Error\b.*/m.exec(stderr)?.[0] ?? 'its API server did not start');
   return JSON.parse(stdout) as ApiSchemas;

@@ -2,7 +2,7 @@
  * Converts between the spec of a Pod and the spec of a Task. The API server uses these functions for Pods, and
  * the workload controllers for pod templates, so this file must not load a schema. Pure functions.
  */
-import { omitFields } from '../../../lib/json.ts';
+import { omitFields, sortedJson } from '../../../lib/json.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { applyDifference, computeDifference } from './difference.ts';
 import { withoutUnsupportedFields } from './unsupported-fields.ts';
@@ -105,17 +105,6 @@ function asTaskVolume(volume: Json, before: Json | undefined): Json {
  */
 export function podOnlyFieldsOf(podSpec: Json, taskSpec: Json): string | undefined {
   const difference = computeDifference(asPodSpec(taskSpec), podSpec);
-  return difference === undefined ? undefined : canonicalJson(difference);
-}
-
-/**
- * Serializes a value as JSON with sorted keys. The result is stored in the Task annotation that holds
- * Pod-only fields. Sorting ensures that writing an unchanged Pod again does not change that annotation.
- */
-function canonicalJson(value: unknown): string {
-  return JSON.stringify(value, (_field, member: unknown) =>
-    typeof member === 'object' && member !== null && !Array.isArray(member)
-      ? Object.fromEntries(Object.entries(member).sort(([left], [right]) => (left < right ? -1 : 1)))
-      : member,
-  );
+  // With sorted keys, writing an unchanged Pod again does not change the annotation.
+  return difference === undefined ? undefined : sortedJson(difference);
 }

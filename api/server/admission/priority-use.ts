@@ -4,7 +4,7 @@
  * by controllers, not by users. The check therefore applies to every object that contains a task template,
  * and it checks the user who writes that object.
  */
-import { isDeepStrictEqual } from 'node:util';
+import { sortedJson } from '../../../lib/json.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Reservation } from '../../kinds/resources.ts';
@@ -49,6 +49,7 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
   if (user.name === componentNames.controllers || path.subresource === 'scale') return;
   if (isTask && (path.subresource === 'status' || path.subresource === 'resize')) return;
   const classes = backend.cache.kind(names.PriorityClass);
+  let known: Set<string> | undefined;
   for (const use of usesOf(kind, object)) {
     const className = use.className ?? implicitClassOf(call, old);
     if (className === undefined) continue;
@@ -57,12 +58,13 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
     // class. Someone could later create the class with a high priority. A Task that names a missing class can
     // skip this check, because another admission step rejects it.
     if (!(isGuarded ?? (!isTask && use.className !== undefined)) || mayUse(call, className)) continue;
-    const isSame = (one: ClassUse): boolean =>
-      one.className === use.className && isDeepStrictEqual(one.content, use.content);
-    if (old && usesOf(kind, old).some(isSame)) continue;
+    known ??= new Set(old && usesOf(kind, old).map(textOf));
+    if (known.has(textOf(use))) continue;
     throw forbiddenError(call, object, { ...use, className, exists: isGuarded !== undefined });
   }
 }
+
+const textOf = ({ className, content }: ClassUse): string => sortedJson([className, content]);
 
 /** Returns the class that tasks get if their spec names none, unless everyone may use that class anyway. */
 function implicitClassOf(

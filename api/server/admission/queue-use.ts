@@ -11,8 +11,7 @@
  * (api/kinds/jobs/queued-task.ts).
  */
 
-import { groupBy } from '../../../lib/group-by.ts';
-import { sameJson } from '../../../lib/json.ts';
+import { sameJson, sortedJson } from '../../../lib/json.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
@@ -49,22 +48,24 @@ export function admitQueue(call: Call, object: AnyObject, old?: AnyObject): void
   if (jobs.length === 0) return;
   const own = namespaceQueue(call, object);
   if (kind === kindId(names.Job)) chooseQueue(call, { object, old, own });
-  const before = groupBy(old ? jobSpecsOf(kind, old) : [], ({ spec }) => spec.queue);
+  const before = old ? jobSpecsOf(kind, old).map(({ spec }) => spec) : [];
+  const queuesBefore = new Set(before.map(({ queue }) => queue));
+  let known: Set<string> | undefined;
   for (const { spec, path } of jobs) {
     const { queue } = spec;
     if (queue === undefined) continue;
-    if (!before.has(queue)) warnIfMissing(call, queue, `${path}.queue`);
-    if (queue === own) continue;
+    if (!queuesBefore.has(queue)) warnIfMissing(call, queue, `${path}.queue`);
+    if (queue === own || mayUse(call, object, queue)) continue;
     // As with a PriorityClass, running other code in the queue needs the permission, but scaling does not.
-    const isKnown = (code: unknown): boolean =>
-      (before.get(queue) ?? []).some((one) => codesOf(one.spec).some((other) => sameJson(other, code)));
-    if (mayUse(call, object, queue) || codesOf(spec).every(isKnown)) continue;
+    known ??= new Set(before.flatMap(usesOf));
+    if (usesOf(spec).every((use) => known?.has(use))) continue;
     throw forbiddenError(call, object, { queue, field: `${path}.queue` });
   }
 }
 
-function codesOf(spec: Job['spec']): unknown[] {
-  return templatesOf(spec).map(({ template }) => codeOf(spec, template));
+/** Returns a text for each template of the job, which identifies its code and its queue. */
+function usesOf(spec: Job['spec']): string[] {
+  return templatesOf(spec).map(({ template }) => sortedJson([spec.queue, codeOf(spec, template)]));
 }
 
 function namespaceQueue({ backend }: Call, { metadata: { namespace = '' } }: AnyObject): string | undefined {
