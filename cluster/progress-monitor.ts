@@ -80,8 +80,9 @@ export class ProgressMonitor {
   /** Prepares for a new process, and returns the variables to add to its environment. */
   launch(): Record<string, string> {
     removeHeartbeat(this.file);
-    const failure = this.#failure ? { [failureVariable]: JSON.stringify(this.#failure) } : {};
-    return { [heartbeatVariable]: this.file, ...failure };
+    const variables: Record<string, string> = { [heartbeatVariable]: this.file };
+    if (this.#failure) variables[failureVariable] = JSON.stringify(this.#failure);
+    return variables;
   }
 
   /** Returns whether the process hangs. One without a heartbeat, such as etcd or an older build, never does. */

@@ -347,7 +347,11 @@ const paths: Path[] = [
         const { apiVersion, kind, metadata, spec } = typed(maker, cell);
         const resource = { ...Task, apiVersion, kind, plural: `${kind.toLowerCase()}s` };
         return tenant.transact([
-          { verb: 'create', resource, draft: { metadata: { ...metadata, namespace: cell.namespace }, spec } },
+          {
+            verb: 'create',
+            resource,
+            draft: { metadata: { ...metadata, namespace: cell.namespace }, spec } as Json,
+          },
         ]);
       },
     }),
