@@ -212,7 +212,7 @@ export class Quarantine implements WorkGuard {
       if (this.#mayRead !== false) await createIfMissing(client, Lease, leaseOf(record));
       else this.#unstored.push(record);
     } catch (error) {
-      if (!hasReason(error, 'Forbidden', 'Invalid')) throw error;
+      if (!hasReason(error, 'Forbidden', 'Invalid', 'BadRequest')) throw error;
       logger.warn(
         { err: error, key },
         'cannot store the quarantine record, so only this process skips the work',
