@@ -81,6 +81,7 @@ export class TaskRunner {
   #cleaned: () => void = () => {};
   readonly #missingSinceMs = new Map<string, number>();
   #checkSoon = false;
+  #isFenceSaved = false;
 
   constructor(record: TaskRecord, context: RunnerContext) {
     this.record = record;
@@ -175,7 +176,12 @@ export class TaskRunner {
    */
   async fence(message: string): Promise<void> {
     this.#fence(message);
-    if (this.record.isClaimed && this.#file.isBehind) await this.#file.write();
+    const { isClaimed, fenced } = this.record;
+    // The file does not count as behind during the sync loop's own write, although that write may still fail.
+    const mayBeUnsaved = this.#file.isBehind || (fenced !== undefined && !this.#isFenceSaved);
+    if (!isClaimed || !mayBeUnsaved) return;
+    await this.#file.write();
+    this.#isFenceSaved = fenced !== undefined;
   }
 
   #fence(message: string): void {
