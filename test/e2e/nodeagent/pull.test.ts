@@ -242,7 +242,9 @@ describe('pulling', () => {
 
   it('keeps the layers that it shares with an image that is collected during the download', async () => {
     const at = store();
-    await ready(pullerFor({ directory: at }));
+    const authFile = join(directory, 'node-login.json');
+    writeFileSync(authFile, JSON.stringify({ auths: { [registry.host]: { auth: logins[0]?.auth } } }));
+    await pullerFor({ directory: at, authFile }).pull(app('1'));
     const all = { nowMs: Date.now() + 1000, inUse: async () => new Set<string>(), minAgeMs: 0 };
     const removed: unknown[] = [];
     // The puller asks its peers for each blob that it lacks.
@@ -250,7 +252,7 @@ describe('pulling', () => {
       removed.push(...(await collectImages(at, all)).removed);
       return false;
     };
-    const puller = pullerFor({ directory: at, peers: { fetcherFor: async () => fromPeers } });
+    const puller = pullerFor({ directory: at, authFile, peers: { fetcherFor: async () => fromPeers } });
     expect(await puller.pull(app('2'))).toMatchObject({ name: app('2') });
     expect(removed).toHaveLength(1);
   });
