@@ -94,10 +94,12 @@ export class Pass {
     } while (this.#hasProgressed && !this.#isOutOfTime());
   }
 
-  /** Asks for another pass at once if this one has taken long. */
+  /** Asks for another pass if this one has taken long. */
   #isOutOfTime(): boolean {
     const isLate = this.#context.clock.monotonicMs() > this.#endMs;
-    if (isLate) this.#wakeAt(0);
+    // The pause lets the other workflows of the namespace find the evaluator free.
+    const pauseMs = this.#run.expressionCosts.size > 0 ? busyRetryMs : 0;
+    if (isLate) this.#wakeAt(this.#context.clock.now() + pauseMs);
     return isLate;
   }
 
