@@ -92,6 +92,7 @@ describe('legacy discovery', () => {
       'workflows/retry',
       'workflows/stop',
       'workflowtemplates',
+      'workflowtemplates/status',
       'cronworkflows',
       'cronworkflows/status',
       'backfills',
