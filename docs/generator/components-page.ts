@@ -29,6 +29,8 @@ export const internalPrograms = {
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
   'controllers/volumes/block-copy/main':
     'Copies the changed blocks of large files at the end of a volume move.',
+  'controllers/workflow/expressions/main':
+    "Evaluates workflows' expensive expressions for the controllers, in a process of its own.",
 };
 
 export function programs(): Program[] {
