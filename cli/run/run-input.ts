@@ -33,6 +33,8 @@ interface Attempt {
 }
 
 const retryMs = 1000;
+/** Enough for an API server to restart. A proxy that passes no WebSockets fails every try. */
+const maxAttachTries = 120;
 
 export class RunInput {
   readonly #options: RunInputOptions;
@@ -100,11 +102,11 @@ export class RunInput {
   async #attach({ task, ended: { signal } }: Attempt): Promise<ChannelSocket | undefined> {
     const query = attachQuery({ stdin: true, stdout: false, stderr: false, tty: false });
     query.set('container', containerName);
-    while (!signal.aborted) {
+    for (let tries = 1; !signal.aborted; tries++) {
       try {
         return await this.#options.openStream(`${objectPath(Task, task.metadata, 'attach')}?${query}`);
       } catch (error) {
-        if (hasReason(error, 'Forbidden', 'Unauthorized')) throw error;
+        if (hasReason(error, 'Forbidden', 'Unauthorized') || tries === maxAttachTries) throw error;
         await sleep(this.#options.clock, retryMs, signal);
       }
     }

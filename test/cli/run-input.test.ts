@@ -57,7 +57,7 @@ async function run(options: Partial<RunInputOptions> = {}) {
     eventuallyPasses(() => expect(nodes.map((node) => node.received)).toEqual(texts));
   const said = (text: string) =>
     eventuallyPasses(() => expect(messages).toEqual([expect.stringContaining(text)]));
-  return { input, source, nodes, start, received, said };
+  return { clock, messages, input, source, nodes, start, received, said };
 }
 
 async function cutShort() {
@@ -89,6 +89,18 @@ it('a run gives up if its user may not attach', async () => {
   source.end('text');
   start(0);
   await said('gave up: cannot send standard input: cannot create tasks/attach');
+});
+
+it('a run gives up if it cannot attach for two minutes', async () => {
+  const { clock, messages, source, start } = await run({
+    openStream: () => Promise.reject(new ApiError('ServiceUnavailable', 'no WebSockets')),
+  });
+  source.end();
+  start(0);
+  await eventuallyPasses(async () => {
+    await clock.advance(120_000);
+    expect(messages).toEqual(['gave up: cannot send standard input: no WebSockets']);
+  });
 });
 
 it('a run gives up if its input cannot be read to the end', async () => {
