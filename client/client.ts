@@ -298,6 +298,8 @@ export interface Client {
       signal?: AbortSignal;
       /** The request timeout in milliseconds. Defaults to the client's timeout. */
       deadlineMs?: number;
+      /** If set, a successful response is not parsed, and the result is undefined. */
+      discardResponse?: boolean;
     },
   ): Promise<unknown>;
   /**

@@ -60,6 +60,7 @@ interface Call {
   signal?: AbortSignal | undefined;
   deadlineMs?: number;
   isRepeatable?: boolean;
+  discardResponse?: boolean;
 }
 
 /**
@@ -266,7 +267,7 @@ export class HttpClient implements Client {
     });
     if (answer.status >= 300) throw errorOf(answer);
     if (this.#onWarning) for (const text of warningsOf(answer)) this.#onWarning(text);
-    return answer.body.length === 0 ? undefined : parsed(answer);
+    return answer.body.length === 0 || call.discardResponse ? undefined : parsed(answer);
   }
 }
 

@@ -92,9 +92,10 @@ function planReplacements(
   ];
   const places: UpdateSlot[] = [];
   for (const index of indexes) {
-    const slot = slots.get(index) ?? emptySlot(index);
-    const place = placeOf(slot);
-    deletions.push(...tidy(place));
+    const slot = slots.get(index);
+    // A new job has up to 100,000 indexes without a task, so they take a short path.
+    const place = slot ? placeOf(slot) : { slot: emptySlot(index), available: false };
+    if (slot) deletions.push(...tidy(place));
     places.push(place);
   }
   deletions.push(...beyondAdmission(job, places));

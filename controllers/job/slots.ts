@@ -99,6 +99,8 @@ export interface Retry {
  * it.
  */
 export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Retry {
+  if (slot.tasks.length === 0)
+    return { action: { type: 'create', index: slot.index, attempt: 0, failures: 0 }, atMs: nowMs };
   const attempt = 1 + Math.max(-1, ...slot.tasks.map((fact) => fact.attempt));
   const latest = latestOwn(slot);
   const failures = failuresOf(slot, policy);

@@ -13,7 +13,7 @@ import {
   type Resource,
 } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
+import type { Client, ListParameters } from '../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { collectionPath } from '../../client/resource-path.ts';
 import { customResources } from '../custom-resources.ts';
@@ -80,23 +80,30 @@ async function writeStatus(
   await ignoringChanges(() => client.updateStatus(Namespace, { ...namespace, status }));
 }
 
+/** The controllers do nothing else while they parse a page, and the first page usually decides. */
+const pageSizes = { first: 5, later: 500 };
+
 /**
- * Requests deletion of all objects of one kind in the namespace, and returns the objects that existed before
- * the request.
+ * Requests deletion of all objects of one kind in the namespace. Returns those that existed before the request, or
+ * only the first ones if they were not yet terminating.
  */
 async function deleteAllOfKind(
   resource: Resource<KubeObject>,
   namespace: string,
   client: Client,
 ): Promise<KubeObject[]> {
-  const { items } = await client.list(resource, { namespace });
-  const hasStaying = items.some(({ metadata }) => metadata.deletionTimestamp === undefined);
-  if (hasStaying) {
-    await client.raw(`${collectionPath(resource, namespace)}?propagationPolicy=Background`, {
-      method: 'DELETE',
-    });
+  const objects: KubeObject[] = [];
+  for (let page: ListParameters = { limit: pageSizes.first }; ; ) {
+    const { items, metadata } = await client.list(resource, { namespace, ...page });
+    objects.push(...items);
+    if (items.some((item) => item.metadata.deletionTimestamp === undefined)) {
+      const path = `${collectionPath(resource, namespace)}?propagationPolicy=Background`;
+      await client.raw(path, { method: 'DELETE', discardResponse: true });
+      return objects;
+    }
+    if (!metadata.continue) return objects;
+    page = { limit: pageSizes.later, continue: metadata.continue };
   }
-  return items;
 }
 
 async function release(namespace: Namespace, client: Client): Promise<undefined> {

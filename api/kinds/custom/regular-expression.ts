@@ -49,3 +49,27 @@ export function compileWork(pattern: string): number {
   const wideRanges = /\(\?[a-zA-Z]{0,4}i/.test(pattern) ? count(/-(?:\\x\{|[^ -~])/g) : 0;
   return patternSize(pattern) + 200 * count(/\\[pP]/g) + 5000 * wideRanges;
 }
+
+/** Shorter texts are searched faster than their result is looked up. */
+const minRememberedLength = 1000;
+const recentResults = new Map<string, Map<string, boolean>>();
+
+/**
+ * Compiles a pattern of a schema. Validation checks an invalid object up to three times to find its errors, so the
+ * results for long texts are kept until the current computation ends.
+ */
+export function schemaPattern(pattern: string): { test(text: string): boolean; toString(): string } {
+  const expression = compilePattern(pattern);
+  return {
+    test(text) {
+      if (text.length < minRememberedLength) return expression.test(text);
+      if (recentResults.size === 0) queueMicrotask(() => recentResults.clear());
+      const results = recentResults.get(pattern) ?? new Map<string, boolean>();
+      const matches = results.get(text) ?? expression.test(text);
+      recentResults.set(pattern, results.set(text, matches));
+      return matches;
+    },
+    // ajv tells patterns apart by this text.
+    toString: () => pattern,
+  };
+}

@@ -103,7 +103,13 @@ export function argumentNameCauses(parameters: readonly Parameter[], given: Valu
     ...Object.keys(given)
       .filter((name) => !isKnown.has(name))
       .slice(0, maxCauses)
-      .map((name) => ({ field: `${path}.${name}`, message: unknownName('parameter', name, known) })),
+      .map((name, index) => ({
+        field: `${path}.${name}`,
+        message:
+          index < maxSuggestions
+            ? unknownName('parameter', name, known)
+            : `unknown parameter ${JSON.stringify(name)}`,
+      })),
     ...parameters
       .filter((parameter) => parameter.default === undefined && !Object.hasOwn(given, parameter.name))
       .slice(0, maxCauses)
@@ -112,6 +118,8 @@ export function argumentNameCauses(parameters: readonly Parameter[], given: Valu
 }
 
 const maxListedNames = 10;
+/** Each suggestion can take 10 ms, and all arguments are checked without a break. */
+const maxSuggestions = 5;
 /** Bounds the search for a similar name, which compares each character of a name with each of a candidate. */
 const maxComparisons = 200_000;
 

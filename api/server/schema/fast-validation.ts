@@ -8,7 +8,7 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
-import { compilePattern } from '../../kinds/custom/regular-expression.ts';
+import { schemaPattern } from '../../kinds/custom/regular-expression.ts';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
 import { isQuantitySchema, type JsonSchema, oncePerSchema } from './json-schema.ts';
 
@@ -71,7 +71,7 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
       // point takes one or two units. Use conservative bounds, so that this fast check accepts only strings
       // that are certainly valid.
       const [least, most] = [2 * Number(minLength) - 1, Number(maxLength)];
-      const expression = typeof pattern === 'string' ? compilePattern(pattern) : undefined;
+      const expression = typeof pattern === 'string' ? schemaPattern(pattern) : undefined;
       const isInForm = formCheck('string', format);
       return (value) =>
         typeof value === 'string' &&

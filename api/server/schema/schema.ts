@@ -5,7 +5,7 @@
  */
 
 import { Ajv, type ValidateFunction } from 'ajv';
-import { compilePattern } from '../../kinds/custom/regular-expression.ts';
+import { schemaPattern } from '../../kinds/custom/regular-expression.ts';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -78,7 +78,7 @@ function lazyValidator(schema: JsonSchema, allErrors: boolean): () => ValidateFu
  * supplies in a CRD cannot stall the server. ajv requires the `code` property, but uses it only to generate
  * standalone validator files.
  */
-const linearRegExp = Object.assign((pattern: string) => compilePattern(pattern), { code: 'compilePattern' });
+const linearRegExp = Object.assign((pattern: string) => schemaPattern(pattern), { code: 'schemaPattern' });
 
 function newAjv(allErrors: boolean): Ajv {
   return new Ajv({

@@ -126,7 +126,9 @@ it('a watch that is canceled or not read does not affect the others', async () =
     await create(`large-${at}`, 'x'.repeat(900_000));
     expect(await next()).toBe(`large-${at}`);
   }
-  expect((await list(client)).items).toHaveLength(13);
+  const first = await list(client);
+  const rest = await client.list(ConfigMap, { namespace, limit: 500, continue: first.metadata.continue });
+  expect([...first.items, ...rest.items]).toHaveLength(13);
   expect(connections()).toBe(1);
 });
 

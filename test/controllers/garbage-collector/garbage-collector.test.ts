@@ -255,16 +255,24 @@ describe('a deleted namespace', () => {
     await plane.client.create(Namespace, { metadata: { name: 'team' } });
     const held = { namespace: 'team', name: 'held', finalizers: ['example.com/wait'] };
     await plane.client.create(ConfigMap, { metadata: held });
+    // These fill the first page, so that the controller must read a later one to find the last finalizer.
+    const fillers = Array.from({ length: 6 }, (_, index) => ({
+      ...held,
+      name: `a${index}`,
+      finalizers: ['example.com/a'],
+    }));
+    for (const metadata of fillers) await plane.client.create(ConfigMap, { metadata });
     await plane.client.delete(Namespace, { name: 'team' });
     await vi.waitFor(async () => {
       const { status } = await plane.client.get(Namespace, { name: 'team' });
       expect(status.conditions?.map(({ type, message }) => `${type}: ${message}`)).toEqual([
         'NamespaceContentRemaining: Some resources are remaining: configmaps',
-        'NamespaceFinalizersRemaining: Some content in the namespace has finalizers remaining: example.com/wait',
+        'NamespaceFinalizersRemaining: Some content in the namespace has finalizers remaining: example.com/a, example.com/wait',
       ]);
     }, patience);
     const body = { metadata: { finalizers: null } };
-    await plane.client.patch(ConfigMap, { namespace: 'team', name: 'held' }, { type: 'merge', body });
+    for (const { name } of [held, ...fillers])
+      await plane.client.patch(ConfigMap, { namespace: 'team', name }, { type: 'merge', body });
     await vi.waitFor(
       async () =>
         expect(plane.client.get(Namespace, { name: 'team' })).rejects.toMatchObject({ reason: 'NotFound' }),

@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
 import { CelBudget } from '../../../../api/kinds/custom/cel-budget.ts';
 import { compileCel } from '../../../../api/kinds/custom/cel-program.ts';
-import { compilePattern, patternSize } from '../../../../api/kinds/custom/regular-expression.ts';
+import {
+  compilePattern,
+  patternSize,
+  schemaPattern,
+} from '../../../../api/kinds/custom/regular-expression.ts';
 
 it.each([
   '^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$',
@@ -39,4 +43,13 @@ it('compiling the patterns of an object counts against its budget', () => {
     program.run({ patterns: Array(count).fill('a{1000}') }, new CelBudget({ maxSteps: 100_000 }));
   expect(run(2)).toBe(true);
   expect(() => run(3)).toThrow('cost limit');
+});
+
+it("a schema's patterns give each long text its own result, also when it is checked again", () => {
+  const [letters, digits] = [schemaPattern('^[a-z]*$'), schemaPattern('^[0-9]*$')];
+  const texts = ['a'.repeat(20_000), `${'a'.repeat(19_999)}!`, '1'.repeat(20_000)];
+  for (let round = 0; round < 2; round++) {
+    expect(texts.map((text) => letters.test(text))).toEqual([true, false, false]);
+    expect(texts.map((text) => digits.test(text))).toEqual([false, false, true]);
+  }
 });
