@@ -193,7 +193,8 @@ const differences: readonly Difference[] = [
   {
     behavior: 'ignores SHELL in CMD and ENTRYPOINT, and continues a line at \\ despite # escape',
     guard: eachStep((step) => [
-      step.keyword === 'RUN' && !step.words[0]?.endsWith('\\') ? step : inExecForm(step),
+      // buildah would take `[ "$A" ] && make` for a JSON list, and drop the rest.
+      step.keyword === 'RUN' && !/^\[\s*"|\\$/.test(step.words[0] ?? '') ? step : inExecForm(step),
     ]),
   },
   {

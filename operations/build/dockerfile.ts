@@ -122,11 +122,12 @@ function withoutQuotes(word: string): string {
   return word.replace(/\\(.)|"([^"]*)"|'([^']*)'/g, '$1$2$3');
 }
 
+/** A comment or a semicolon may follow the list. Any other text makes it a command, as in `[ "$A" ] && make`. */
 function listOf(text: string): string[] | undefined {
-  if (!text.startsWith('[')) return undefined;
+  const [json] = /^\[[\s,]*(?:"[^"\\]*(?:\\.[^"\\]*)*"[\s,]*)*\]/.exec(text) ?? [];
+  if (json === undefined || !/^\s*(;\s*)?(#|$)/.test(text.slice(json.length))) return undefined;
   try {
-    const list = JSON.parse(text) as unknown[];
-    return list.every((item) => typeof item === 'string') ? list : undefined;
+    return JSON.parse(json) as string[];
   } catch {
     return undefined;
   }

@@ -108,6 +108,26 @@ it.each([
   await expect(result).rejects.toThrow(message);
 });
 
+it.each([
+  ['CMD ["node", "app.js"] # start', ['node', 'app.js']],
+  ['ENTRYPOINT ["java"];', ['java']],
+  ['VOLUME [ "/data" ] ; # see ["/other"]', ['/data']],
+  ['COPY ["a] # \\"b", "/c"]# copy', ['a] # "b', '/c']],
+  ['CMD [] # none', []],
+  ['RUN [ "$A" ] && make', undefined],
+  ['RUN [ "$A" ]; make', undefined],
+  ['RUN [ -f a ] # check', undefined],
+  ['CMD ["a" "b"]', undefined],
+  ['CMD ["a", 1]', undefined],
+])('the JSON list of %s is %j', (text, list) => {
+  expect(parseDockerfile(text).instructions[0]!.list).toEqual(list);
+});
+
+it('a command that starts like a JSON list runs in the shell', async () => {
+  const { lines } = await planned('FROM a\nRUN [ "$A" ] && make');
+  expect(lines).toEqual([`RUN ${JSON.stringify(['/bin/sh', '-c', '[ "$A" ] && make'])}`]);
+});
+
 it('another frontend, and a trigger that would pass the guards, are refused', async () => {
   await expect(planned('# syntax=acme/cargo\nFROM a')).rejects.toThrow(
     'line 1 of the Dockerfile: the frontend',
