@@ -171,7 +171,7 @@ export function isMember({ metadata, spec }: Service, task: Task): boolean {
   return matchesLabels(requirementsOf({ matchLabels: selector }), task.metadata.labels);
 }
 
-function portsOf({ spec }: Service, task: Task): EndpointPort[] {
+export function portsOf({ spec }: Service, task: Task): EndpointPort[] {
   return (spec.ports ?? []).flatMap(
     ({ name = '', port, targetPort = port, protocol, appProtocol }): EndpointPort[] => {
       const number = targetPortNumber(task.spec, { targetPort, protocol });

@@ -168,7 +168,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   const desired = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
   // Members of a cluster use such a Service to find each other, so it must list all of them.
   const listsPeers = service.spec.clusterIP === 'None' && service.spec.publishNotReadyAddresses;
-  const groups = listsPeers ? desired : withTrafficShares(desired, tasks, { cache });
+  const groups = listsPeers ? desired : withTrafficShares(desired, tasks, { cache, service });
   if (problem !== undefined)
     events.record(service, { type: 'Warning', reason: 'ForeignPort', message: problem });
   const slices = cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`);

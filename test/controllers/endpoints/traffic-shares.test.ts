@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { EndpointSlice, Job, Service, Task } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
-import { trafficShareOf } from '../../../api/kinds/services/traffic-share.ts';
+import { trafficShareOf, withTraffic } from '../../../api/kinds/services/traffic-share.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -95,6 +95,59 @@ test('the endpoints of canaries have their share until the promotion, and also a
   const annotations = { [promotedTemplateAnnotation]: status.templateHash };
   await plane.client.patch(Job, key, { type: 'merge', body: { metadata: { annotations } } });
   await sharesAre({ 'web-0-3': undefined, 'web-1-0': undefined });
+});
+
+test('a Service or named port that only the canary serves gets traffic', async () => {
+  const [selector, common, added] = [
+    { app: 'web' },
+    { name: 'http', port: 80 },
+    { name: 'rpc', port: 81, targetPort: 'rpc' },
+  ];
+  const services = {
+    web: { selector, ports: [common] },
+    preview: { selector: { track: 'next' }, ports: [common] },
+    renamed: { selector, ports: [added] },
+    mixed: { selector, ports: [common, added] },
+    local: { selector, ports: [common, added], internalTrafficPolicy: 'Local' as const },
+  };
+  for (const [name, spec] of Object.entries(services))
+    await plane.client.create(Service, { metadata: { ...key, name }, spec });
+  const update = { canary: 1, canaryTraffic: '5%' };
+  await plane.client.create(Job, {
+    metadata: key,
+    spec: { type: 'Service', replicas: 2, template: templateOf('v1'), update },
+  });
+  await has('web-0-0', 'web-1-0');
+  await run('web-0-0', 'web-1-0');
+  await settles('NewTasksAvailable');
+  const containers = [{ name: 'main', command: ['v2'], ports: [{ name: 'rpc', containerPort: 8081 }] }];
+  await change({ template: { metadata: { labels: { track: 'next' } }, spec: { containers } } });
+  await untilTerminating('web-0-0');
+  await plane.end('web-0-0');
+  await has('web-0-1', 'web-1-0');
+  await run('web-0-1');
+  const servesAloneIn = (...expected: string[]): Promise<void> =>
+    vi.waitFor(async () => {
+      const { items } = await plane.client.list(EndpointSlice, { labelSelector: serviceNameLabel });
+      const canaries = items.flatMap(({ metadata, endpoints }) =>
+        endpoints
+          .filter(({ targetRef }) => targetRef?.name === 'web-0-1')
+          .map((endpoint) => ({ ...endpoint, service: metadata.labels?.[serviceNameLabel] })),
+      );
+      expect(canaries.map((canary) => trafficShareOf(canary)?.percent)).toEqual([5, 5, 5, 5, 5]);
+      const served = canaries.flatMap((canary) => withTraffic([canary]));
+      expect(served.map(({ service }) => service).sort()).toEqual(expected);
+    }, patience);
+  await servesAloneIn('mixed', 'preview', 'renamed');
+
+  const body = { status: { conditions: [{ type: 'Ready', status: 'False' }] } };
+  await plane.client.patch(
+    Task,
+    { ...key, name: 'web-1-0' },
+    { type: 'merge', body },
+    { subresource: 'status' },
+  );
+  await servesAloneIn('preview', 'renamed');
 });
 
 test('canaryTraffic without canary is rejected', async () => {
