@@ -111,7 +111,8 @@ function nextSetbacks(
   const now = timestamp(nowMs);
   const isRecent = nowMs - Date.parse(before.setbacks?.lastTime ?? '') < forgetSetbacksMs;
   const known = isRecent ? before.setbacks : undefined;
-  if (latest.ready < before.updatedReady && latest.failing > 0)
+  // An evicted task is no longer ready either, and `failing` includes tasks that are merely starting.
+  if (latest.ready + latest.removed < before.updatedReady && latest.failing > 0)
     return { count: (known?.count ?? 0) + 1, since: known?.since ?? now, lastTime: now };
   // A large rollout may lose a task now and then while it advances.
   return known && latest.ready > before.mostUpdatedReady ? { ...known, count: 1, since: now } : known;

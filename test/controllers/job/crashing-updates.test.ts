@@ -1,7 +1,9 @@
 /** Tests that tasks which are ready for a moment between crashes do not keep an update from being rolled back. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Job } from '../../../api/kinds/resources.ts';
+import { Job, type Task } from '../../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
+import { nextRecord, versionHealthOf } from '../../../controllers/job/rollout-record.ts';
+import { factsOf } from '../../../controllers/job/task-facts.ts';
 import { key, ServiceCluster } from '../release/service-cluster.ts';
 
 let web: ServiceCluster;
@@ -75,4 +77,27 @@ test('a template with one crash during its rollout becomes the stable one after 
   const isStable = async () => (await status()).stableTemplate?.spec.containers[0]?.image === 'v2';
   expect(await minutesUntil(isStable)).toBeCloseTo(10, 0);
   expect((await status()).rollout).toBeUndefined();
+});
+
+test('an eviction while another task is starting is no setback, unlike a crash', async () => {
+  await web.deploy({ autoRevert: true });
+  web.isReady = ({ spec }) => spec.containers[0]?.image === 'v1' || spec.index === 0;
+  await web.setContainer({ image: 'v2' });
+  const newTasks = async () => (await web.tasks()).filter(({ spec }) => spec.containers[0]?.image === 'v2');
+  const isStarting = (task: Task): boolean => task.status.phase === 'Running' && !web.isReady(task);
+  await web.until(
+    async () => (await status()).rollout?.updatedReady === 1 && (await newTasks()).some(isStarting),
+  );
+  const [job, tasks] = [await web.client.get(Job, key), await newTasks()];
+  const setbacksAfter = (change: (task: Task) => Task) => {
+    const changed = tasks.map((task) => (web.isReady(task) ? change(task) : task));
+    const latest = versionHealthOf(factsOf(job, changed, now()));
+    const counts = { readyReplicas: 3, updatedReplicas: 2, latest, older: versionHealthOf([]) };
+    return nextRecord(job, counts, { isRestart: false, nowMs: now() }).record.setbacks?.count;
+  };
+  const deletionTimestamp = new Date(now()).toISOString();
+  expect(
+    setbacksAfter((task) => ({ ...task, metadata: { ...task.metadata, deletionTimestamp } })),
+  ).toBeUndefined();
+  expect(setbacksAfter((task) => ({ ...task, status: { ...task.status, conditions: [] } }))).toBe(1);
 });
