@@ -49,6 +49,15 @@ const interpreters: readonly Interpreter[] = [
   { name: /^[gm]?awk$/, withValue: /^-[vF]$/ },
 ];
 
+/**
+ * An unknown entrypoint may have long options with one dash, such as `-subject`. Only a group of common shell flags,
+ * each at most once, therefore counts: `-c`, `-lc` or `-euxc`.
+ */
+const shellEntrypoint: Interpreter = {
+  ...interpreters[0]!,
+  option: /^-(?![a-zA-Z]{0,9}([a-zA-Z])[a-zA-Z]{0,9}\1)[eEfiluvx]{0,8}c[eEfiluvx]{0,8}o?$/,
+};
+
 /** Bounds the search after each name of an interpreter, because a command may consist of nothing else. */
 const maxOptions = 50;
 const maxWordsPerCommand = 200;
@@ -66,7 +75,7 @@ export function scriptArguments({ words, followsEntrypoint }: Command): ScriptAr
   }
   // Many programs have an option such as `-c CONFIG`, but its value is a single word.
   if (followsEntrypoint && words[0]?.startsWith('-'))
-    for (const script of scriptsOf(interpreters[0]!, words.slice(0, maxOptions)))
+    for (const script of scriptsOf(shellEntrypoint, words.slice(0, maxOptions)))
       if (shellSyntax.test(script)) certain.add(script);
   const possible = words.filter((word, at) => {
     if (certain.has(word)) return false;

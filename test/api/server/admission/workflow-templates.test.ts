@@ -117,7 +117,11 @@ describe('a workflow variable', () => {
     { command: ['python', '-cprint("$(DAY)")'] },
     { command: ['awk', '-F', ',', '{ print "$(DAY)" }'] },
     { command: ['sh', '-c', 'exec "$@"', 'sh', 'bash', '-c', 'echo $(DAY)'] },
-    { image: 'shell', args: ['-c', 'echo $(DAY)'] },
+    ...['-c', '-ec', '-euxc', '-lc', '-cx'].map((flags) => ({
+      image: 'shell',
+      args: [flags, 'echo $(DAY)'],
+    })),
+    { image: 'shell', args: ['-eo', 'pipefail', '-c', 'echo $(DAY)'] },
     { command: ['sh', '-ec', 'echo $(FILE)'], env: [{ name: 'FILE', value: '/$(DAY)' }] },
   ])('may not be pasted into the script of %j', async (container) => {
     expect(await stepRefusal({ env, job: jobWith(container) })).toMatch(
@@ -132,6 +136,10 @@ describe('a workflow variable', () => {
     { command: ['awk', '-v', 'day=$(DAY)', '{ print day }', '/data/$(DAY)'] },
     { command: ['echo', 'today is $(DAY)'] },
     { image: 'tool', args: ['load', '-c', '/etc/$(DAY).yaml'] },
+    ...['-subject', '-comment', '-account', '-cell'].map((option) => ({
+      image: 'tool',
+      args: [option, 'Report for $(DAY)'],
+    })),
   ])('may be used as in %j', async (container) => {
     expect(await stepRefusal({ env, job: jobWith(container) })).toBe('');
     expect(warningsFor(container)).toEqual([]);
@@ -142,6 +150,7 @@ describe('a workflow variable', () => {
     { command: ['tool', '--eval=run($(DAY));'] },
     { image: 'shell', args: ['echo $(DAY)'] },
     { image: 'tool', args: ['-c', '$(DAY)'] },
+    { image: 'tool', args: ['-exec', 'echo $(DAY)'] },
   ])('gets a warning in %j, which may be a script', async (container) => {
     expect(await stepRefusal({ env, job: jobWith(container) })).toBe('');
     expect(warningsFor(container)).toEqual([expect.stringContaining('looks like a script')]);
