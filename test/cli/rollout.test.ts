@@ -236,3 +236,24 @@ test('rollout rejects kinds that do not support rollouts', async () => {
     err: expect.stringContaining('nodes do not support rollouts'),
   });
 });
+
+test.each([
+  ['rollout status', 3],
+  // The command waits for only 16 objects at a time.
+  ['delete', 33],
+])('the timeout of %s covers all of %i objects together', async (command, count) => {
+  const { client, clock } = line.cluster;
+  const names = Array.from({ length: count }, (_, at) => `held-${count}-${at}`);
+  for (const name of names)
+    await client.create(Job, {
+      metadata: { ...key, name, finalizers: ['example.com/hold'] },
+      spec: { type: 'Service', template: { spec: { containers: [{ name: 'main', command: ['true'] }] } } },
+    });
+  const startMs = clock.monotonicMs();
+  const { code, err } = await line.gantry(
+    `${command} ${names.map((name) => `job/${name}`).join(' ')} --timeout 10s`,
+  );
+  expect([code, err.match(/^error: .*(timed out|after \d+ s)/gm)?.length]).toEqual([1, count]);
+  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(10_000);
+  expect(clock.monotonicMs() - startMs).toBeLessThan(20_000);
+});

@@ -178,6 +178,42 @@ describe('the network configuration of a namespace', () => {
     expect(status).toBe(403);
   });
 
+  it.each([
+    {
+      what: 'listeners',
+      url: `${gateways}/gateways`,
+      max: 1000,
+      size: 50,
+      specOf: (ports: number[]) => ({
+        gatewayClassName: 'other',
+        listeners: ports.map((port) => ({ name: `p${port}`, port, protocol: 'HTTP' })),
+      }),
+    },
+    {
+      what: 'Service ports',
+      url: '/api/v1/namespaces/default/services',
+      max: 10_000,
+      size: 100,
+      specOf: (ports: number[]) => ({
+        clusterIP: 'None',
+        ports: ports.map((port) => ({ name: `p${port}`, port })),
+      }),
+    },
+  ])('can have $max $what in all, and no more', async ({ what, url: inDefault, max, size, specOf }) => {
+    await server.post('/api/v1/namespaces', { metadata: { name: `full-${max}` } });
+    const url = inDefault.replace('default', `full-${max}`);
+    const create = (name: string, count: number, at = url) =>
+      server.post(at, { metadata: { name }, spec: specOf(times(count, (index) => 8000 + index)) }, asAnn);
+    for (let index = 0; index < max / size; index++)
+      expect(await create(`part-${index}`, size)).toMatchObject({ status: 201 });
+    const { status, body } = await create('more', 1);
+    expect(body.message).toContain(
+      `has 1 ${what}, which brings the namespace to ${max + 1}; the limit is ${max}`,
+    );
+    expect(status).toBe(403);
+    expect((await create('more', 1, inDefault)).status).toBe(201);
+  });
+
   it('is counted over all objects, also over concurrent writes, and apart from other namespaces', async () => {
     const url = `${networking}/networkpolicies`;
     const create = async (name: string, at = url) =>
