@@ -29,6 +29,8 @@ export interface RestoreReport {
   warnings?: string[];
   /** The VolumeBackups that are put back, each with the tag of its data in its target. */
   volumeBackups?: { namespace: string; name: string; targetName: string; tag: string }[];
+  /** The claims that are put back without a volume, because they had none at the time of the backup. */
+  unboundClaims?: { namespace: string; name: string }[];
   /** The UID that the restored namespace has in the backup. */
   namespaceUid?: string | undefined;
 }

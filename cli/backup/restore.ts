@@ -65,7 +65,7 @@ export const restore: CommandFunction<RestoreOptions> = async (context, [file = 
     io.out(scope ? `The objects of namespace ${namespace} were restored.\n` : 'The backup was restored.\n');
   }
   // This also runs without changes, so that an interrupted restore of the volumes continues.
-  if (scope) return restoreVolumes(context, scope);
+  if (scope) return restoreVolumes(context, { ...scope, report: plan });
   if (hasChanges) await reportUnconfirmed(context);
   return 0;
 };
@@ -106,7 +106,7 @@ async function preview(
 
 async function restoreVolumes(
   { io, session, clock, signal }: CommandContext,
-  scope: NamespaceScope,
+  scope: NamespaceScope & { report: RestoreReport },
 ): Promise<number> {
   let failures = 0;
   await restoreNamespaceVolumes((await session()).client, {

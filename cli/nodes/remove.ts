@@ -16,6 +16,7 @@ import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UnreachableNodeError } from '../../operations/nodes/drain.ts';
 import {
   refuseRemainingClaims,
+  refuseStrandedClaims,
   refuseUnmovableClaims,
   volumesWithDataOn,
 } from '../../operations/nodes/remaining-volumes.ts';
@@ -48,6 +49,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
         if (isStrict) await refuseRemainingClaims(client, name);
       } catch (error) {
         if (!(error instanceof UnreachableNodeError)) throw error;
+        if (!options.keepVolumes) await refuseStrandedClaims(client, name);
         context.io.err(
           `Warning: node ${name} has become unreachable, so it is removed without finishing the drain\n`,
         );

@@ -21,12 +21,27 @@ export interface MountProblem {
 const script =
   'stat -f -- "$1" >/dev/null && stat --cached=never -- "$1" >/dev/null && ls -f -- "$1" | head -c 1 >/dev/null';
 
-/** The messages of the errors that a mount returns for good. Others, such as a missing permission, prove nothing. */
+/** The messages of the errors that any mount returns for good. */
 const permanentError =
-  /Transport endpoint is not connected|transport endpoint shutdown|connection abort|Stale file handle|No such (file or directory|device)/;
-/** A soft mount returns these errors for as long as its server is away. */
-const softMountError = /Input\/output error|Connection timed out|Host is down/;
-const softMountTypes = /^(nfs|cifs|smb)/;
+  /Transport endpoint is not connected|transport endpoint shutdown|connection abort|Stale file handle/;
+/** After an eviction, a Ceph client also returns these errors, and refuses to report the file system's size. */
+const cephEvictionError =
+  /Input\/output error|No such (file or directory|device)|cannot read file system information.*(denied|not permitted)/;
+/** A soft mount or a FUSE driver returns these errors for as long as its server is away. */
+const outageError = /Input\/output error|Connection timed out|Host is down/;
+
+/**
+ * Interprets the error output of a probe of a mount of this type. Other errors than those above, such as a missing
+ * permission, prove nothing.
+ */
+export function problemOfProbe(mountType: string, stderr: string): MountProblem | undefined {
+  const message = stderr.trim().split(': ').at(-1) ?? '';
+  if (permanentError.test(message) || (mountType.includes('ceph') && cephEvictionError.test(stderr)))
+    return { isBroken: true, message };
+  // Some FUSE drivers for object stores can never list their root, although the files in it can be opened.
+  if (mountType.startsWith('fuse') && stderr.startsWith('ls: ')) return undefined;
+  return outageError.test(message) ? { isBroken: false, message } : undefined;
+}
 
 /**
  * Returns what is wrong with the mount at `path`, or undefined if it works or nothing is mounted there. Throws if the
@@ -42,11 +57,7 @@ async function probeMount(
   if (exitCode === undefined) throw new Error(`cannot check its file system: ${stderr.trim()}`);
   // The mount point may have been removed meanwhile, together with its container.
   if (stderr === '' || !(await mountAt(path))) return undefined;
-  const message = stderr.trim().split(': ').at(-1) ?? '';
-  if (permanentError.test(message)) return { isBroken: true, message };
-  if (softMountError.test(message)) return { isBroken: !softMountTypes.test(mount.type), message };
-  // Reading a file system's size needs no permission. The kernel's Ceph client refuses it after an eviction.
-  return stderr.includes('cannot read file system information') ? { isBroken: true, message } : undefined;
+  return problemOfProbe(mount.type, stderr);
 }
 
 /** Reports whether a mounter must replace the mount at `path`. Throws if the mount may yet recover. */

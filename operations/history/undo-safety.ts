@@ -5,7 +5,7 @@
  * Invariant: no undo leads to the deletion of a persistent claim, a snapshot, a backup or a backup's password.
  */
 
-import { scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
+import { hasWorkingPassword, scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../api/kinds/backups/retention-changes.ts';
 import {
   autoscalerTargetOf,
@@ -13,7 +13,7 @@ import {
   deletesClaimsWhenScaled,
   retainWhenScaledAnnotation,
 } from '../../api/kinds/jobs/scaled-claims.ts';
-import { type KindNames, systemNamespace } from '../../api/kinds/names.ts';
+import { type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
 import {
   BackupTarget,
   ConfigMap,
@@ -34,7 +34,6 @@ import {
 } from '../../api/kinds/resources.ts';
 import { sharedStorage } from '../../api/kinds/storage/shared-storage.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
@@ -70,7 +69,11 @@ export async function planConsequences(client: Client, rewind: Rewind): Promise<
   if (refusal !== undefined) throw new ApiError('Conflict', refusal);
   const need = await whyDataNeeds(client, rewind);
   if (need !== undefined) throw new ApiError('Conflict', `cannot revert ${nameOf(rewind)}, because ${need}`);
-  const parts = [await scaledClaims(client, rewind), await expiringBackups(client, rewind)];
+  const parts = [
+    await scaledClaims(client, rewind),
+    await operatorClaims(client, rewind),
+    await expiringBackups(client, rewind),
+  ];
   return {
     protections: parts.flatMap(({ protections }) => protections),
     notes: [
@@ -131,15 +134,14 @@ export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<stri
   if (isOf(rewind, ConfigMap) && key.name === sharedStorage.name)
     return "it lists the present monitors of shared storage; use 'gantry storage' to change it";
   const field = `data.${targetSecretKeys.password}`;
-  if (!isOf(rewind, Secret) || valueAt(now, field) === valueAt(wanted, field)) return undefined;
+  const password = valueAt(now, field);
+  if (!isOf(rewind, Secret) || !password || password === valueAt(wanted, field)) return undefined;
   const { items } = await client.list(BackupTarget).catch((error: unknown) => {
     // A user who may edit the Secrets of kube-system need not be allowed to read targets.
     if (hasReason(error, 'Forbidden')) return { items: [] };
     throw error;
   });
-  const target = items.find(
-    ({ spec, status }) => spec.secretName === key.name && isConditionTrue(status.conditions, 'Ready'),
-  );
+  const target = items.find((one) => one.spec.secretName === key.name && hasWorkingPassword(one));
   return target && `its present password opens the backups in backuptarget/${target.metadata.name}`;
 }
 
@@ -165,7 +167,36 @@ async function scaledClaims(
     : now && wanted;
   if (!workload || !deletesClaimsWhenScaled(workload)) return none;
   const { items } = await client.list(PersistentVolumeClaim, { namespace });
-  const claims = claimsScaledAway(workload, items, target?.minReplicas);
+  return retaining(claimsScaledAway(workload, items, target?.minReplicas));
+}
+
+/** An operator may derive any number of replicas from the earlier spec of its custom resource. */
+async function operatorClaims(client: Client, rewind: Rewind): Promise<Consequences> {
+  const {
+    now,
+    wanted,
+    key: { namespace },
+  } = rewind;
+  const isBuiltIn = Object.values(names).some((kind) => isOf(rewind, kind));
+  if (isBuiltIn || !now || !namespace || sameJson(now.spec, wanted.spec)) return none;
+  const { items } = await client
+    .list(StatefulSet as Resource<KubeObject> as Resource<AnyObject>, { namespace })
+    .catch((error: unknown) => {
+      // A user who may edit a custom resource need not be allowed to read what its operator creates.
+      if (hasReason(error, 'Forbidden')) return { items: [] };
+      throw error;
+    });
+  const workloads = items.filter(
+    (one) =>
+      deletesClaimsWhenScaled(one) &&
+      one.metadata.ownerReferences?.some(({ uid }) => uid === now.metadata.uid),
+  );
+  if (workloads.length === 0) return none;
+  const claims = await client.list(PersistentVolumeClaim, { namespace });
+  return retaining(workloads.flatMap((workload) => claimsScaledAway(workload, claims.items, 0)));
+}
+
+function retaining(claims: readonly KubeObject[]): Consequences {
   return {
     protections: metadataPatches(PersistentVolumeClaim, claims, {
       annotations: { [retainWhenScaledAnnotation]: 'true' },

@@ -239,8 +239,10 @@ class Drain {
   /** Evicts the tasks of all bands at once, so that their jobs replace them, and throws UnreachableNodeError. */
   async #giveUp(tasks: readonly Task[]): Promise<never> {
     const { name, moves } = this.#node;
+    // A task whose volume has not moved can run nowhere else, and may still be running.
+    const evictable = tasks.filter((task) => !moves.willEvict(task));
     await moves.cancel(`node ${name} is unreachable`);
-    for (let waiting = tasks; waiting.length > 0; ) {
+    for (let waiting = evictable; waiting.length > 0; ) {
       const evicted = nextBandToEvict(waiting, ({ spec }) => effectivePriority(spec))?.tasks ?? waiting;
       await this.#drainNextBand(waiting);
       waiting = waiting.filter((task) => !evicted.includes(task));

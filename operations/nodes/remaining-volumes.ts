@@ -2,7 +2,7 @@
 import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
 import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
-import { isDataMissing, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
+import { isDataMissing, isUnconfirmed, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -34,6 +34,18 @@ export async function refuseUnmovableClaims(client: Client, node: string): Promi
 export async function refuseRemainingClaims(client: Client, node: string): Promise<void> {
   const claims = (await claimsOn(client, node)).map(({ claim }) => keyOf(claim));
   if (claims.length > 0) throw notMovedError(node, claims);
+}
+
+/** Throws ApiError Conflict if a node that became unreachable during its drain is known to hold a claim's data. */
+export async function refuseStrandedClaims(client: Client, node: string): Promise<void> {
+  const claims = (await claimsOn(client, node))
+    .filter(({ volume }) => !isUnconfirmed(volume))
+    .map(({ claim }) => keyOf(claim));
+  if (claims.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `node ${node} was not removed and stays cordoned, because it became unreachable and ${claimsText(claims)} did not move. Run the command again when the node is Ready. ${overrideHint}`,
+  );
 }
 
 export function notMovedError(node: string, claims: readonly string[]): ApiError {

@@ -1,7 +1,7 @@
 /** Creates a BackupTarget with its Secret, or updates the Secret, and waits until nodes have opened the target. */
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
+import { hasWorkingPassword, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { BackupTarget, Secret } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -52,7 +52,7 @@ export async function saveTarget(
   const old = await found(() => client.get(Secret, key));
   const data = withValues(old?.data, values);
   const oldPassword = old?.data?.[targetSecretKeys.password];
-  const isInUse = conditionOf(target?.status.conditions, 'Ready')?.status === 'True';
+  const isInUse = oldPassword && target && hasWorkingPassword(target);
   if (isInUse && oldPassword !== data[targetSecretKeys.password])
     throw new UsageError(`backup target "${name}" is in use with another password, which cannot be changed`);
   if (

@@ -3,8 +3,16 @@
  * from them. The targets may have pruned backups that the file lists, and may hold newer ones.
  */
 import { isRestorable } from '../../api/kinds/backups/backup-names.ts';
-import { BackupTarget, PersistentVolumeClaim, VolumeBackup } from '../../api/kinds/resources.ts';
+import {
+  BackupTarget,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  VolumeBackup,
+} from '../../api/kinds/resources.ts';
+import { dataSourceOf } from '../../api/kinds/storage/data-source.ts';
+import type { RestoreReport } from '../../api/meta/restore-report.ts';
 import type { Client } from '../../client/client.ts';
+import { found } from '../../controllers/found.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Waiting } from './backup-waits.ts';
 import { backupAt } from './choose-backup.ts';
@@ -51,6 +59,8 @@ export interface NamespaceVolumesRequest extends Waiting {
   namespace: string;
   /** The directory of the namespace's backups in the targets, at the time of the file. */
   directory: string;
+  /** What the restore of the namespace's objects has just done. */
+  report: Pick<RestoreReport, 'changes' | 'unboundClaims'>;
   onResult(result: ClaimResult): void;
 }
 
@@ -66,28 +76,94 @@ export async function restoreNamespaceVolumes(
     onResult({ claim: claim.metadata.name, outcome: 'failed', message });
   }
   const unread = await importFromAllTargets(client, request);
-  const restoreOne = async (name: string): Promise<ClaimResult> => {
+  const restoreOne = async (claim: PersistentVolumeClaim): Promise<ClaimResult> => {
+    const { name } = claim.metadata;
     if (unread !== undefined) {
       const message = `backup target "${unread}" cannot be read, and may hold a newer backup; repeat the command, or run 'gantry volume restore -n ${namespace} ${name}'`;
       return { claim: name, outcome: 'failed', message };
     }
     const waiting = { ...request, onProgress: (text: string) => onProgress?.(`${name}: ${text}`) };
     const backup = await backupAt(client, { namespace, name }, undefined, waiting);
+    const former = await volumeToRetain(client, claim, request.report);
+    if (former) {
+      await setReclaimPolicy(client, former, 'Retain');
+      waiting.onProgress(
+        `its volume ${former} gets the reclaim policy Retain, because it may hold newer data; delete that volume when you no longer need it`,
+      );
+    }
     await restoreUnderOwnName(client, backup, { ...waiting, claimName: name });
+    if (former) {
+      // The new volume has inherited the changed policy.
+      const { volumeName = former } = (await client.get(PersistentVolumeClaim, { namespace, name })).spec;
+      if (volumeName !== former) await setReclaimPolicy(client, volumeName, 'Delete');
+    }
     const message = `restored from backup ${backup.metadata.name}, of ${backup.status.startTime}`;
     return { claim: name, outcome: 'restored', message };
   };
   await Promise.all(
-    lost.map(({ metadata: { name } }) =>
-      restoreOne(name).then(onResult, (error: unknown) =>
-        onResult({ claim: name, outcome: 'failed', message: messageOf(error) }),
+    lost.map((claim) =>
+      restoreOne(claim).then(onResult, (error: unknown) =>
+        onResult({ claim: claim.metadata.name, outcome: 'failed', message: messageOf(error) }),
       ),
     ),
   );
-  for (const claim of await absentClaims(client, namespace)) {
+  const [{ items: claims }, { items: all }] = await Promise.all([
+    client.list(PersistentVolumeClaim, { namespace }),
+    client.list(VolumeBackup, { namespace }),
+  ]);
+  const backups = all.filter(isRestorable);
+  for (const claim of claims.filter((one) => startsEmpty(one, request.report))) {
+    const { name, creationTimestamp = '' } = claim.metadata;
+    const hasBackup = backups.some(
+      ({ spec, status }) =>
+        spec.claimName === name && Date.parse(status.startTime ?? '') >= Date.parse(creationTimestamp),
+    );
+    if (!hasBackup && unread === undefined) continue;
+    const source = hasBackup
+      ? 'it has later backups'
+      : `backup target "${unread}" cannot be read, and may hold later backups`;
+    const message = `it had no volume yet when the file was written, but ${source}; to replace its data, run 'gantry volume restore -n ${namespace} ${name}'`;
+    onResult({ claim: name, outcome: 'failed', message });
+  }
+  const absent = new Set(backups.map(({ spec }) => spec.claimName));
+  for (const { metadata } of claims) absent.delete(metadata.name);
+  for (const claim of absent) {
     const message = `has backups, but is not in the file; to get it back, run 'gantry volume restore -n ${namespace} ${claim}'`;
     onResult({ claim, outcome: 'absent', message });
   }
+}
+
+/**
+ * Returns the name of a Lost claim's volume, if its replacement could delete data. A claim is also Lost while its node
+ * cannot mount the volume's image. A volume that the restore has put back was deleted before, with its data.
+ */
+async function volumeToRetain(
+  client: Client,
+  { metadata, spec: { volumeName: name } }: PersistentVolumeClaim,
+  { changes }: NamespaceVolumesRequest['report'],
+): Promise<string | undefined> {
+  const isPutBack = changes.some(
+    (change) => change.kind === PersistentVolume.kind && change.name === name && change.effect === 'put back',
+  );
+  if (name === undefined || isPutBack) return undefined;
+  const { spec } = (await found(() => client.get(PersistentVolume, { name }))) ?? {};
+  return spec?.persistentVolumeReclaimPolicy === 'Delete' && spec.claimRef?.uid === metadata.uid
+    ? name
+    : undefined;
+}
+
+async function setReclaimPolicy(client: Client, name: string, policy: 'Retain' | 'Delete'): Promise<void> {
+  const body = { spec: { persistentVolumeReclaimPolicy: policy } };
+  await client.patch(PersistentVolume, { name }, { type: 'merge', body });
+}
+
+/** A claim that was put back without a volume may have got a new one already, so the report names those. */
+function startsEmpty(
+  claim: PersistentVolumeClaim,
+  { unboundClaims = [] }: NamespaceVolumesRequest['report'],
+): boolean {
+  const isUnbound = claim.spec.volumeName === undefined && !dataSourceOf(claim);
+  return isUnbound || unboundClaims.some(({ name }) => name === claim.metadata.name);
 }
 
 /** Returns the name of a target that could not be read, if there is one. */
@@ -107,14 +183,4 @@ async function importFromAllTargets(
     if (problems.length > 0) unread = metadata.name;
   }
   return unread;
-}
-
-async function absentClaims(client: Client, namespace: string): Promise<string[]> {
-  const [claims, backups] = await Promise.all([
-    client.list(PersistentVolumeClaim, { namespace }),
-    client.list(VolumeBackup, { namespace }),
-  ]);
-  const absent = new Set(backups.items.filter(isRestorable).map(({ spec }) => spec.claimName));
-  for (const { metadata } of claims.items) absent.delete(metadata.name);
-  return [...absent];
 }

@@ -148,6 +148,33 @@ it('a restore that resets an autoscaler protects the claims of its target', asyn
   expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
 });
 
+it.each([
+  ['restore', () => `restore ${file} --yes`],
+  ['undo', () => 'undo database/w'],
+])(
+  '%s of a custom resource protects the claims of its StatefulSet from its operator',
+  async (_command, perform) => {
+    await succeed(
+      'apply -f -',
+      '{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: databases.example.com}, spec: {group: example.com, scope: Namespaced, names: {kind: Database, plural: databases}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}',
+    );
+    const database = (size: number): string =>
+      `{apiVersion: example.com/v1, kind: Database, metadata: {name: w}, spec: {size: ${size}}}`;
+    await succeed('apply -f -', database(1));
+    await succeed(`backup ${file}`);
+    await succeed('apply -f -', database(2));
+    const { uid } = JSON.parse(await succeed('get database/w -o json')).metadata;
+    const owner = `{apiVersion: example.com/v1, kind: Database, name: w, uid: "${uid}", controller: true}`;
+    await succeed(
+      'apply -f -',
+      withClaims(2, 'whenScaled: Delete').replace('{name: w}', `{name: w, ownerReferences: [${owner}]}`),
+    );
+    expect(await succeed(perform())).toMatch(/data-w-1 .*kept with its data/);
+    await succeed('scale sts/w --replicas 1');
+    expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
+  },
+);
+
 it('an undo names the ephemeral volumes that go with its tasks', async () => {
   await succeed('apply -f -', withEphemeral(1));
   await succeed('apply -f -', withEphemeral(1).replace('image: db', 'image: other'));

@@ -1,4 +1,5 @@
 /** Names and helpers for volume backups, which clients can use without loading the schemas. */
+import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { type LabelSelector, matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 
@@ -74,4 +75,17 @@ export function selectsClaim(
   { metadata }: { metadata: ObjectMeta },
 ): boolean {
   return matchesLabels(requirementsOf(spec.claimSelector ?? {}), metadata.labels);
+}
+
+/**
+ * Reports whether the password in a target's Secret must be kept, because it has opened the target. An outage of the
+ * target does not change that.
+ */
+export function hasWorkingPassword({
+  status,
+}: {
+  status: { repositoryId?: string; conditions?: Condition[] };
+}): boolean {
+  const ready = conditionOf(status.conditions, 'Ready');
+  return ready?.status === 'True' || (!!status.repositoryId && ready?.reason !== 'WrongPassword');
 }

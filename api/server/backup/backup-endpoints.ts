@@ -5,7 +5,7 @@
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';
-import type { VolumeBackup } from '../../kinds/resources.ts';
+import type { PersistentVolumeClaim, VolumeBackup } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type Backup, type BackupEntry, readBackup, writeBackup } from '../../meta/backup-file.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
@@ -112,6 +112,10 @@ function report(
         },
       }) => ({ namespace, name, targetName: spec.targetName, tag: spec.source?.tag ?? uid }),
     );
+  const unboundClaims = plan
+    .revived<PersistentVolumeClaim>(kindId(names.PersistentVolumeClaim))
+    .filter(({ object }) => object.spec.volumeName === undefined)
+    .map(({ object: { metadata } }) => ({ namespace: metadata.namespace ?? '', name: metadata.name }));
   return {
     time,
     cluster,
@@ -121,6 +125,7 @@ function report(
     exceptions,
     warnings,
     volumeBackups,
+    unboundClaims,
     namespaceUid,
   };
 }

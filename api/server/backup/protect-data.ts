@@ -9,6 +9,7 @@ import { backupsAtRisk } from '../../kinds/backups/retention-changes.ts';
 import {
   autoscalerTargetOf,
   claimsScaledAway,
+  deletesClaimsWhenScaled,
   retainWhenScaledAnnotation,
 } from '../../kinds/jobs/scaled-claims.ts';
 import { artifactsFinalizer, names } from '../../kinds/names.ts';
@@ -84,14 +85,8 @@ function detachFromEndingOwners(item: Item, plan: RestorePlan): void {
 function retainScaledClaims(plan: RestorePlan): void {
   const claimsBeside = inNamespace(plan.now.ofKind(claims));
   const retained = new Set<KubeObject>();
-  for (const { key, object, isRemoval } of [...plan.writes.values()]) {
-    const present = plan.now.objects.get(key);
-    if (isRemoval || object.metadata.deletionTimestamp || (present && !plan.changesSpec(present))) continue;
-    const target = autoscalerTargetOf(object);
-    const workloadKey = target ? storeKey(target.kind, `${object.metadata.namespace}/${target.name}`) : key;
-    const workload = plan.now.objects.has(workloadKey) ? plan.after(workloadKey) : undefined;
-    if (!workload) continue;
-    for (const claim of claimsScaledAway(workload, claimsBeside(workload), target?.minReplicas)) {
+  const retain = (workload: AnyObject, replicas: number | undefined): void => {
+    for (const claim of claimsScaledAway(workload, claimsBeside(workload), replicas)) {
       if (retained.has(claim)) continue;
       retained.add(claim);
       const claimKey = storeKey(names.PersistentVolumeClaim, keyOf(claim));
@@ -103,7 +98,23 @@ function retainScaledClaims(plan: RestorePlan): void {
         `kept with its data, although ${nameOf(workload)} has whenScaled: Delete and may be scaled down; it gets the annotation ${retainWhenScaledAnnotation}`,
       );
     }
+  };
+  for (const { key, object, isRemoval } of [...plan.writes.values()]) {
+    const present = plan.now.objects.get(key);
+    if (isRemoval || object.metadata.deletionTimestamp || (present && !plan.changesSpec(present))) continue;
+    const target = autoscalerTargetOf(object);
+    const workloadKey = target ? storeKey(target.kind, `${object.metadata.namespace}/${target.name}`) : key;
+    const workload = plan.now.objects.has(workloadKey) ? plan.after(workloadKey) : undefined;
+    if (workload) retain(workload, target?.minReplicas);
   }
+  // An operator may derive any number of replicas from the earlier spec of its custom resource.
+  for (const item of plan.now.objects.values())
+    if (
+      deletesClaimsWhenScaled(item.object) &&
+      !plan.ends(item) &&
+      changedCustomResource(ownersOf(item, plan.now), plan)
+    )
+      retain(item.object, 0);
 }
 
 /** Returns the object's controller, the controller of that, and so on. */
@@ -114,6 +125,10 @@ function ownersOf(item: Item, now: RegistryState): Item[] {
     next = now.withUid(ownerUidOf(next) ?? '');
   }
   return owners;
+}
+
+function changedCustomResource(owners: readonly Item[], plan: RestorePlan): Item | undefined {
+  return owners.find((one) => !builtInKinds.has(one.kindId) && plan.changesSpec(one));
 }
 
 /** Reports whether the restore may lead to the end of a task. `chain` is the task, followed by its owners. */
@@ -147,7 +162,7 @@ function threatTo(claim: Item, plan: RestorePlan): string | undefined {
     return mayEndTask(owners, plan)
       ? `the ephemeral ${name} is deleted when task ${owner.object.metadata.name} ends`
       : undefined;
-  const custom = owners.find((one) => !builtInKinds.has(one.kindId) && plan.changesSpec(one));
+  const custom = changedCustomResource(owners, plan);
   return custom && !plan.ends(owner)
     ? `the operator of ${nameOf(custom.object)} may delete ${name}`
     : undefined;

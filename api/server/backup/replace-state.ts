@@ -8,9 +8,9 @@ import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/resources.ts';
 import { isDataTask } from '../../kinds/storage/volume-names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { isAllocationKey, kindId } from '../objects/keys.ts';
+import { isAllocationKey, kindId, storeKey } from '../objects/keys.ts';
 import { type Entry, type Item, ownerUidOf } from './registry-state.ts';
-import { isFinished, type MarkForDeletion, type RestoreFacts } from './reset-state.ts';
+import { isFinished, isTerminating, type MarkForDeletion, type RestoreFacts } from './reset-state.ts';
 import type { RestorePlan } from './restore-plan.ts';
 
 const nodes = kindId(names.Node);
@@ -22,9 +22,17 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
   // The restore replaces the records of the nodes' resources, so no task of this cluster can stay.
   const isKept = (item: Item): boolean =>
     (kept.has(item) && item.kindId !== tasks) || item.kindId === serviceRanges;
+  // A namespace that was terminating in the backup must not replace a namesake that holds data.
+  const isSpared = (key: string): boolean => {
+    const [old, item] = [saved.objects.get(key), now.objects.get(key)];
+    return !!old && !!item && isTerminating(old) && kept.isInUse(item);
+  };
   for (const old of saved.objects.values()) {
     const item = now.objects.get(old.key);
-    if (item && isKept(item)) continue;
+    if ((item && isKept(item)) || isSpared(old.key)) continue;
+    // In a namespace that is not terminating, the deletion of a VolumeBackup would also delete its data.
+    const { namespace = '' } = old.object.metadata;
+    if (isTerminating(old) && isKept(old) && isSpared(storeKey(names.Namespace, namespace))) continue;
     const object = item && old.kindId === nodes ? joinedAgain(old, item) : orEnded(old, end);
     if (item && sameJson(item.object, object)) continue;
     const effect = item ? 'change' : 'put back';

@@ -77,12 +77,14 @@ class StateReset {
     const old = this.#facts.saved.objects.get(item.key);
     if (this.#stays(item)) {
       // The agent may have stopped the containers of a terminating task, so its deletion cannot be cancelled.
-      const isStopping = item.kindId === tasks && item.object.metadata.deletionTimestamp !== undefined;
+      const isStopping = item.kindId === tasks && isTerminating(item);
+      // A deletion in the backup is never repeated on an object that stays. The object may have been recreated, or an
+      // earlier restore may have cancelled its deletion, and controllers would delete the claims that depend on it.
       const isDesiredState =
         old &&
         ownerUidOf(item) === undefined &&
         !this.#isUntouched(item) &&
-        !isFormer(old, item) &&
+        !isTerminating(old) &&
         !isStopping;
       (isDesiredState ? this.#restored : this.#retained).add(item.key);
       const object = isDesiredState && withRestoredSpec(old, item);
@@ -165,13 +167,8 @@ class StateReset {
   }
 }
 
-/**
- * Returns whether an object in the backup was terminating, and the cluster now has a different object with
- * the same name. The object from the backup must not be restored in that case. For example, restoring a
- * terminating namespace would delete the PersistentVolumeClaims of the new namespace that has its name.
- */
-function isFormer({ object: { metadata } }: Item, item: Item): boolean {
-  return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
+export function isTerminating({ object }: Item): boolean {
+  return object.metadata.deletionTimestamp !== undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 /** `gantry volume move`, and the commands that move volumes off a node. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Job, PersistentVolume, VolumeMove } from '../../../api/kinds/resources.ts';
+import { Job, Node, PersistentVolume, VolumeMove } from '../../../api/kinds/resources.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { MoveCluster } from '../../controllers/volumes/move/move-cluster.ts';
 
@@ -92,6 +92,20 @@ it.each([
     });
   },
 );
+
+it('remove keeps a node and its task if the node becomes unreachable before its volume has moved', async () => {
+  world.isCopied = false;
+  const body = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+  let failure: Promise<unknown> | undefined;
+  const onOut = (): void => {
+    failure ??= world.client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
+  };
+  const { code, out, err } = await world.line.gantry('remove n1', { onOut });
+  await failure;
+  expect([code, out.includes('evicted'), await places()]).toEqual([1, false, expect.arrayContaining(['n1'])]);
+  expect(err).toMatch(/n1 was not removed .* became unreachable .*default\/data.* pass --keep-volumes/);
+  expect((await gantry('remove n1 --keep-volumes')).code).toBe(0);
+});
 
 it('remove refuses a node with a volume that an administrator created, but only at a terminal', async () => {
   const [{ metadata }] = (await world.volumes()) as [PersistentVolume];

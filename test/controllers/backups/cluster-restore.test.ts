@@ -14,6 +14,7 @@ import {
   VolumeBackup,
   VolumeBackupSchedule,
 } from '../../../api/kinds/resources.ts';
+import { localVolume } from '../../../api/kinds/storage/local-volume.ts';
 import {
   dataMissingAnnotation,
   hasDataAnnotation,
@@ -82,6 +83,24 @@ it('a restore keeps a newer target and its password, and undo does not replace t
   expect((await gantry('undo -n kube-system secret/backup-target-late')).err).toContain(
     'its present password opens the backups',
   );
+});
+
+it('an outage of a target does not let its password be replaced', async () => {
+  const key = { namespace: 'kube-system', name: 'backup-target-default' };
+  const replace = () => gantry('volume backup-target /mnt/backups --password-file package.json');
+  await world.client.patch(Secret, key, merge({ data: { password: btoa('the right one') } }));
+  await world.pass(5000);
+  world.faults.set('backup-target', 'TargetUnreachable: the disk is not mounted');
+  await world.client.patch(Secret, key, merge({ data: { password: btoa('also right') } }));
+  await world.pass(5000);
+  expect((await gantry('undo -n kube-system secret/backup-target-default')).err).toContain(
+    'its present password opens',
+  );
+  expect((await replace()).err).toContain('cannot be changed');
+  world.faults.set('backup-target', 'WrongPassword: the password does not open the target');
+  await gantry('volume backup-target /mnt/backups');
+  world.faults.clear();
+  expect((await replace()).code).toBe(0);
 });
 
 it('undo does not claim to bring back a deleted backup', async () => {
@@ -228,6 +247,49 @@ describe('the restore of one namespace', () => {
       status: { phase: 'Bound' },
     });
     expect(await volumes()).toMatchObject([{ status: { phase: 'Bound' } }]);
+  });
+
+  it('keeps the volume of a claim that was already Lost, whose image may only have failed to mount', async () => {
+    const { volumeName: name = '' } = (await world.claim()).spec;
+    const annotations = { [hasDataAnnotation]: 'true', [dataMissingAnnotation]: 'true' };
+    await world.client.patch(PersistentVolume, { name }, merge({ metadata: { annotations } }));
+    expect(await restoreNamespace()).toMatchObject({
+      code: 0,
+      err: expect.stringContaining(`${name} gets the reclaim policy Retain`),
+    });
+    await world.pass(1000);
+    const states = (await volumes()).map(({ metadata, spec }) => [
+      metadata.name === name,
+      spec.persistentVolumeReclaimPolicy,
+      metadata.deletionTimestamp,
+    ]);
+    expect(states.sort()).toEqual([
+      [false, 'Delete', undefined],
+      [true, 'Retain', undefined],
+    ]);
+  });
+
+  it('fails for a claim that the file has as Pending and that has later backups, and names the remedy', async () => {
+    const { accessModes, resources } = (await world.claim()).spec;
+    const claim = await world.client.create(PersistentVolumeClaim, {
+      metadata: { namespace, name: 'late' },
+      spec: { accessModes, resources },
+    });
+    file = join(directory, 'b.backup');
+    await gantry(`backup ${file}`);
+    const place = { node: 'n1', directory: '/volumes' };
+    await world.client.create(PersistentVolume, localVolume(claim, { reclaimPolicy: 'Delete' }, place));
+    await world.pass(1000);
+    await backUp('two', { claimName: 'late' });
+    await deleteNamespace();
+    expect(await restoreNamespace()).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(
+        /late was not restored: .*later backups.*'gantry volume restore -n shop late'/,
+      ),
+    });
+    expect((await world.gantry('volume restore late')).code).toBe(0);
+    expect((await restoreNamespace()).code).toBe(0);
   });
 
   it('does not fall back to an older backup while a target cannot be read, and continues when it is repeated', async () => {

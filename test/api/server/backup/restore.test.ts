@@ -180,6 +180,34 @@ it('a restore does not delete a namespace with claims because its predecessor wa
   expect([body.metadata.deletionTimestamp, body.status.phase]).toEqual([undefined, 'Active']);
 });
 
+it.each([
+  ['an earlier restore has cancelled its deletion', false],
+  ['it is in another cluster', true],
+])('a namespace that was terminating in the backup keeps its claims if %s', async (_why, isNew) => {
+  const shop = '/api/v1/namespaces/shop';
+  const fill = async (server: TestServer, name: string): Promise<void> => {
+    await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+    await server.post(`${shop}/persistentvolumeclaims`, {
+      metadata: { name, finalizers: ['example.com/hold'] },
+      spec: claimSpec,
+    });
+  };
+  const old = await start();
+  await fill(old, 'data');
+  const earlier = await backupOf(old);
+  await old.delete(shop);
+  await old.delete(`${shop}/persistentvolumeclaims/data`);
+  const backup = await backupOf(old);
+  const server = isNew ? await start(8) : old;
+  await (isNew ? fill(server, 'own') : server.post('/restore', earlier));
+  expect((await server.post('/restore', backup)).status).toBe(200);
+  const { body } = await server.get(shop);
+  expect([body.metadata.deletionTimestamp, body.status.phase]).toEqual([undefined, 'Active']);
+  const { items } = (await server.get(`${shop}/persistentvolumeclaims`)).body;
+  expect([items.length, items[0].metadata.deletionTimestamp]).toEqual([1, undefined]);
+  expect((await server.post('/restore', backup)).body.changes).toEqual([]);
+});
+
 it('a restore returns a Service its cluster IP and marks that address as allocated', async () => {
   const server = await start();
   const service = (name: string) => ({ metadata: { name }, spec: { ports: [{ port: 80 }] } });
