@@ -8,7 +8,7 @@ import {
   closedObject,
   count,
   flag,
-  keepsNulls,
+  keepingNulls,
   list,
   oneOf,
   optional,
@@ -23,7 +23,7 @@ import { valueTypes } from './values.ts';
 export const maxSteps = 10_000;
 
 const anyValue = (description: string) =>
-  Type.Unsafe<unknown>({ 'x-kubernetes-preserve-unknown-fields': true, description, [keepsNulls]: true });
+  Type.Unsafe<unknown>(keepingNulls({ 'x-kubernetes-preserve-unknown-fields': true, description }));
 
 const parameterShape = closedObject({
   name: text('The name of the parameter: letters, digits and underscores.', { minLength: 1, maxLength: 63 }),

@@ -14,7 +14,7 @@ import {
   closedObject,
   count,
   flag,
-  keepsNulls,
+  keepingNulls,
   list,
   objectShape,
   opaqueObject,
@@ -35,9 +35,7 @@ export const workflowSpecShape = closedObject(
     template: optional(
       text('The name of the WorkflowTemplate to run, instead of steps of its own.', { minLength: 1 }),
     ),
-    arguments: optional(
-      atomic(Object.assign(opaqueObject('The values of the parameters, by name.'), { [keepsNulls]: true })),
-    ),
+    arguments: optional(atomic(keepingNulls(opaqueObject('The values of the parameters, by name.')))),
     ...definitionFields,
     steps: optional(list(stepShape, stepsDescription, { maxItems: maxSteps, mapKeys: ['name'] })),
     suspend: optional(flag('If true, no new steps are started. Steps that are already running continue.')),
