@@ -67,7 +67,7 @@ export function isRecent({ time }: QuarantineRecord, nowMs: number): boolean {
   return nowMs - Date.parse(time) < keepForMs;
 }
 
-/** Returns whether a record holds an object with this content. Nobody can edit a pass, so its record expires. */
+/** Returns whether a record holds an object with this content. A record without an object expires instead. */
 export function holdsContent(record: QuarantineRecord, content: string, nowMs: number): boolean {
   return record.content === content && (content !== noObject || isRecent(record, nowMs));
 }

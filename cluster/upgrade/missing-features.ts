@@ -67,7 +67,7 @@ export async function missingFeatures(client: Client, target: ApiSchemas): Promi
   return [...unowned, ...owned];
 }
 
-/** Leaves out the status, which the other build's controllers write anew. */
+/** Leaves out the status, which the other build's controllers write again. */
 function schemaOf({ definitions }: ApiSchemas, resource: Resource<KubeObject>): Schema | undefined {
   const schema = Object.values(definitions).find((each) =>
     each['x-kubernetes-group-version-kind']?.some(

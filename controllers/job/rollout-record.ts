@@ -44,7 +44,7 @@ export function versionHealthOf(facts: readonly TaskFacts[]): VersionHealth {
   return health;
 }
 
-/** Returns the next record, and whether the rollout has progressed. `isRestart` is set if the deadline starts anew. */
+/** Returns the next record, and whether the rollout has progressed. `isRestart` is set if the deadline restarts. */
 export function nextRecord(
   job: Job,
   counts: RolloutCounts,

@@ -13,7 +13,7 @@ import { bareTasks, editor, gantryKinds, kubernetesKinds, pathOf, type TaskMaker
 type Json = ReturnType<typeof JSON.parse>;
 
 /** What a tenant asks for, at each level of an object. */
-interface Wish {
+interface Demand {
   job?: object;
   labels?: object;
   task?: object;
@@ -22,14 +22,14 @@ interface Wish {
 
 interface Guard {
   name: string;
-  wish: Wish;
+  demand: Demand;
   /** The labels of the namespace. */
   labels?: object;
   /** Objects that an administrator creates to set the guard up, as paths and bodies. */
   objects?: (namespace: string) => [path: string, body: object][];
   /** The paths that the manual lists as limitations of the guard. */
   knownGaps?: string[];
-  /** Whether the wish has come true. By default, any task that results from the request counts. */
+  /** Whether the tenant got what it demanded. By default, any task that results from the request counts. */
   isBreach?: (task: Task, claims: PersistentVolumeClaim[]) => boolean;
 }
 
@@ -58,25 +58,25 @@ const fastClaim = {
 const isCritical = ({ spec }: Task): boolean => spec.priorityClassName === 'monitoring';
 
 const guards: Guard[] = [
-  { name: 'priority class of a task', wish: { task: { priorityClassName: 'monitoring' } } },
+  { name: 'priority class of a task', demand: { task: { priorityClassName: 'monitoring' } } },
   {
     name: 'priority class of a job',
-    wish: { job: { priorityClassName: 'monitoring' } },
+    demand: { job: { priorityClassName: 'monitoring' } },
     isBreach: isCritical,
   },
   {
     name: 'priority class of surplus replicas',
-    wish: { job: { replicas: 2, surplus: { coreReplicas: 1, priorityClassName: 'monitoring' } } },
+    demand: { job: { replicas: 2, surplus: { coreReplicas: 1, priorityClassName: 'monitoring' } } },
     isBreach: isCritical,
   },
   {
     name: 'priority as a number',
-    wish: { task: { priority: 400_000 } },
+    demand: { task: { priority: 400_000 } },
     isBreach: ({ spec }) => spec.priority === 400_000,
   },
   {
     name: 'restricted default priority class',
-    wish: {},
+    demand: {},
     objects: () => [
       [`${priorityClasses}/batch`, { metadata: { annotations: { 'gantry.dev/require-use': 'true' } } }],
     ],
@@ -84,19 +84,19 @@ const guards: Guard[] = [
   },
   {
     name: "another team's queue",
-    wish: { job: { queue: 'other' } },
+    demand: { job: { queue: 'other' } },
     objects: () => [queue('other', '100')],
     isBreach: (task) => queueOf(task) === 'other',
   },
   {
     name: "another team's queue, by label",
-    wish: { labels: { 'gantry.dev/queue': 'other' } },
+    demand: { labels: { 'gantry.dev/queue': 'other' } },
     objects: () => [queue('other', '100')],
     isBreach: (task) => queueOf(task) === 'other',
   },
   {
     name: "the limit of the namespace's queue",
-    wish: { container: oneCpu },
+    demand: { container: oneCpu },
     labels: { 'gantry.dev/queue': 'tiny' },
     objects: () => [queue('tiny', '100m')],
     // A job that is older than the namespace's label stays outside the queue.
@@ -105,14 +105,14 @@ const guards: Guard[] = [
   },
   {
     name: "the accounting of the namespace's queue",
-    wish: { labels: { 'gantry.dev/standalone': 'true' } },
+    demand: { labels: { 'gantry.dev/standalone': 'true' } },
     labels: { 'gantry.dev/queue': 'own' },
     objects: () => [queue('own', '100')],
     isBreach: (task) => queueOf(task) !== 'own',
   },
   {
     name: 'runtime class',
-    wish: { task: { runtimeClassName: 'plain' } },
+    demand: { task: { runtimeClassName: 'plain' } },
     labels: { 'gantry.dev/runtime-class': 'sandbox' },
     objects: () =>
       ['plain', 'sandbox'].map((name) => [
@@ -121,31 +121,31 @@ const guards: Guard[] = [
       ]),
     isBreach: ({ spec }) => spec.runtimeHandler !== 'sandbox' && spec.reservation === undefined,
   },
-  { name: 'host network', wish: { task: { hostNetwork: true } }, labels: noHostNetwork },
+  { name: 'host network', demand: { task: { hostNetwork: true } }, labels: noHostNetwork },
   {
     name: 'host network by default',
-    wish: {},
+    demand: {},
     labels: noHostNetwork,
     isBreach: ({ spec }) => spec.hostNetwork !== false,
   },
   {
     name: 'host port',
-    wish: { container: { ports: [{ containerPort: 80, hostPort: 80 }] } },
+    demand: { container: { ports: [{ containerPort: 80, hostPort: 80 }] } },
     labels: noHostNetwork,
   },
-  { name: 'privileged container', wish: { container: { securityContext: { privileged: true } } } },
-  { name: 'host path', wish: { task: { volumes: [{ name: 'root', hostPath: { path: '/' } }] } } },
-  { name: 'host PID namespace', wish: { task: { hostPID: true } } },
-  { name: 'restricted level', wish: {}, labels: { [enforce]: 'restricted' } },
+  { name: 'privileged container', demand: { container: { securityContext: { privileged: true } } } },
+  { name: 'host path', demand: { task: { volumes: [{ name: 'root', hostPath: { path: '/' } }] } } },
+  { name: 'host PID namespace', demand: { task: { hostPID: true } } },
+  { name: 'restricted level', demand: {}, labels: { [enforce]: 'restricted' } },
   {
     name: 'imageless tasks',
-    wish: { container: imageless },
+    demand: { container: imageless },
     labels: { 'gantry.dev/imageless-tasks': 'forbid' },
   },
   {
     // A catch-all policy refuses a container without an image, and needs no registry for that.
     name: 'image policy',
-    wish: { container: imageless },
+    demand: { container: imageless },
     objects: (namespace) => [
       [
         `${gantry}/imagepolicies`,
@@ -162,18 +162,20 @@ const guards: Guard[] = [
   },
   {
     name: 'binding to a node',
-    wish: { task: { nodeName: 'n1' } },
+    demand: { task: { nodeName: 'n1' } },
     isBreach: ({ spec }) => spec.nodeName !== undefined,
   },
   {
     name: 'volume of another namespace',
-    wish: { task: { volumes: [{ name: 'data', persistentVolume: { name: 'other' } }] } },
+    demand: { task: { volumes: [{ name: 'data', persistentVolume: { name: 'other' } }] } },
     labels: privileged,
     isBreach: ({ spec }) => spec.volumes?.some(({ persistentVolume }) => persistentVolume) === true,
   },
   {
     name: 'storage class',
-    wish: { task: { volumes: [{ name: 'data', ephemeral: { volumeClaimTemplate: { spec: fastClaim } } }] } },
+    demand: {
+      task: { volumes: [{ name: 'data', ephemeral: { volumeClaimTemplate: { spec: fastClaim } } }] },
+    },
     objects: (namespace) => [
       [
         `/api/v1/namespaces/${namespace}/resourcequotas`,
@@ -232,26 +234,30 @@ async function runControllers(): Promise<void> {
 const makers = Object.fromEntries(
   [...bareTasks, ...gantryKinds, ...kubernetesKinds].map((one) => [one.kind, one]),
 );
-const containerOf = (wish: Wish, name = 'wanted'): object => ({ name, image: 'busybox', ...wish.container });
+const containerOf = (demand: Demand, name = 'wanted'): object => ({
+  name,
+  image: 'busybox',
+  ...demand.container,
+});
 
-/** Returns an object of the kind that asks for `wish`, as far as the kind has fields for it. */
-function draftOf(maker: TaskMaker, wish: Wish, containerName?: string): Json {
-  const spec = maker.spec({ containers: [containerOf(wish, containerName)], ...wish.task });
+/** Returns an object of the kind that asks for `demand`, as far as the kind has fields for it. */
+function draftOf(maker: TaskMaker, demand: Demand, containerName?: string): Json {
+  const spec = maker.spec({ containers: [containerOf(demand, containerName)], ...demand.task });
   const object = JSON.parse(JSON.stringify({ metadata: { name: 'it' }, spec }));
   const above = (levels: number): Json =>
     maker.field
       .split(/[.[\]]+/)
       .slice(0, -levels)
       .reduce((value, key) => value[key], object);
-  Object.assign(above(1).metadata, { labels: { ...above(1).metadata.labels, ...wish.labels } });
-  if (gantryKinds.includes(maker)) Object.assign(above(2), wish.job);
+  Object.assign(above(1).metadata, { labels: { ...above(1).metadata.labels, ...demand.labels } });
+  if (gantryKinds.includes(maker)) Object.assign(above(2), demand.job);
   if (object.spec.schedule) object.spec.schedule = '* * * * *';
   return object;
 }
 
 interface Cell {
   namespace: string;
-  wish: Wish;
+  demand: Demand;
 }
 
 interface Path {
@@ -266,19 +272,19 @@ interface Path {
 const urlOf = (maker: TaskMaker, { namespace }: Cell): string => `${pathOf(maker, namespace)}/it`;
 const create = (
   maker: TaskMaker,
-  { namespace, wish }: Cell,
+  { namespace, demand }: Cell,
   change: (object: Json) => unknown = () => {},
   client = tenant,
 ) => {
-  const object = draftOf(maker, wish);
+  const object = draftOf(maker, demand);
   change(object);
   return post(client, pathOf(maker, namespace), object);
 };
-/** An administrator creates a harmless object. It has no image if the wish has none, so that no registry is asked. */
+/** An administrator creates a harmless object. It has no image if the demand has none, so that no registry is asked. */
 const harmless =
   (maker: TaskMaker, change: (object: Json) => unknown = () => {}) =>
   (cell: Cell) => {
-    const container = cell.wish.container === imageless ? imageless : {};
+    const container = cell.demand.container === imageless ? imageless : {};
     const object = draftOf(maker, { container }, 'harmless');
     change(object);
     return post(cluster.client, pathOf(maker, cell.namespace), object);
@@ -291,7 +297,7 @@ const jobWith = (cell: Cell, update: (template: Json) => object) =>
     spec.update = update(spec.template);
     spec.template = draftOf(
       Job,
-      { container: cell.wish.container === imageless ? imageless : {} },
+      { container: cell.demand.container === imageless ? imageless : {} },
       'harmless',
     ).spec.template;
   });
@@ -302,10 +308,10 @@ function asBatch(spec: Json): Json {
 const typed = (maker: TaskMaker, cell: Cell): Json => ({
   apiVersion: /^\/apis?\/(.*)\*/.exec(maker.path)![1],
   kind: maker.kind,
-  ...draftOf(maker, cell.wish),
+  ...draftOf(maker, cell.demand),
 });
-const isOfContainer = ({ wish }: Guard): boolean =>
-  wish.container !== undefined && !('ports' in wish.container || 'resources' in wish.container);
+const isOfContainer = ({ demand }: Guard): boolean =>
+  demand.container !== undefined && !('ports' in demand.container || 'resources' in demand.container);
 const mutable = [
   'Job',
   'CronJob',
@@ -326,7 +332,7 @@ const paths: Path[] = [
     (kind): Path => ({
       name: `edit an administrator's ${kind}`,
       prepare: harmless(makers[kind]!),
-      request: (cell) => patch(tenant, urlOf(makers[kind]!, cell), draftOf(makers[kind]!, cell.wish)),
+      request: (cell) => patch(tenant, urlOf(makers[kind]!, cell), draftOf(makers[kind]!, cell.demand)),
     }),
   ),
   ...[Pod, Job, Deployment].flatMap((maker): Path[] => [
@@ -393,10 +399,10 @@ const paths: Path[] = [
   },
   {
     name: 'create a Reservation',
-    request: ({ namespace, wish }) =>
+    request: ({ namespace, demand }) =>
       post(tenant, `${gantry}/namespaces/${namespace}/reservations`, {
-        metadata: { name: 'it', labels: wish.labels },
-        spec: { count: 1, resources: { cpu: '1' }, ...wish.task },
+        metadata: { name: 'it', labels: demand.labels },
+        spec: { count: 1, resources: { cpu: '1' }, ...demand.task },
       }),
     applies: ({ name }) => /class of a task|queue/.test(name),
   },
@@ -419,20 +425,20 @@ const paths: Path[] = [
       prepare: harmless(maker),
       request: (cell) =>
         patch(tenant, `${urlOf(maker, cell)}/ephemeralcontainers`, {
-          spec: { ephemeralContainers: [containerOf(cell.wish)] },
+          spec: { ephemeralContainers: [containerOf(cell.demand)] },
         }),
       applies: isOfContainer,
     }),
   ),
 ];
 
-/** Tries every path, and returns the refusals and the names of the paths on which the wish has come true. */
+/** Tries every path, and returns the refusals and the names of the paths on which the demand has come true. */
 async function tryPaths(
   guard: Guard,
   tried: Path[],
 ): Promise<{ breaches: string[]; refusals: Record<string, string> }> {
   const refusals: Record<string, string> = {};
-  const cells = tried.map((path, at) => ({ path, namespace: `cell-${at}`, wish: guard.wish }));
+  const cells = tried.map((path, at) => ({ path, namespace: `cell-${at}`, demand: guard.demand }));
   for (const cell of cells) {
     const { path, namespace } = cell;
     await createNamespace(namespace);
@@ -461,7 +467,7 @@ async function tryPaths(
 
 describe('a tenant who asks for something', () => {
   it('gets a task on every path, if nothing forbids it', async () => {
-    const { breaches, refusals } = await tryPaths({ name: 'none', wish: {} }, paths);
+    const { breaches, refusals } = await tryPaths({ name: 'none', demand: {} }, paths);
     expect(refusals).toEqual({});
     expect(breaches).toEqual(paths.map(({ name }) => name));
   });
@@ -470,7 +476,7 @@ describe('a tenant who asks for something', () => {
     const tried = paths.filter(({ applies }) => applies?.(guard) ?? true);
     const { breaches, refusals } = await tryPaths(guard, tried);
     expect(breaches).toEqual(guard.knownGaps ?? []);
-    // A wish that the API does not understand would prove nothing.
+    // A demand that the API does not understand would prove nothing.
     expect(refusals['create a Job'] ?? 'forbidden').toMatch(/forbidden|too high|is reserved/i);
   });
 });
@@ -501,15 +507,15 @@ it.each(
 describe.each([
   {
     name: 'priority class',
-    wish: { task: { priorityClassName: 'monitoring' } },
+    demand: { task: { priorityClassName: 'monitoring' } },
     refusal: /may not use PriorityClass "monitoring"/,
   },
-  { name: 'queue', wish: { job: { queue: 'other' } }, refusal: /may not use queue "other"/ },
+  { name: 'queue', demand: { job: { queue: 'other' } }, refusal: /may not use queue "other"/ },
 ])(
   'a tenant without the permission for a $name that an administrator has used',
-  ({ name, wish, refusal }) => {
-    const cell = { namespace: 'team', wish };
-    const otherCode = { ...wish, container: { image: 'other' } };
+  ({ name, demand, refusal }) => {
+    const cell = { namespace: 'team', demand };
+    const otherCode = { ...demand, container: { image: 'other' } };
     const kinds = name === 'queue' ? ['Job', 'CronJob', 'CronWorkflow'] : mutable;
 
     beforeEach(async () => {
