@@ -364,7 +364,7 @@ describe('a controller with a stale task cache', () => {
     // Make the live read stale too.
     const client = interceptClient(plane.client, {
       call: async ({ verb, resource }, proceed) =>
-        verb === 'list' && resource === Task ? ({ items: [] } as never) : proceed(),
+        verb === 'list' && resource === Task ? ({ metadata: {}, items: [] } as never) : proceed(),
     });
     await reconcileOnce(job, [], new JobMemory(), client);
     await plane.end('web-1-0', 'web-4-0');
