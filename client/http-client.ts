@@ -30,6 +30,7 @@ import type {
   WriteParameters,
 } from './client.ts';
 import { type ClientNodeObject, wireObject } from './client-node-objects.ts';
+import { listAllPages } from './list-pages.ts';
 import { collectionPath, objectPath, type Query, withQuery } from './resource-path.ts';
 import { type FailoverOptions, FailoverTransport } from './transport/failover-transport.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
@@ -108,16 +109,15 @@ export class HttpClient implements Client {
 
   async list<T extends KubeObject>(
     resource: Resource<T>,
-    { namespace, signal, ...query }: ListParameters = {},
+    parameters: ListParameters = {},
   ): Promise<ObjectList<T>> {
-    const read = async (page: Query): Promise<ObjectList<T>> =>
-      (await this.#call(withQuery(collectionPath(resource, namespace), { ...query, ...page }), {
-        signal,
-      })) as ObjectList<T>;
-    const list = await read({}).catch((error: unknown) => {
-      if (error instanceof OversizedResponse && !query.limit) return readInPages(read);
+    const { namespace, signal, ...query } = parameters;
+    const path = withQuery(collectionPath(resource, namespace), query);
+    const list = (await this.#call(path, { signal }).catch((error: unknown) => {
+      if (error instanceof OversizedResponse && !query.limit && query.at === undefined)
+        return listAllPages(this, resource, { ...parameters, limit: undefined });
       throw error;
-    });
+    })) as ObjectList<T>;
     const { apiVersion, kind } = resource;
     // Add `apiVersion` and `kind` to each item, because Kubernetes omits them from the items of a typed list
     // such as PodList.
@@ -329,24 +329,6 @@ function encoded(body: unknown): string | Buffer {
 
 /** The error for a response that exceeds the longest string that Node.js can hold, which is 512 MiB. */
 class OversizedResponse extends ApiError {}
-
-async function readInPages<T extends KubeObject>(
-  read: (page: Query) => Promise<ObjectList<T>>,
-): Promise<ObjectList<T>> {
-  const limit = 500;
-  const list = await read({ limit });
-  while (list.metadata.continue) {
-    const page = await read({
-      limit,
-      continue: list.metadata.continue,
-      resourceVersion: undefined,
-      resourceVersionMatch: undefined,
-    });
-    list.items.push(...page.items);
-    list.metadata = page.metadata;
-  }
-  return list;
-}
 
 function parsed({ status, body }: TransportAnswer): unknown {
   if (body.length > constants.MAX_STRING_LENGTH)

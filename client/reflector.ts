@@ -23,6 +23,7 @@ import { type Random, systemRandom } from '../lib/random.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import { Watchdog } from '../lib/watchdog.ts';
 import type { Client, ListParameters } from './client.ts';
+import { listAllPages } from './list-pages.ts';
 
 /** Restricts a list or watch by namespace, label selector or field selector. */
 export type Scope = Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector'>;
@@ -149,24 +150,14 @@ export class Reflector<T extends KubeObject> {
   }
 
   async #list(signal: AbortSignal): Promise<void> {
-    const { client, resource, scope, sink, pageSize = 500 } = this.#options;
+    const { client, resource, scope, sink, pageSize } = this.#options;
     this.state = 'list';
     this.lists++;
-    const objects: T[] = [];
-    let next: string | undefined;
-    let version: string;
-    do {
-      const parameters: ListParameters = { ...scope, limit: pageSize, signal };
-      if (next) parameters.continue = next;
-      const page = await client.list(resource, parameters);
-      for (const object of page.items) objects.push(object);
-      next = page.metadata.continue;
-      version = page.metadata.resourceVersion;
-    } while (next);
+    const { items, metadata } = await listAllPages(client, resource, { ...scope, limit: pageSize, signal });
     signal.throwIfAborted();
-    sink.replace(objects, this.#isRestored);
+    sink.replace(items, this.#isRestored);
     this.#isRestored = false;
-    this.#moveTo(version);
+    this.#moveTo(metadata.resourceVersion);
   }
 
   #moveTo(version: string | undefined): void {

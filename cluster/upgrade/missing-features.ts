@@ -10,6 +10,7 @@ import { execa } from 'execa';
 import { builtinResources, type Resource } from '../../api/kinds/resources.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { listPages } from '../../client/list-pages.ts';
 import { isJsonObject, sameJson } from '../../lib/json.ts';
 
 export interface Schema {
@@ -57,12 +58,13 @@ export async function missingFeatures(client: Client, target: ApiSchemas): Promi
   for (const resource of builtinResources) {
     const [own, other] = [schemaOf(current, resource), schemaOf(target, resource)];
     if (!own || (other && !lacksSomething(own, other))) continue;
-    for await (const object of objectsOf(client, resource)) {
-      const fields = other ? [...missingFields(object, { own, other }, '')] : [];
-      if (other && fields.length === 0) continue;
-      const list = object.metadata.ownerReferences?.length ? owned : unowned;
-      list.push({ object: `${resource.kind} ${keyOf(object)}`, fields });
-    }
+    for await (const { items } of listPages(client, resource))
+      for (const object of items) {
+        const fields = other ? [...missingFields(object, { own, other }, '')] : [];
+        if (other && fields.length === 0) continue;
+        const list = object.metadata.ownerReferences?.length ? owned : unowned;
+        list.push({ object: `${resource.kind} ${keyOf(object)}`, fields });
+      }
   }
   return [...unowned, ...owned];
 }
@@ -129,16 +131,4 @@ function isDefault(value: unknown, schema: Schema | undefined): boolean {
   return Object.entries(value).every(
     ([name, field]) => sameJson(field, given[name]) || isDefault(field, fieldOf(schema, name)),
   );
-}
-
-async function* objectsOf(client: Client, resource: Resource<KubeObject>): AsyncGenerator<KubeObject> {
-  let next: string | undefined;
-  do {
-    const { items, metadata } = await client.list(resource, {
-      limit: 500,
-      ...(next ? { continue: next } : {}),
-    });
-    yield* items;
-    next = metadata.continue;
-  } while (next);
 }

@@ -22,6 +22,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { listAllPages } from '../../client/list-pages.ts';
 import type { FairTurns } from '../../lib/fair-turns.ts';
 import { sameJson } from '../../lib/json.ts';
 import { labelIndex, labelKeysOf, possiblySelected } from '../label-index.ts';
@@ -273,18 +274,12 @@ async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; 
   try {
     const job = await client.get(Job, metadata);
     if (job.metadata.uid !== metadata.uid) return undefined;
-    const selection = {
-      ...(metadata.namespace === undefined ? {} : { namespace: metadata.namespace }),
+    const { items } = await listAllPages(client, Task, {
+      namespace: metadata.namespace,
       labelSelector: `${jobNameLabel}=${metadata.name}`,
       limit: tasksPerPage,
-    };
-    let page = await client.list(Task, selection);
-    const pages = [page.items];
-    while (page.metadata.continue) {
-      page = await client.list(Task, { ...selection, continue: page.metadata.continue });
-      pages.push(page.items);
-    }
-    return { job, tasks: pages.flat() };
+    });
+    return { job, tasks: items };
   } catch (error) {
     if (hasReason(error, 'NotFound')) return undefined;
     throw error;

@@ -13,8 +13,9 @@ import {
   type Resource,
 } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Client, ListParameters } from '../../client/client.ts';
+import type { Client } from '../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
+import { listPages } from '../../client/list-pages.ts';
 import { collectionPath } from '../../client/resource-path.ts';
 import { customResources } from '../custom-resources.ts';
 import { found } from '../found.ts';
@@ -81,7 +82,7 @@ async function writeStatus(
 }
 
 /** The controllers do nothing else while they parse a page, and the first page usually decides. */
-const pageSizes = { first: 5, later: 500 };
+const firstPageSize = 5;
 
 /**
  * Requests deletion of all objects of one kind in the namespace. Returns those that existed before the request, or
@@ -93,17 +94,15 @@ async function deleteAllOfKind(
   client: Client,
 ): Promise<KubeObject[]> {
   const objects: KubeObject[] = [];
-  for (let page: ListParameters = { limit: pageSizes.first }; ; ) {
-    const { items, metadata } = await client.list(resource, { namespace, ...page });
+  for await (const { items } of listPages(client, resource, { namespace, firstLimit: firstPageSize })) {
     objects.push(...items);
     if (items.some((item) => item.metadata.deletionTimestamp === undefined)) {
       const path = `${collectionPath(resource, namespace)}?propagationPolicy=Background`;
       await client.raw(path, { method: 'DELETE', discardResponse: true });
-      return objects;
+      break;
     }
-    if (!metadata.continue) return objects;
-    page = { limit: pageSizes.later, continue: metadata.continue };
   }
+  return objects;
 }
 
 async function release(namespace: Namespace, client: Client): Promise<undefined> {

@@ -2,6 +2,7 @@
 
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { GetParameters, ObjectKey } from '../../client/client.ts';
+import { listAllPages } from '../../client/list-pages.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { ApiResource } from './discovery.ts';
@@ -59,23 +60,14 @@ export async function fetchObjects(
     return [
       { resource, object: await client.get(resource, { ...scope, name }, historicalReadParameters(query)) },
     ];
-  const parameters = {
+  const { items } = await listAllPages(client, resource, {
     ...scope,
-    ...(labelSelector === undefined ? {} : { labelSelector }),
-    ...(fieldSelector === undefined ? {} : { fieldSelector }),
-    ...(pageSize > 0 ? { limit: pageSize } : {}),
-  };
-  const fetched: Fetched[] = [];
-  let from: string | undefined;
-  do {
-    const page = await client.list(resource, {
-      ...parameters,
-      ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
-    });
-    for (const object of page.items) fetched.push({ resource, object });
-    from = page.metadata.continue || undefined;
-  } while (from !== undefined);
-  return fetched;
+    labelSelector,
+    fieldSelector,
+    limit: Math.max(pageSize, 0),
+    ...historicalReadParameters(query),
+  });
+  return items.map((object) => ({ resource, object }));
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Finds the namespace to leave out of a collection that is too large to watch. */
 import type { Client } from '../../../client/client.ts';
+import { listPages } from '../../../client/list-pages.ts';
 import { type CollectionQuery, fieldSelectorOf } from './collection.ts';
 
 /** Pages are small, because each object can have more than 1 MiB. */
@@ -14,14 +15,10 @@ export async function largestNamespace(
   const { resource, labelSelector } = query;
   const options = { labelSelector, fieldSelector: fieldSelectorOf(query), limit: pageSize, signal };
   const sizes = new Map<string | undefined, number>();
-  let next: string | undefined;
-  do {
-    const { items, metadata } = await client.list(resource, { ...options, continue: next });
+  for await (const { items } of listPages(client, resource, options))
     for (const item of items) {
       const { namespace } = item.metadata;
       sizes.set(namespace, (sizes.get(namespace) ?? 0) + JSON.stringify(item).length);
     }
-    next = metadata.continue;
-  } while (next);
   return [...sizes].sort(([, left], [, right]) => right - left)[0]?.[0];
 }
