@@ -21,12 +21,13 @@ const create = async (stage: Stage, image: string, spec: object = {}): Promise<v
   await stage.patchStatus('BatchCronJob', 'web', { lastScheduleTime: `${year - 1}-06-01T00:00:00Z` });
 };
 /**
- * Changes the schedule, then an annotation. Kubernetes acts on a schedule change only at the next scheduled
- * time, but on any other change immediately.
+ * Changes the schedule while the CronJob is suspended, so that the last write starts the Job. Kubernetes acts on a
+ * schedule change only at the next scheduled time, but on any other change immediately. A later write could conflict
+ * with the status update that records the Job, and Kubernetes 1.34 then never records it (kubernetes#136918).
  */
 const reschedule = async (stage: Stage, day: number): Promise<void> => {
-  await change(stage, { schedule: schedule(day) });
-  await stage.patch('BatchCronJob', 'web', { metadata: { annotations: { day: String(day) } } });
+  await change(stage, { schedule: schedule(day), suspend: true });
+  await change(stage, { suspend: false });
 };
 const start = async (stage: Stage, image: string, spec?: object): Promise<void> => {
   await create(stage, image, spec);
