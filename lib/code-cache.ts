@@ -54,11 +54,14 @@ export function compileBundle(
   cacheFile: string | undefined,
 ): { script: Script; save?: () => void } {
   const source = readFileSync(bundle);
+  const compile = (cachedData?: Buffer): Script =>
+    new Script(source.toString('latin1'), { filename: bundle, cachedData });
+  // Node.js 21, 22.0 and 22.1 lack crc32.
+  if (cacheFile === undefined || typeof crc32 !== 'function') return { script: compile() };
   // Of the source, V8 itself compares only the length.
   const seed = crc32(source, crc32(process.version + process.arch));
-  const cachedData = cacheFile === undefined ? undefined : readCache(cacheFile, seed);
-  const script = new Script(source.toString('latin1'), { filename: bundle, cachedData });
-  if (cacheFile === undefined || script.cachedDataRejected === false) return { script };
+  const script = compile(readCache(cacheFile, seed));
+  if (script.cachedDataRejected === false) return { script };
   return { script, save: () => writeCache(cacheFile, script.createCachedData(), seed) };
 }
 
