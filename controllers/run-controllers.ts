@@ -154,7 +154,7 @@ const controllers = (
   jobEndpointsController,
   ingressController(),
   ingressDestinationsController(),
-  gatewayController(),
+  gatewayController(turns),
   certificatesController(certificates),
   releaseController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
   namespaceController,

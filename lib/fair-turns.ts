@@ -2,16 +2,16 @@
  * Shares the event loop of a process between tenants. Code that is about to compute on a tenant's input awaits
  * `take`. Everything that then runs before the next wait for I/O or a timer counts as that tenant's turn.
  *
- * Invariant: tenants get their turns in rotation, and a tenant whose turn was long waits as long again before
- * its next one. Expensive input therefore takes at most half of the process's time, and others can complete
- * several steps in each pause (design 0048).
+ * Invariant: tenants get their turns in rotation, and a tenant whose turn was long pauses before its next one. The
+ * pauses limit the expensive input of all tenants together to half of the process's time, so that others can
+ * complete several steps in between (design 0048).
  */
 import type { Clock } from './clock.ts';
 import { nextTurn } from './in-turns.ts';
 
 /** A turn of this length is followed by a pause. After shorter turns of this total length, pending I/O runs. */
 const longTurnMs = 20;
-/** A turn also looks long if the whole process was suspended. */
+/** A turn also looks long if the whole process was suspended. The limit also lets many busy tenants use all the time. */
 const maxPauseMs = 2000;
 
 export class FairTurns {
@@ -63,7 +63,9 @@ export class FairTurns {
 
   #pause(tenant: string, waiting: (() => void)[], spentMs: number): void {
     this.#paused.set(tenant, waiting);
-    this.clock.after(Math.min(spentMs, maxPauseMs), () => {
+    // With pauses only as long as their turns, two expensive tenants would fill each other's pauses.
+    const pauseMs = spentMs * (2 * this.#paused.size - 1);
+    this.clock.after(Math.min(pauseMs, maxPauseMs), () => {
       this.#paused.delete(tenant);
       this.#enqueue(tenant, waiting);
     });

@@ -56,21 +56,40 @@ export async function run(args: string[]): Promise<Table> {
     },
     ['--nodes', '1'],
   );
-  const failed = results.filter(({ waitsMs, restarts }) => Math.max(...waitsMs) > requiredMs || restarts > 0);
+  const failed = results.filter(({ waits, restarts }) => longest(waits).boundMs > requiredMs || restarts > 0);
   return {
     title: "Time until another tenant's new job has its task on a node",
-    columns: ['worst input for', 'jobs', 'longest ms', 'stall, CPU ms', 'in', 'peak MiB', 'restarts'],
+    columns: [
+      'worst input for',
+      'jobs',
+      'longest ms',
+      'of that',
+      'stall, CPU ms',
+      'in',
+      'peak MiB',
+      'restarts',
+    ],
     rows: results.map(rowOf),
     notes: [
       `required: at most ${requiredMs} ms and no restart; ${failed.length === 0 ? 'met' : `missed by ${failed.map(({ name }) => name).join(', ')}`}`,
+      'of that: the API server stores the job + the controller creates its task + the scheduler binds the task',
       'stall: the most CPU time that a component used without reading input; peak: the largest component so far',
     ],
   };
 }
 
+/** The milliseconds from the start of a job's request until each step was seen. */
+interface Wait {
+  storedMs: number;
+  taskMs: number;
+  boundMs: number;
+}
+
+const longest = (waits: readonly Wait[]): Wait => waits.reduce((a, b) => (b.boundMs > a.boundMs ? b : a));
+
 interface Result {
   name: string;
-  waitsMs: number[];
+  waits: Wait[];
   stall: Stall;
   peakBytes: number;
   restarts: number;
@@ -78,12 +97,13 @@ interface Result {
   responses: ReadonlySet<string>;
 }
 
-function rowOf({ name, waitsMs, stall, peakBytes, restarts }: Result): (string | number)[] {
-  const longestMs = Math.round(Math.max(...waitsMs));
+function rowOf({ name, waits, stall, peakBytes, restarts }: Result): (string | number)[] {
+  const { storedMs, taskMs, boundMs } = longest(waits);
   return [
     name,
-    waitsMs.length,
-    longestMs,
+    waits.length,
+    Math.round(boundMs),
+    [storedMs, taskMs - storedMs, boundMs - taskMs].map(Math.round).join(' + '),
     stall.ms,
     stall.component,
     Math.round(peakBytes / 2 ** 20),
@@ -106,16 +126,16 @@ async function measure(name: string, setting: Setting): Promise<Result> {
     .finally(() => {
       isOver = true;
     });
-  const waitsMs: number[] = [];
+  const waits: Wait[] = [];
   while (!isOver) {
-    waitsMs.push(await timeJob(neighbour));
+    waits.push(await timeJob(neighbour));
     await sleep(systemClock, 200);
   }
   await submitted;
   const parts = Object.entries(partsOf(cluster.home).parts);
   return {
     name,
-    waitsMs,
+    waits,
     stall: stopMonitor(),
     peakBytes: Math.max(...parts.map(([, { pid }]) => peakResidentBytes(pid))),
     restarts: parts.filter(([component, { pid }]) => before[component]?.pid !== pid).length,
@@ -151,19 +171,23 @@ async function removeNamespace(client: HttpClient, name: string): Promise<void> 
 
 let jobCount = 0;
 
-/** Creates a job, and returns the milliseconds until its task is bound. Gives up after 30 s. */
-async function timeJob(client: HttpClient): Promise<number> {
+/** Creates a job, and waits until its task is bound. Gives up after 30 s. */
+async function timeJob(client: HttpClient): Promise<Wait> {
   const key = { namespace: 'neighbour', name: `job-${jobCount++}` };
   const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
   const startMs = systemClock.monotonicMs();
   const spentMs = (): number => systemClock.monotonicMs() - startMs;
   await client.create(Job, { metadata: key, spec: { type: 'Batch', template } });
+  const storedMs = spentMs();
+  let taskMs: number | undefined;
   while (spentMs() < 30_000) {
     const task = await client.get(Task, { ...key, name: `${key.name}-0-0` }).catch(undefinedIfNotFound);
+    if (task) taskMs ??= spentMs();
     if (task?.spec.nodeName) break;
     await sleep(systemClock, 20);
   }
-  return spentMs();
+  const boundMs = spentMs();
+  return { storedMs, taskMs: taskMs ?? boundMs, boundMs };
 }
 
 /** Sends the inputs of one place. They are encoded beforehand, so that the measurement does not wait for that. */

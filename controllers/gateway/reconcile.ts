@@ -35,7 +35,8 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { forEachInTurns } from '../../lib/in-turns.ts';
+import type { FairTurns } from '../../lib/fair-turns.ts';
+import { nextTurn } from '../../lib/in-turns.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { changesListeningPorts, closedPortProblem } from '../ingress/closed-ports.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
@@ -56,7 +57,7 @@ const allGatewaysKey = ['all'];
 const isOurs = ({ metadata }: KubeObject): boolean =>
   metadata.namespace === ingressProxy.namespace && metadata.labels?.[gatewayLabel] !== undefined;
 
-export const gatewayController = () =>
+export const gatewayController = (turns?: FairTurns) =>
   controller(Gateway)
     .when(() => false)
     .watches(Gateway, () => allGatewaysKey)
@@ -89,7 +90,7 @@ export const gatewayController = () =>
     )
     .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
     .options({ name: 'gateway', concurrency: 1, gatherMs: 100 })
-    .reconcileKey((_key, context) => reconcileAll(context));
+    .reconcileKey((_key, context) => reconcileAll(context, turns));
 
 const lacksResources = ({ status }: Gateway): boolean =>
   status.conditions?.some(({ reason }) => reason === 'NoResources') === true;
@@ -100,14 +101,17 @@ const lacksResources = ({ status }: Gateway): boolean =>
  */
 const rejectedRetryMs = 60_000;
 
-async function reconcileAll(context: Context): Promise<Result | undefined> {
+async function reconcileAll(context: Context, turns: FairTurns | undefined): Promise<Result | undefined> {
   const { cache, clock } = context;
   const world = clusterStateOf(context);
   for (const each of world.classes)
     if (each.spec.controllerName === controllerName)
       await writeStatus(GatewayClass, each, { status: classStatus(each, clock.now()), context });
   const decisions: GatewayDecision[] = [];
-  await forEachInTurns(servedGateways(world), (gateway) => decisions.push(decideGateway(gateway, world)), 1);
+  for (const gateway of servedGateways(world)) {
+    await (turns?.take(gateway.metadata.namespace ?? '') ?? nextTurn());
+    decisions.push(decideGateway(gateway, world));
+  }
   if (decisions.length > 0) await ensureMetricsToken(context);
   let isRefused = false;
   for (const decision of decisions) {

@@ -38,6 +38,18 @@ it('a tenant pauses for as long as its long turn took, and others go on meanwhil
   expect(done.at(-1)).toBe('slow');
 });
 
+it('a second expensive tenant pauses longer, so that the two do not fill the whole time', async () => {
+  const { clock, done, work } = setUp();
+  await Promise.all([work('a', 300), work('b', 100)]);
+  await nextTurn();
+  const again = work('b', 1);
+  await clock.advance(299);
+  expect(done).toEqual(['a', 'b']);
+  await clock.advance(1);
+  await again;
+  expect(done).toEqual(['a', 'b', 'b']);
+});
+
 it('many short turns let the event loop run', async () => {
   const { done, work } = setUp();
   const all = Promise.all(Array.from({ length: 100 }, () => work('a', 5)));

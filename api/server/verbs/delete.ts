@@ -137,7 +137,7 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
   const old = current.parse();
   checkDeletion(call, old, parameters);
   const next = markDeleted(kind, old, withGrace(call, parameters), call.backend.clock.now());
-  if (isDoneDeleting(next)) return { type: 'remove' };
+  if (isDoneDeleting(next)) return { type: 'remove', old };
   if (parameters.cause && old.metadata.deletionTimestamp === undefined && kindId(kind) === kindId(names.Task))
     recordCause(call, next, parameters.cause);
   return { type: 'put', object: next };

@@ -12,7 +12,7 @@ import { lengthWithRevision, withRevision } from '../objects/object-bytes.ts';
  * A change to one object: either store a new version of it, or remove it. `old` is the current object,
  * included so that it does not have to be parsed again.
  */
-export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { type: 'remove' };
+export type Change = ({ type: 'put'; object: AnyObject } | { type: 'remove' }) & { old?: AnyObject };
 
 /**
  * A pure function that decides how to change an object. It receives the object in the API version that the
@@ -34,7 +34,7 @@ export interface Proposal {
 
 export function propose(kind: AnyKind, current: CachedObject, decide: Decision): Proposal {
   const change = decide(current.inVersion(kind));
-  if (change.type === 'remove') return { current };
+  if (change.type === 'remove') return { current, old: change.old };
   const { object, old } = change;
   return { current, object, old, value: encodeWrite(kind, object, current) };
 }
