@@ -112,8 +112,8 @@ export function resolveMirror(
   return {
     copies: {
       servers: servers
-        // The proxy cannot apply weights to mirrored requests.
-        .filter(({ isLimited }) => !isLimited)
+        // The proxy cannot keep a new version within its share of mirrored requests.
+        .filter(({ share }) => share === undefined)
         .slice(0, maxMirrorEndpoints)
         .map(({ address, port }) => `${isIPv6(address) ? `[${address}]` : address}:${port}`),
       share: Math.round((numerator / denominator) * 1_000_000),

@@ -7,7 +7,7 @@ import { wakesAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import type { Problem, Protocol, Server } from './routes.ts';
-import { type NamedServer, weightedServers } from './server-weights.ts';
+import { type NamedServer, serversWithShares } from './server-shares.ts';
 
 interface ServiceReference {
   name: string;
@@ -112,8 +112,8 @@ function serversOf(
         });
     }
   }
-  const servers = weightedServers([...ready.values()]);
-  return servers.size > 0 ? servers : weightedServers([...ending.values()]);
+  const servers = serversWithShares([...ready.values()]);
+  return servers.size > 0 ? servers : serversWithShares([...ending.values()]);
 }
 
 /**

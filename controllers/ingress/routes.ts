@@ -21,10 +21,11 @@ export interface Server {
   address: string;
   port: number;
   protocol: Protocol;
-  /** The server's weight relative to the backend's other servers, up to 256. Defaults to 1. */
-  weight?: number;
-  /** Set for a task of a new version that must not get more than its share of the requests. */
-  isLimited?: true;
+  /**
+   * For a task of a new version, the fraction of the backend's requests that it gets, even while other servers fail.
+   * The servers without a share divide the rest evenly.
+   */
+  share?: number;
   /**
    * For https, the name that the server's certificate must have. The proxy verifies the certificate against
    * the cluster's service CA. If unset, the certificate is not verified.

@@ -4,6 +4,7 @@
  * ../decide-routes.ts. Pure functions.
  */
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
+import { shareDirective, shareEntries, shareScript } from './fixed-shares.ts';
 import { ingressFrontend, portFrontends, subrequestFrontend } from './frontends.ts';
 import { healthCheckOptions } from './health-checks.ts';
 import { type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
@@ -45,7 +46,7 @@ export function serverOptions(
   server: Server,
   { serviceAuthority }: Pick<ProxyPaths, 'serviceAuthority'>,
 ): string {
-  const { protocol, verified, serverName, weight } = server;
+  const { protocol, verified, serverName, share } = server;
   const sni = serverName === undefined ? '' : ` sni str(${serverName}) check-sni ${serverName}`;
   const verifyOption =
     verified === undefined
@@ -56,7 +57,7 @@ export function serverOptions(
     h2c: ' proto h2',
     https: ` ssl verify ${verifyOption}${sni} alpn h2,http/1.1`,
   }[protocol];
-  return `${protocolOptions}${weight === undefined ? '' : ` weight ${weight}`}${healthCheckOptions(server)}`;
+  return `${protocolOptions}${share === undefined ? '' : ' weight 0'}${healthCheckOptions(server)}`;
 }
 
 /**
@@ -84,7 +85,8 @@ export function filesFor(
     [paths.exact, lines(exact)],
     [paths.prefixes, lines(prefixes)],
     [paths.plans, lines(planTexts(plans))],
-    [paths.script, planScript(paths) + (ports ? '' : policyScript(paths)) + metricsScript],
+    [paths.shares, lines(shareEntries(routes))],
+    [paths.script, planScript(paths) + (ports ? '' : policyScript(paths)) + metricsScript + shareScript],
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
@@ -180,11 +182,11 @@ function backendsText(
     const lines = [...servers].map(
       ([server, at]) => `  server ${server} ${at.address}:${at.port}${serverOptions(at, paths)}\n`,
     );
-    return `backend ${name}\n${name.endsWith(tcpBackendSuffix) ? '  mode tcp\n' : httpDirectives(name)}${lines.join('')}`;
+    return `backend ${name}\n${name.endsWith(tcpBackendSuffix) ? '  mode tcp\n' : httpDirectives(name)}${shareDirective(paths)}${lines.join('')}`;
   });
   return [
     ...wanted,
-    ...spareBackends.map((name) => `backend ${name}\n${httpDirectives(name)}`),
+    ...spareBackends.map((name) => `backend ${name}\n${httpDirectives(name)}${shareDirective(paths)}`),
     `backend ${unavailable}\n`,
     // This backend is never used. It only makes HAProxy load the service CA file at startup. A server that is
     // added at runtime can use only files that HAProxy has already loaded.

@@ -19,6 +19,7 @@ import {
   serverOptions,
   tcpBackendSuffix,
 } from './configuration.ts';
+import { shareEntries } from './fixed-shares.ts';
 import { isHealthChecked } from './health-checks.ts';
 import type { ProxyPaths } from './layout.ts';
 import { largeHeaderBytes } from './policy-directives.ts';
@@ -98,6 +99,7 @@ function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Pro
   const { exact, prefixes } = pathMapEntries(routes, nameOf);
   return [
     ...policyMaps(routes, paths),
+    [paths.shares, shareEntries(routes, nameOf)],
     [paths.plans, planTexts(routes.plans, nameOf)],
     [paths.exact, exact],
     [paths.prefixes, prefixes],
@@ -149,10 +151,8 @@ function backendCommands(
 
 /**
  * Returns the HAProxy commands that update a backend's servers at runtime, or undefined if the change
- * requires a reload of HAProxy. The commands add new servers before they drain old ones.
- *
- * HAProxy serves requests between two commands. So that a new version stays within its share, its servers gain
- * weight only after the others have, and lose it before the others do.
+ * requires a reload of HAProxy. HAProxy serves requests between two commands, so the commands add servers to the
+ * load balancing before they take others out of it.
  */
 function serverCommands(
   backend: string,
@@ -168,15 +168,13 @@ function serverCommands(
     paths: ProxyPaths;
   },
 ): string[] | undefined {
-  const [first, second, third, last]: [string[], string[], string[], string[]] = [[], [], [], []];
-  const stageOf = ({ isLimited }: Server, isIncrease: boolean): string[] =>
-    isLimited ? (isIncrease ? third : second) : isIncrease ? first : last;
+  const [first, last]: [string[], string[]] = [[], []];
   for (const [name, server] of servers) {
     const place = `${backend}/${name}`;
     const old = known.get(name) ?? leaving.get(place);
     if (old && fixedFields.some((field) => old[field] !== server[field])) return undefined;
-    const { address, port, weight = 1 } = server;
-    const commands = stageOf(server, !known.has(name) || weight >= (old?.weight ?? 1));
+    const { address, port } = server;
+    const commands = server.share === undefined ? first : last;
     if (!old)
       commands.push(
         `add server ${place} ${address}:${port}${serverOptions(server, paths)}${poolOptions}`,
@@ -185,18 +183,21 @@ function serverCommands(
     else {
       if (old.address !== address || old.port !== port)
         commands.push(`set server ${place} addr ${address} port ${port}`, `set server ${place} health up`);
-      if (old.weight !== server.weight) commands.push(`set server ${place} weight ${weight}`);
+      if (weightOf(old) !== weightOf(server)) commands.push(`set server ${place} weight ${weightOf(server)}`);
     }
     if (!known.has(name)) commands.push(`set server ${place} state ready`);
     leaving.delete(place);
   }
   for (const [name, server] of known) {
     if (servers.has(name)) continue;
-    stageOf(server, false).push(`set server ${backend}/${name} state maint`);
+    last.push(`set server ${backend}/${name} state maint`);
     leaving.set(`${backend}/${name}`, server);
   }
-  return [...first, ...second, ...third, ...last];
+  return [...first, ...last];
 }
+
+/** See fixed-shares.ts. */
+const weightOf = ({ share }: Server): number => (share === undefined ? 1 : 0);
 
 function mapCommands(
   file: string,

@@ -21,10 +21,9 @@ export function healthCheckOptions(server: Server): string {
  */
 export function withStandbys(routes: Routes): Routes {
   const backends = [...routes.backends].map(([backend, servers]) => {
-    const [name, last] = [...servers].findLast(([, { isLimited }]) => !isLimited) ?? [];
+    const [name, last] = [...servers].findLast(([, { share }]) => share === undefined) ?? [];
     if (!last || !isHealthChecked(last)) return [backend, servers] as const;
-    const { weight: _weight, ...standby } = last;
-    return [backend, new Map(servers).set(`${name}:standby`, { ...standby, isStandby: true })] as const;
+    return [backend, new Map(servers).set(`${name}:standby`, { ...last, isStandby: true })] as const;
   });
   return { ...routes, backends: new Map(backends) };
 }

@@ -50,6 +50,7 @@ export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
   ranges: `${directory}/ranges.map`,
   protectedSites: `${directory}/protected-sites.map`,
   affinity: `${directory}/affinity.map`,
+  shares: `${directory}/shares.map`,
   script: `${directory}/plans.lua`,
   certificates: `${directory}/certificates.list`,
   ownCertificate: `${directory}/self-signed.pem`,

@@ -21,7 +21,9 @@ interface TaskNames {
 const timeoutMs = 10_000;
 const maxBytes = 64 << 20;
 const concurrency = 8;
-const counterLines = /^haproxy_server_(?:http_responses|connection_errors|response_errors)_total\{.*$/gm;
+/** A failed attempt that HAProxy repeats on another server appears only as a redispatch of the first server. */
+const counterLines =
+  /^haproxy_server_(?:http_responses|connection_errors|response_errors|redispatch_warnings)_total\{.*$/gm;
 
 /** `problem` says why the counters are incomplete. */
 export async function readProxyCounters(

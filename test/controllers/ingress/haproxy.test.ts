@@ -7,12 +7,10 @@ import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { trafficShareHint } from '../../../api/kinds/services/traffic-share.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { certificateIn } from '../../../controllers/ingress/certificate.ts';
 import type { Plan } from '../../../controllers/ingress/plans.ts';
 import type { Certificate, Routes, Server } from '../../../controllers/ingress/routes.ts';
-import { weightedServers } from '../../../controllers/ingress/server-weights.ts';
 import { patience } from '../../kit/eventually.ts';
 import { listening } from '../../kit/listening.ts';
 import { secretFor } from './objects.ts';
@@ -404,40 +402,6 @@ describe('without a reload', () => {
       await proxy.driver.apply(leading(name), { tidily });
       expect((await ask('/')).text).toBe('six');
     }
-    await proxy.driver.apply(routesWith(usual));
-  });
-
-  it('canaries get their share of requests, and an equal share once the weights are removed', async () => {
-    const names = ['web-0', 'web-1', 'web-2'];
-    const routes = routesWith({ ...usual, 'default:web:80': names });
-    const web = 'default:web:80';
-    const part = (percent: number) =>
-      weightedServers(
-        [...routes.backends.get(web)!].map(([name, server]) => ({
-          name,
-          server,
-          hints: name === 'web-0' ? { [trafficShareHint]: { job: 'web', percent, isExact: true } } : {},
-        })),
-      );
-    const countOf = async (count: number): Promise<number[]> => {
-      const answers: Answer[] = [];
-      for (let sent = 0; sent < count; sent += 50)
-        answers.push(...(await Promise.all(Array.from({ length: 50 }, () => ask('/')))));
-      return names.map((each) => answers.filter(({ name }) => name === each).length);
-    };
-    await proxy.driver.apply({ ...routes, backends: new Map([...routes.backends, [web, part(5)]]) });
-    const [canary = 0, ...others] = await countOf(1000);
-    expect(canary).toBeGreaterThanOrEqual(45);
-    expect(canary).toBeLessThanOrEqual(55);
-    for (const other of others) expect(Math.abs(other - 475)).toBeLessThan(10);
-    for (const percent of [1, 10, 50]) {
-      await proxy.driver.apply({ ...routes, backends: new Map([...routes.backends, [web, part(percent)]]) });
-      expect(Math.abs((await countOf(500))[0]! - 5 * percent)).toBeLessThanOrEqual(3);
-    }
-    await proxy.driver.apply({ ...routes, backends: new Map([...routes.backends, [web, part(0)]]) });
-    expect((await countOf(50))[0]).toBe(0);
-    await proxy.driver.apply(routes);
-    for (const each of await countOf(300)) expect(Math.abs(each - 100)).toBeLessThan(10);
     await proxy.driver.apply(routesWith(usual));
   });
 

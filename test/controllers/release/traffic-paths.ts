@@ -18,6 +18,8 @@ export function sharesOf(
     return Number(((100 * sum(weights.filter(([address]) => isNew(address)))) / sum(weights)).toFixed(6));
   };
   const { servers } = resolveBackend(web, { name: 'web', port: { number: 80 } }, () => slices);
+  const balanced = [...servers.values()].filter(({ share }) => share === undefined).length;
+  const evenShare = [...servers.values()].reduce((left, { share = 0 }) => left - share, 1) / balanced;
   const rules = servicePortRules({
     services: [web],
     slicesOf: () => slices,
@@ -40,7 +42,7 @@ export function sharesOf(
   const zone = { names, zones: ['cluster.local'], hasVirtualIps: () => true, random: seededRandom(1) };
   const { answers = [] } = answerFromZone(zone, { type: 'A', name: 'web.default.svc.cluster.local' }) ?? {};
   return {
-    proxy: percentOf([...servers.values()].map(({ address, weight = 1 }) => [address, weight])),
+    proxy: percentOf([...servers.values()].map(({ address, share = evenShare }) => [address, share])),
     clusterIp: throughPort(80),
     nodePort: throughPort(30_080),
     dns: percentOf(answers.map((record) => ['data' in record ? String(record.data) : '', 1])),

@@ -51,7 +51,7 @@ test('proxies and nodes give the exact share at any number of endpoints, and DNS
   );
 });
 
-test('the share also holds between the commands that change a running HAProxy', () => {
+test('between the commands that change a running HAProxy, it balances requests over stable servers only', () => {
   const web = service('web', {});
   const routesOf = (split: Split): Routes => {
     const { servers } = resolveBackend(web, { name: 'web', port: { number: 80 } }, () => slicesOf(split));
@@ -74,7 +74,9 @@ test('the share also holds between the commands that change a running HAProxy', 
   fc.assert(
     fc.property(small, small, (before, after) => {
       const [from, to] = [routesOf(before), routesOf(after)];
-      const weights = new Map([...from.backends.get('web')!].map(([name, { weight = 1 }]) => [name, weight]));
+      const weights = new Map<string, number>(
+        [...from.backends.get('web')!].map(([name, { share }]) => [name, share ? 0 : 1]),
+      );
       const serving = new Set(weights.keys());
       for (const command of decideChanges(stateAfterReload(from, []), to, {} as ProxyPaths)!.commands) {
         const [, name = ''] = /web\/(\S+)/.exec(command) ?? [];
@@ -82,10 +84,8 @@ test('the share also holds between the commands that change a running HAProxy', 
           weights.set(name, Number(/ weight (\d+)/.exec(command)?.[1] ?? 1));
         if (command.endsWith('state ready')) serving.add(name);
         if (command.endsWith('state maint')) serving.delete(name);
-        const active = [...serving].filter((server) => !server.endsWith(':standby'));
-        const sum = (names: string[]): number => names.reduce((total, one) => total + weights.get(one)!, 0);
-        const share = (100 * sum(active.filter(isCanary))) / sum(active);
-        expect(share).toBeLessThanOrEqual(Math.max(before.percent, after.percent));
+        const balanced = [...serving].filter((server) => !server.endsWith(':standby') && weights.get(server));
+        expect(new Set(balanced.map(isCanary))).toEqual(new Set([false]));
       }
       expect([...to.backends.get('web')!.values()].find(({ isStandby }) => isStandby)?.address).toMatch(
         /^10\.1\./,
