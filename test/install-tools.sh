@@ -8,7 +8,7 @@ sh cluster/system-packages.sh
 
 tools=$PWD/node_modules/.cache/test-tools
 packages="kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 traefik=3.7.1"
-packages="$packages docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0"
+packages="$packages docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0 prometheus=2.34.0"
 # Each version of Node.js gets its own directory, which is not on the PATH.
 nodes="22.22.3 24.16.0 25.8.2 26.10.0"
 [ "$(cat "$tools/.packages" 2>/dev/null)" != "$packages $nodes" ] || exit 0

@@ -80,6 +80,7 @@ const slow = [
   'test/controllers/node-pool/properties.test.ts',
   'test/controllers/node-pool/reconcile.test.ts',
   'test/controllers/preemption-grace/preemption-grace.test.ts',
+  'test/controllers/release/prometheus.test.ts',
   'test/controllers/release/reconcile.test.ts',
   'test/controllers/release/resize.test.ts',
   'test/controllers/release/surplus.test.ts',

@@ -38,7 +38,11 @@ export class GateChecker {
       at: number,
     ): Promise<GateStatus> => {
       if (prometheus) {
-        const names = { canaries: namesOf(tasks.canaries), stable: namesOf(tasks.stable) };
+        // Only some stable tasks are queried, and those that are not ready may have no samples.
+        const readyFirst = observed.stable.toSorted(
+          (left, right) => Number(right.ready) - Number(left.ready),
+        );
+        const names = { canaries: namesOf(tasks.canaries), stable: namesOf(tasksOf(readyFirst)) };
         return checkQuery(prometheus, names, contextFor(tasks.canaries));
       }
       if (errorRate) {

@@ -9,6 +9,9 @@ import type { CheckContext } from '../../probe/check.ts';
 
 const timeoutSeconds = 10;
 const maxBytes = 1 << 20;
+/** Prometheus refuses a request line of more than 1 MiB, and URL encoding lengthens the query. */
+const maxQueryLength = 1 << 19;
+const maxCauseLength = 400;
 const tasksVariable = '$(TASKS)';
 
 /** The time is that of the evaluation, not of a scrape. Only `lookback_delta` limits the age of the data. */
@@ -22,26 +25,31 @@ interface QueryResponse {
 }
 
 interface Judgement extends GateStatus {
-  /** For a failure, how far the worst value lies beyond the bounds. */
+  /** For a failure, how far the worst value lies above the maximum or, if negative, below the minimum. */
   excess?: number;
+  /** Set if the server did not return a usable result, as opposed to an empty one. */
+  isError?: true;
 }
 
 /**
  * If a query for `$(TASKS)` fails, it is repeated for the stable tasks. The new version is to blame only if it
- * misses the bounds by more than twice as much as they do.
+ * misses a bound by more than twice as much as they do.
  */
 export async function checkQuery(
   gate: PrometheusGate,
   taskNames: Record<'canaries' | 'stable', readonly string[]>,
   context: CheckContext,
 ): Promise<GateStatus> {
-  const { excess, ...status } = await judgeTasks(gate, taskNames.canaries, context);
+  const { excess, result, message } = await judgeTasks(gate, taskNames.canaries, context);
+  const status = { result, message };
   if (excess === undefined || !gate.query.includes(tasksVariable) || taskNames.stable.length === 0)
     return status;
   // A sum or a maximum grows with the number of tasks, so the query gets no more than for the new version.
   const stable = await judgeTasks(gate, taskNames.stable.slice(0, taskNames.canaries.length), context);
-  if (stable.excess === undefined || excess > 2 * stable.excess) return status;
-  return { result: 'NoData', message: `${status.message}, but for the stable version ${stable.message}` };
+  const { excess: stableExcess = 0 } = stable;
+  const isShared = excess * stableExcess > 0 && Math.abs(excess) <= 2 * Math.abs(stableExcess);
+  if (!isShared && !stable.isError) return status;
+  return { result: 'NoData', message: `${message}, but for the stable version: ${stable.message}` };
 }
 
 async function judgeTasks(
@@ -50,16 +58,28 @@ async function judgeTasks(
   context: CheckContext,
 ): Promise<Judgement> {
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(timeoutSeconds * 1000)]);
-  const query = gate.query.replaceAll(tasksVariable, taskNames.join('|'));
   try {
+    const query = withTasks(gate.query, taskNames);
     return judge(gate, samplesOf(await send(gate.url, query, { ...context, signal })));
   } catch (error) {
     context.signal.throwIfAborted();
+    // Prometheus states the cause first, and may then list many series.
     const cause = signal.aborted
       ? `no response within ${timeoutSeconds} s`
-      : sanitizeOutput(messageOf(error));
-    return { result: 'NoData', message: `cannot query ${gate.url}: ${cause}` };
+      : sanitizeOutput(messageOf(error).slice(0, maxCauseLength));
+    return { result: 'NoData', message: `cannot query ${gate.url}: ${cause}`, isError: true };
   }
+}
+
+function withTasks(query: string, taskNames: readonly string[]): string {
+  const parts = query.split(tasksVariable);
+  // A backslash before the dot would depend on the kind of quotes around the variable.
+  const pattern = taskNames.join('|').replaceAll('.', '[.]');
+  if ((parts.length - 1) * pattern.length > maxQueryLength)
+    throw new Error(
+      `${tasksVariable} makes the query too long for ${taskNames.length} tasks; select the tasks by a label instead`,
+    );
+  return parts.join(pattern);
 }
 
 async function send(base: string, query: string, { outgoing, signal }: CheckContext): Promise<QueryResponse> {
@@ -101,10 +121,10 @@ function judge(
   });
   if (samples.length === 0) return returned('NoData', 'no series');
   const values = samples.map(([, text]) => Number.parseFloat(String(text).replace('Inf', 'Infinity')));
-  const excessOf = (value: number): number => (value < min ? min - value : value - max);
+  const excessOf = (value: number): number => value - (value < min ? min : max);
   const [worst] = values
     .filter((value) => value < min || value > max)
-    .sort((left, right) => excessOf(right) - excessOf(left));
+    .sort((left, right) => Math.abs(excessOf(right)) - Math.abs(excessOf(left)));
   if (worst !== undefined) {
     const bound = worst < min ? `below the minimum ${min}` : `above the maximum ${max}`;
     return { ...returned('Failed', `${worst}, ${bound}`), excess: excessOf(worst) };
