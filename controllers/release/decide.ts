@@ -85,6 +85,25 @@ export function endRelease(release: ReleaseStatus, restoredGeneration: number | 
 }
 
 export function advanceRelease(before: ReleaseStatus, observed: Observation): ReleaseStatus {
+  const next = nextState(before, observed);
+  const shareExceededTime =
+    before.shareExceededTime ?? (exceedsShare(before, observed) ? timestamp(observed.nowMs) : undefined);
+  if (shareExceededTime === undefined) return next;
+  return { ...next, shareExceededTime, message: `${next.message}; ${shareExceededText(shareExceededTime)}` };
+}
+
+export function shareExceededText(time: string): string {
+  return `the new version exceeded its share of the traffic at ${time}, because no stable task was ready`;
+}
+
+/** A step without `traffic` lets the new version serve rather than let requests fail (job/traffic-limit.ts). */
+function exceedsShare(release: ReleaseStatus, { plan, canaries, stable }: Observation): boolean {
+  const step = stepOf(plan, release.step);
+  if (step.traffic !== undefined || percentOf(step) === 100) return false;
+  return canaries.some(({ ready }) => ready) && !stable.some(({ ready }) => ready);
+}
+
+function nextState(before: ReleaseStatus, observed: Observation): ReleaseStatus {
   const { job, plan } = observed;
   if (job.metadata.annotations?.[abortedReleaseAnnotation] === releaseId(before)) {
     const message = `a user aborted the release at ${stepText(before, plan)}`;
@@ -285,7 +304,7 @@ function describePause(
   return { reason: gates.some(({ result }) => result === 'NoData') ? 'GateHasNoData' : reason, message };
 }
 
-/** Says where the new version does not get the step's share of traffic. */
+/** Returns sentences that say where the new version does not get the step's share of traffic. */
 function shareNotes(release: ReleaseStatus, { plan, canaries, stable }: Observation): string[] {
   const step = stepOf(plan, release.step);
   const percent = percentOf(step);

@@ -27,6 +27,7 @@ import {
   endRelease,
   nextCheckMs,
   type Observation,
+  shareExceededText,
   startRelease,
   waitEndMs,
 } from './decide.ts';
@@ -126,11 +127,10 @@ async function write(
   if (isNewPhase) status.lastProgressTime = timestamp(clock.now());
   if (release?.phase === 'Promoted') status.stableTemplate = job.spec.template;
   if (!(await isWritten(() => client.updateStatus(Job, statusBody(job, status))))) return;
+  const record = (type: 'Normal' | 'Warning', reason: string, message: string): void =>
+    withOwnerEvents(events, job).record(job, { type, reason, message });
+  if (release?.shareExceededTime && !before?.shareExceededTime)
+    record('Warning', 'TrafficShareExceeded', shareExceededText(release.shareExceededTime));
   if (!release || !isNewPhase || release.phase === 'RolledBack') return;
-  const type = release.phase === 'RollingBack' ? 'Warning' : 'Normal';
-  withOwnerEvents(events, job).record(job, {
-    type,
-    reason: `Release${release.phase}`,
-    message: release.message,
-  });
+  record(release.phase === 'RollingBack' ? 'Warning' : 'Normal', `Release${release.phase}`, release.message);
 }

@@ -127,6 +127,11 @@ export const releaseStatusShape = closedObject(
     reason: text('What the release waits for, or why it ended, as one CamelCase word.'),
     message: text('The step and the results of the gates, as a sentence.'),
     traffic: optional(text('The percentage of traffic that the current step gives the new version.')),
+    shareExceededTime: optional(
+      time(
+        'The first time at which the new version served beyond its share, because no stable task was ready.',
+      ),
+    ),
     pauseStartTime: optional(time('The time at which the tasks of this step became available.')),
     lastCheckTime: optional(time('The time at which the gates were last checked.')),
     gates: optional(list(gateStatusShape, 'The state of each gate, in the order of the spec.')),

@@ -198,6 +198,21 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
     await reaches('RolledBack', 'v1 v1 v1 v1');
   });
 
+  test('reports that a step without traffic let the new version serve alone, also afterwards', async () => {
+    await web.deploy({ release: { steps: [{ replicas: '25%', pause: 'manual' }] } });
+    await web.setContainer({ image: 'v2' });
+    await reaches('AwaitingPromotion', 'v1 v1 v1 v2');
+    expect((await release())?.shareExceededTime).toBeUndefined();
+    web.isReady = ({ spec }) => spec.containers[0]?.image === 'v2';
+    await web.until(async () => (await web.line.gantry('get events')).out.includes('TrafficShareExceeded'));
+    web.isReady = () => true;
+    await web.until(async () => !(await release())?.message.includes('gets all traffic'));
+    expect((await gantry('why')).out).toContain('exceeded its share');
+    await gantry('rollout promote');
+    await reaches('Promoted', 'v2 v2 v2 v2');
+    expect((await release())?.message).toContain('exceeded its share');
+  });
+
   test('can still be rolled back from a step with all replicas', async () => {
     await web.deploy({ release: { ...gated, steps: [{ replicas: '100%' }] } });
     await web.setContainer({ image: 'v2' });
