@@ -21,6 +21,7 @@ import { haveCanaries, heldBack } from './canary.ts';
 import type { Action } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
+import { templateHash } from './task-template.ts';
 import { needsExtraTask } from './traffic-limit.ts';
 
 /**
@@ -144,9 +145,11 @@ export function admittedCondition(job: Job): NewCondition | undefined {
       `Queue ${queue} has not processed this job yet. If this persists, check that the Queue exists.`,
     );
   const { unschedulable } = job.status.admission ?? {};
-  if (tasks < wanted && unschedulable && tasks >= unschedulable.keptTasks)
+  const shortfall =
+    tasks < wanted ? `${tasks} of ${wanted} tasks` : 'no extra task (maxSurge) for the update';
+  if ((tasks < wanted || waitsToSurge(job)) && unschedulable && tasks >= unschedulable.keptTasks)
     return {
-      ...waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks: ${unschedulableText(unschedulable)}.`),
+      ...waits(`Queue ${queue} admitted ${shortfall}: ${unschedulableText(unschedulable)}.`),
       reason: unschedulable.reason,
     };
   if (tasks < wanted) return waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks.`);
@@ -156,6 +159,15 @@ export function admittedCondition(job: Job): NewCondition | undefined {
 }
 
 export type Unschedulable = NonNullable<NonNullable<Job['status']['admission']>['unschedulable']>;
+
+/**
+ * Returns whether tasks of the job's current template have found no node in time. The queue may then take their
+ * capacity away, but the template is to blame for that wait, so the progress deadline keeps running.
+ */
+export function hasPlacementTimedOut(job: Job): boolean {
+  const { unschedulable } = job.status.admission ?? {};
+  return unschedulable?.reason === 'PlacementTimeout' && unschedulable.templateHash === templateHash(job);
+}
 
 export function unschedulableText({ message, retryTime }: Unschedulable): string {
   return `the job gets only idle capacity${retryTime ? ` until ${retryTime}` : ''}, because ${message}`;

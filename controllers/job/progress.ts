@@ -13,7 +13,7 @@ import {
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { waitsToSurge } from './admission.ts';
+import { hasPlacementTimedOut, waitsToSurge } from './admission.ts';
 import { awaitsPromotion, haveCanaries } from './canary.ts';
 import { earlier } from './plan.ts';
 import { activeRelease, isStaged, releasing } from './release-step.ts';
@@ -118,7 +118,7 @@ function is(status: 'True' | 'False', reason: string, message: string): NewCondi
 function restartsDeadline(job: Job): boolean {
   const { observedGeneration, conditions } = job.status;
   const hasWaited =
-    conditionOf(conditions, 'Admitted')?.status === 'False' ||
+    (conditionOf(conditions, 'Admitted')?.status === 'False' && !hasPlacementTimedOut(job)) ||
     conditionOf(conditions, type)?.reason === waitingForDependency;
   return observedGeneration !== job.metadata.generation || (hasWaited && mayProgress(job));
 }
@@ -156,5 +156,5 @@ function mayProgress(job: Job): boolean {
   const { suspend, update } = job.spec;
   if (suspend || update.paused || dependencyWait(job)) return false;
   if (isStaged(job) && activeRelease(job)?.phase !== 'Updating') return false;
-  return admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
+  return hasPlacementTimedOut(job) || (admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job));
 }

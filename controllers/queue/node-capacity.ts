@@ -36,7 +36,8 @@ export class NodeCapacity {
   constructor(nodes: readonly Node[], pools: readonly NodePool[]) {
     this.#nodes = nodes.map((node) => ({
       node,
-      allocatable: allocatableOf(node.status),
+      // Like the scheduler, take a node that states no limit on pods to have none.
+      allocatable: { pods: Number.MAX_SAFE_INTEGER, ...allocatableOf(node.status) },
       count: 1,
     }));
     const members = groupBy(nodes, ({ metadata }) => metadata.labels?.[poolLabel]);

@@ -16,7 +16,7 @@ import { effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts'
 import { unschedulableReasons } from '../../api/kinds/tasks/task-health.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import type { Unschedulable } from '../job/admission.ts';
+import { surgeOf, type Unschedulable } from '../job/admission.ts';
 import { releasedVersion } from '../job/after/release.ts';
 import { templateHash } from '../job/task-template.ts';
 import type { Demand, NodeCapacity } from './node-capacity.ts';
@@ -25,6 +25,8 @@ import type { Demand, NodeCapacity } from './node-capacity.ts';
 export interface Placement {
   capacity: NodeCapacity;
   hasClaim: (namespace: string | undefined, name: string) => boolean;
+  /** Returns the RuntimeClass that admission gives to the tasks of a namespace. */
+  runtimeClassOf?: (namespace: string | undefined) => string | undefined;
 }
 
 interface Observed {
@@ -69,7 +71,10 @@ export function unschedulableOf(
       templateHash: templateHash(job),
       timeouts: isActive ? timeouts : timeouts + 1,
     };
-  if (!before || (placed.length >= wanted && placed.length === live.length)) return undefined;
+  if (!before) return undefined;
+  // An update whose surge task has given way has all of its replicas placed, and would at once compete again.
+  const needed = wanted + Math.min(1, surgeOf(stored));
+  if (placed.length >= needed && placed.length === live.length) return undefined;
   if (!isActive) return before;
   const waitMs = Math.min(longestRetryMs, firstRetryMs * 2 ** (timeouts - 1));
   return { ...before, keptTasks, retryTime: before.retryTime ?? timestamp(observed.nowMs + waitMs) };
@@ -105,7 +110,10 @@ function problemOf(demand: Demand, namespace: string | undefined, placement: Pla
   const claims = demand.spec.volumes?.flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []);
   const missing = claims?.find((name) => !placement.hasClaim(namespace, name));
   if (missing !== undefined) return `PersistentVolumeClaim ${JSON.stringify(missing)} not found`;
-  return placement.capacity.problemOf(demand);
+  const runtimeClassName = demand.spec.runtimeClassName ?? placement.runtimeClassOf?.(namespace);
+  return placement.capacity.problemOf(
+    runtimeClassName ? { ...demand, spec: { ...demand.spec, runtimeClassName } } : demand,
+  );
 }
 
 /** A Service or PerNode job that loses capacity stops its highest indexes, and these must not include a placed task. */

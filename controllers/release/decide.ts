@@ -21,6 +21,7 @@ import { mostWithinShare } from '../../api/kinds/services/traffic-share.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { durationMs } from '../../lib/duration.ts';
+import { hasPlacementTimedOut } from '../job/admission.ts';
 import {
   canSurge,
   percentOf,
@@ -166,7 +167,7 @@ function haltOf(job: Job): Pick<ReleaseStatus, 'reason' | 'message'> | undefined
   if (job.spec.suspend) return suspended('the job is suspended');
   if (job.spec.update.paused) return suspended('the rollout is paused');
   if (desiredTaskCount(job) === 0) return suspended('the new version cannot be checked with 0 replicas');
-  if (stagedReplicas(job) > 0) return undefined;
+  if (stagedReplicas(job) > 0 || hasPlacementTimedOut(job)) return undefined;
   const message =
     desiredTaskCount(job) > 1 || sharedReplicas(job) === 0 || canSurge(job)
       ? `queue ${job.spec.queue} has not admitted enough tasks to run both versions`
@@ -247,7 +248,8 @@ function rollbackOf(release: ReleaseStatus, { job, plan }: Observation): Release
 
 /** Returns undefined if all tasks of the step are available. */
 function awaitTasks(release: ReleaseStatus, { job, plan, canaries }: Observation): ReleaseStatus | undefined {
-  const wanted = stagedReplicas(job);
+  // After a placement timeout, the queue may leave no room for a new task. The step still needs one.
+  const wanted = Math.max(1, stagedReplicas(job));
   const count = canaries.filter(({ available }) => available).length;
   if (count >= wanted) return undefined;
   // A failure restarts the pause. A scale-up does not, or an autoscaled service might never finish a step.

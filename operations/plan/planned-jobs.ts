@@ -7,12 +7,13 @@ import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import {
   jobNameLabel,
   rerunAnnotation,
+  runtimeClassLabel,
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
-import { type Job, type Node, NodePool, type Queue, Task } from '../../api/kinds/resources.ts';
+import { type Job, Namespace, type Node, NodePool, type Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -109,10 +110,18 @@ async function admittedTasks(
 ): Promise<Map<string, number>> {
   const view = await readQueueView(client);
   const pools = await ifReadable(client.list(NodePool), () => undefined);
+  const { items: namespaces } = await client.list(Namespace, { labelSelector: runtimeClassLabel });
+  const runtimeClasses = new Map(
+    namespaces.map(({ metadata }) => [metadata.name, metadata.labels?.[runtimeClassLabel]]),
+  );
   const decisions = settledQueues({
     ...view,
-    // The same files may create the claims.
-    placement: pools && { capacity: new NodeCapacity(nodes, pools.items), hasClaim: () => true },
+    placement: pools && {
+      capacity: new NodeCapacity(nodes, pools.items),
+      // The same files may create the claims.
+      hasClaim: () => true,
+      runtimeClassOf: (namespace = '') => runtimeClasses.get(namespace),
+    },
     jobs: mergePlanned(
       view.jobs,
       // The plan describes the end of the rollout, when the dependencies have been met.

@@ -92,3 +92,6 @@ export const frameworkLabel = 'gantry.dev/framework';
 
 /** The default Mesos role, under which a framework that specifies no role receives offers. */
 export const defaultMesosRole = '*';
+
+/** The label of a namespace that names the RuntimeClass which all of its tasks get. */
+export const runtimeClassLabel = 'gantry.dev/runtime-class';

@@ -2,7 +2,7 @@
  * The security policy that a namespace's labels impose on its tasks, and the permission needed to change
  * those labels (docs/security/pod-security.md).
  */
-import { queueLabel } from '../../kinds/jobs/job-labels.ts';
+import { queueLabel, runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -22,7 +22,6 @@ import {
 export const securityPrefix = 'pod-security.kubernetes.io';
 const hostNetworkLabel = 'gantry.dev/host-network';
 export const imagelessLabel = 'gantry.dev/imageless-tasks';
-export const runtimeClassLabel = 'gantry.dev/runtime-class';
 
 export type Mode = 'enforce' | 'warn' | 'audit';
 export type Labels = Readonly<Record<string, string>>;

@@ -6,6 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { forbidden } from '../../kinds/causes.ts';
+import { runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import { gvisorCauses, gvisorWarnings, isGvisor } from '../../kinds/tasks/gvisor.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
@@ -20,7 +21,7 @@ import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
-import { policyLabelsOf, runtimeClassLabel } from './namespace-policy.ts';
+import { policyLabelsOf } from './namespace-policy.ts';
 
 /** Throws ApiError Forbidden or Invalid for a task. A template gets warnings, because its class may follow. */
 export function admitRuntimeClass(call: Call, object: AnyObject, old?: AnyObject): void {

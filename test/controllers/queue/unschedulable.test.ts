@@ -47,7 +47,11 @@ function taskOfJob(job: Job, options: TestTaskOptions = {}, pending: object = {}
 }
 
 function viewOf(jobs: Job[], { tasks = [] as Task[], pools = [] as NodePool[], minutes = 0 } = {}) {
-  const placement = { capacity: new NodeCapacity(nodes, pools), hasClaim: () => false };
+  const placement = {
+    capacity: new NodeCapacity(nodes, pools),
+    hasClaim: () => false,
+    runtimeClassOf: () => undefined,
+  };
   return { queues, jobs, tasks, priorityClasses: [], placement, nowMs: minutes * minute };
 }
 
@@ -81,6 +85,19 @@ test.each([
 test('a gang reclaims its guarantee if a node pool can add enough machines', () => {
   const gang = jobOf('gang', 'team', { size: 3, spec: ssd });
   expect(settled([...borrowers, gang], { pools: [poolOf(2)] })['gang']).toMatchObject({ tasks: 3 });
+});
+
+test("a job fits on a tainted node that its namespace's RuntimeClass may tolerate, without a limit on pods", () => {
+  const sandbox = nodeOf('sandbox');
+  sandbox.spec.taints = [{ key: 'sandbox', effect: 'NoSchedule' }];
+  sandbox.status.allocatable = { cpu: '4' };
+  const tasksWith = (runtimeClass: string | undefined) => {
+    const view = viewOf([...borrowers, jobOf('sandboxed', 'team')]);
+    const capacity = new NodeCapacity([sandbox], []);
+    const placement = { ...view.placement, capacity, runtimeClassOf: () => runtimeClass };
+    return admissionsOf(settledQueues({ ...view, placement }))['sandboxed']?.tasks;
+  };
+  expect([tasksWith(undefined), tasksWith('gvisor')]).toEqual([0, 2]);
 });
 
 test('a job that fits nowhere gets idle capacity, and gives it up for any other job', () => {

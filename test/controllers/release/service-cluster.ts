@@ -8,6 +8,7 @@ import { ControllerRuntime } from '../../../client/runtime.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
 import { endpointsController } from '../../../controllers/endpoints/reconcile.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
+import { queueController } from '../../../controllers/queue/reconcile.ts';
 import { releaseController } from '../../../controllers/release/reconcile.ts';
 import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
@@ -116,6 +117,7 @@ export class ServiceCluster {
     const { metadata, spec, status } = task;
     const { name, deletionTimestamp, generation } = metadata;
     if (deletionTimestamp) return this.line.cluster.endTasks(name);
+    if (spec.containers[0]?.image === 'unplaceable') return this.#refuse(task);
     const isReady = this.isReady(task);
     const isReported =
       status.observedGeneration === generation && isConditionTrue(status.conditions, 'Ready') === isReady;
@@ -135,6 +137,22 @@ export class ServiceCluster {
     await this.client.patch(Task, metadata, { type: 'merge', body }, { subresource: 'status' });
   }
 
+  /** Acts as a scheduler that finds no node for the task. */
+  async #refuse({ metadata, status }: Task): Promise<void> {
+    if (status.pending) return;
+    const pending = {
+      reason: 'Unschedulable',
+      message: 'no node matches',
+      since: metadata.creationTimestamp,
+    };
+    await this.client.patch(
+      Task,
+      metadata,
+      { type: 'merge', body: { status: { pending } } },
+      { subresource: 'status' },
+    );
+  }
+
   async #restart(): Promise<void> {
     const { cluster } = this.line;
     await this.#runtime?.stop({ graceMs: 0 });
@@ -151,6 +169,7 @@ export class ServiceCluster {
       .add(jobController())
       .add(deploymentController())
       .add(replicaSetController())
+      .add(queueController)
       .add(endpointsController);
     runtime.add(releaseController({ allowed: addressRanges('127.0.0.1/32') }));
     const started = runtime.start();
