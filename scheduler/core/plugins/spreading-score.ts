@@ -3,7 +3,8 @@
  *
  * A task avoids the tasks of its own template most, because those of an older one are about to be replaced. If
  * they counted the same, all nodes would tie during a rolling update, and packing would gather the new tasks on
- * one. Older tasks still count as half a task, because a canary or a partition can keep them for long.
+ * one. All older tasks in a place together count as half a task, because a canary or a partition can keep
+ * them for long.
  */
 import { versionKeyOf } from '../snapshot/job-table.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';

@@ -8,7 +8,7 @@
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { HolderTable } from './holder-table.ts';
 import type { Footprint } from './scheduling-task.ts';
-import { RunningTally, type Tally } from './tally.ts';
+import { emptyTally, RunningTally, type Tally } from './tally.ts';
 import type { Topology } from './topology.ts';
 
 interface Counted {
@@ -44,6 +44,8 @@ export class JobTable {
 
   /** Returns the number of the job's tasks in each topology domain. */
   inDomains(job: string, topology: Topology, topologyChanges: number): Tally {
+    // Only the removal of a job's last task deletes its entry, so a job without tasks must not get one.
+    if (this.holders(job).most === 0) return emptyTally;
     let counts = this.#domains.get(job);
     if (!counts) this.#domains.set(job, (counts = new Map()));
     let counted = counts.get(topology);
