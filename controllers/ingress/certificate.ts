@@ -78,10 +78,13 @@ export function namesOf(certificate: X509Certificate): string[] {
   return [...nameSetOf(certificate)];
 }
 
-/** `host` may be a wildcard. OpenSSL decodes all names for each check, so it gets only the unclear cases. */
+/**
+ * Returns whether the certificate covers the host, which may be a wildcard. OpenSSL decodes all of the certificate's
+ * names for each check, so it is asked only if the cached names have no match.
+ */
 export function isValidFor(certificate: X509Certificate, host: string): boolean {
   const names = nameSetOf(certificate);
-  // A wildcard needs two more labels.
+  // Clients accept a wildcard only before at least two labels, so `*.com` covers nothing.
   const wildcard = /^[^.]+\.[^.]+\./.test(host) ? host.replace(/^[^.]+/, '*') : undefined;
   if ((!host.startsWith('*') && names.has(host)) || (wildcard !== undefined && names.has(wildcard)))
     return true;

@@ -1,5 +1,4 @@
 /** Chooses the TLS certificate and the ACME challenge of each host, for decide-routes.ts. */
-
 import { challengeAnnotation, isThumbprint } from '../../api/kinds/certificates/certificate-names.ts';
 import type { Ingress } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -22,7 +21,7 @@ export class HostCertificates {
   readonly #certificateHosts = new Map<string, Ingress>();
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
-  /** By namespace. */
+  /** For each namespace, the number of names that count toward `maxUnlistedNames`. */
   readonly #unlistedNames = new Map<string, number>();
   /** The Secrets whose names have all been assigned, so that further entries without hosts add nothing. */
   readonly #exhausted = new Set<string>();

@@ -36,9 +36,9 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * Keeps other namespaces from taking `a.example.com` once one namespace routes `*.example.com`. Maps each
-   * wildcard host to the namespaces of the Ingresses that have it in `spec.rules`, and to those that they share it with. Only Ingresses from the namespace that
-   * listed the wildcard first are included.
+   * Keeps other namespaces from taking `a.example.com` once one namespace routes `*.example.com`. For each
+   * wildcard host in `spec.rules`, this holds the first claim, the namespace that owns the wildcard (`openTo`),
+   * and the namespaces that each of the owner's Ingresses shares it with.
    *
    * A wildcard that appears only in `spec.tls` reserves no hosts, because teams often share a wildcard
    * certificate.

@@ -46,7 +46,7 @@ export function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'i
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
-/** Each problem of an Ingress is compared with the others, and becomes an event. */
+/** Limits the problems of one Ingress, because each is compared with all others and becomes an event. */
 const maxProblems = 50;
 
 export class RouteDraft {

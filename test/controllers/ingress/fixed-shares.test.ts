@@ -1,6 +1,7 @@
 /** Tests on a real HAProxy that a new version gets its share of the requests and no more, also while servers fail. */
 import { createHash } from 'node:crypto';
-import { get } from 'node:http';
+import { Agent, get } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { trafficShareHint } from '../../../api/kinds/services/traffic-share.ts';
 import type { Routes } from '../../../controllers/ingress/routes.ts';
@@ -8,6 +9,7 @@ import { serversWithShares } from '../../../controllers/ingress/server-shares.ts
 import { trafficBetween } from '../../../controllers/release/gates/error-rate.ts';
 import { countersIn } from '../../../controllers/release/gates/proxy-counters.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { freePorts } from '../../kit/free-port.ts';
 import { TestProxy } from './proxy.ts';
 
 /** The servers of a backend by name, with the percentage of those that belong to a new version. */
@@ -15,6 +17,7 @@ type Servers = Record<string, { percent: number; isExact?: boolean; job?: string
 
 let proxy: TestProxy;
 const ports = new Map<string, number>();
+const agent = new Agent({ keepAlive: true });
 const token = 'secret';
 
 function routesTo(servers: Servers, backend = 'default:web:80'): Routes {
@@ -46,21 +49,28 @@ beforeAll(async () => {
 afterAll(() => proxy?.stop());
 
 function ask(): Promise<string> {
-  const options = { host: '127.0.0.1', port: proxy.ports.http, headers: { host: 'shop.example' } };
+  const options = { host: '127.0.0.1', port: proxy.ports.http, agent, headers: { host: 'shop.example' } };
   return new Promise((resolve, reject) => {
     get(options, async (response) => {
-      const text = (await response.toArray()).join('');
-      resolve(response.statusCode === 200 ? text : 'failed');
+      const name = await text(response);
+      resolve(response.statusCode === 200 ? name : 'failed');
     }).on('error', reject);
   });
 }
 
-/**
- * Counts the responses by server, after a reload that resets the counts of HAProxy's threads. Requests in sequence
- * share a connection, and so a thread.
- */
+/** Resets the counts of HAProxy's threads, and waits until the previous worker can no longer accept a request. */
+async function reload(routes: Routes): Promise<void> {
+  agent.destroy();
+  await proxy.driver.apply(routes, { tidily: true });
+  await eventually('only one worker runs', async () => {
+    const processes = await proxy.ask(proxy.paths.master, 'show proc');
+    return processes.match(/^\d+ +worker/gm)?.length === 1;
+  });
+}
+
+/** Counts the responses by server. Requests in sequence share a connection, and so a thread of HAProxy. */
 async function countsOf(servers: Servers, requests: number): Promise<Record<string, number>> {
-  await proxy.driver.apply(routesTo(servers), { tidily: true });
+  await reload(routesTo(servers));
   return countResponses(requests);
 }
 
@@ -81,7 +91,7 @@ it('each new version gets its share, which its servers divide evenly', async () 
 });
 
 it('a share changes, moves to a spare backend and ends without a reload', async () => {
-  await countsOf({ 'old-0': undefined, 'new-0': undefined }, 0);
+  await reload(routesTo({ 'old-0': undefined, 'new-0': undefined }));
   const workerPid = async () => (await proxy.ask(proxy.paths.worker, 'show info')).match(/^Pid: \d+/m)![0];
   const before = await workerPid();
   for (const [percent, backend] of [[5], [50], [0], [20, 'default:next:80']] as const) {
@@ -105,7 +115,7 @@ it.each(['refuses', 'drops'])(
 );
 
 it.each(['refuses', 'drops'])('requests fail if the only stable server %s connections', async (name) => {
-  await countsOf({ [name]: undefined, 'new-0': { percent: 25 } }, 0);
+  await reload(routesTo({ [name]: undefined, 'new-0': { percent: 25 } }));
   const names = await Promise.all(Array.from({ length: 40 }, ask));
   expect(names.filter((one) => one === 'failed').length).toBeGreaterThanOrEqual(30);
 });
@@ -116,13 +126,13 @@ it.each(['stops', 'drops'])(
     ports.set('stops', await proxy.serve('stops'));
     const names = new Set([name]);
     const read = async () => {
-      const headers = { authorization: `Bearer ${token}` };
+      const headers = { authorization: `Bearer ${token}`, connection: 'close' };
       const response = await fetch(`http://127.0.0.1:${proxy.ports.metrics}/metrics?scope=server`, {
         headers,
       });
       return countersIn(await response.text(), { namespace: 'default', names });
     };
-    await countsOf({ 'old-0': undefined, [name]: { percent: 50 } }, 0);
+    await reload(routesTo({ 'old-0': undefined, [name]: { percent: 50 } }));
     // The health check that follows a reload would otherwise mark the server as down before any request.
     await eventually('the first check', async () =>
       new RegExp(`,${name},.*,L4OK,`).test(await proxy.ask(proxy.paths.worker, 'show stat')),
@@ -133,3 +143,25 @@ it.each(['stops', 'drops'])(
     expect(trafficBetween(before, await read(), names)).toEqual({ requests: 2, errors: 2 });
   },
 );
+
+it('a TCP route keeps the share too', async () => {
+  const [port = 0] = await freePorts(1);
+  const backend = 'default:web:80:tcp';
+  await reload({
+    ...routesTo({ refuses: undefined, 'old-0': undefined, 'new-0': { percent: 50 } }, backend),
+    ports: new Map([[port, 'tcp']]),
+    exact: new Map([[`${port}/`, backend]]),
+  });
+  const connect = () =>
+    new Promise<string>((resolve, reject) => {
+      get({ host: '127.0.0.1', port, agent: false }, (response) => resolve(text(response))).on(
+        'error',
+        reject,
+      );
+    });
+  // Each connection may reach another of HAProxy's threads, of which there are at most 64.
+  const names: string[] = [];
+  while (names.length < 66) names.push(await connect());
+  expect(new Set(names)).toEqual(new Set(['old-0', 'new-0']));
+  expect(names.filter((name) => name === 'new-0').length).toBeLessThanOrEqual(33);
+});

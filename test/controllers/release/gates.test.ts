@@ -1,20 +1,65 @@
 /** Tests that a gate passes only on complete and current data. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { type AddressInfo, BlockList } from 'node:net';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { GateStatus, ReleaseStatus } from '../../../api/kinds/jobs/staged-release.ts';
 import type { Job, Probe, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import type { Caches } from '../../../client/controller.ts';
 import type { TaskFacts } from '../../../controllers/job/task-facts.ts';
-import type { Outgoing } from '../../../controllers/outgoing/outgoing.ts';
+import { type Outgoing, outgoing } from '../../../controllers/outgoing/outgoing.ts';
 import { advanceRelease } from '../../../controllers/release/decide.ts';
 import { judgeErrorRate, trafficBetween } from '../../../controllers/release/gates/error-rate.ts';
 import { checkProbe } from '../../../controllers/release/gates/probe.ts';
+import { checkQuery } from '../../../controllers/release/gates/prometheus.ts';
 import { countersIn } from '../../../controllers/release/gates/proxy-counters.ts';
+import { addressRanges } from '../../../lib/address-guard.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
 const clock = new VirtualClock();
+const now = clock.now() / 1000;
+/** Responds with the text of the query. */
+const server = createServer(({ url = '' }, response) =>
+  response.end(new URLSearchParams(url.split('?')[1]).get('query')),
+);
+beforeAll(async () => void (await once(server.listen(0, '127.0.0.1'), 'listening')));
+afterAll(() => void server.close());
+
+function check(response: unknown, allowed = addressRanges('127.0.0.1/32')) {
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const access = outgoing({ namespace: 'default', allowed }, caches);
+  return checkQuery(
+    { url, query: JSON.stringify(response), max: 1 },
+    { canaries: ['a', 'b'], stable: [] },
+    {
+      outgoing: access,
+      clock,
+      signal: new AbortController().signal,
+    },
+  );
+}
+
+const vector = (values: string[]) => ({
+  status: 'success',
+  data: { resultType: 'vector', result: values.map((value) => ({ value: [now, value] })) },
+});
+
+test.each([
+  ['Passed', 'returned 1', vector(['1'])],
+  ['Failed', '2, above the maximum 1', vector(['0', 'NaN', '2'])],
+  ['Failed', 'Infinity', vector(['+Inf'])],
+  ['NoData', '-Infinity', vector(['-Inf'])],
+  ['NoData', 'NaN', vector(['0', 'NaN'])],
+  ['NoData', 'no series', vector([])],
+  ['Passed', 'returned 0', { ...vector(['0']), warnings: ['PromQL info: metric might not be a counter'] }],
+  ['NoData', 'incomplete', { ...vector(['0']), warnings: ['a store is down'] }],
+  ['NoData', 'bad a|b & #', { status: 'error', error: 'bad $(TASKS) & #' }],
+  ['NoData', 'not a query result', null],
+])('a query gate reports %s: %s', async (result, message, response) => {
+  expect(await check(response)).toEqual({ result, message: expect.stringContaining(message) });
+});
 
 test.each([
   ['lag{code=~"[45].."} # [1h]', 2],
@@ -51,6 +96,13 @@ test.each([
     nowMs: clock.now(),
   });
   expect(next.phase).toBe(phase);
+});
+
+test('a query is not sent to an address that tenants may not reach', async () => {
+  expect(await check(vector(['0']), new BlockList())).toEqual({
+    result: 'NoData',
+    message: expect.stringContaining('destination not allowed'),
+  });
 });
 
 test.each([
@@ -94,6 +146,24 @@ test('an error rate gate judges the new version alone after an outage of both', 
 });
 
 const signal = new AbortController().signal;
+
+test.each([
+  ['Failed', '3', '0.5'],
+  ['NoData', '3', '2.5'],
+  ['Failed', '30', '2.5'],
+  ['Failed', '3', 'NaN'],
+])('a query gate reports %s for a value of %s if the stable version has %s', async (result, own, stable) => {
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const caches = { cache: () => ({ list: () => [] }) } as unknown as Caches;
+  const access = outgoing({ namespace: 'default', allowed: addressRanges('127.0.0.1/32') }, caches);
+  const gate = { url, query: JSON.stringify(vector(['$(TASKS)'])), max: 1 };
+  const status = await checkQuery(
+    gate,
+    { canaries: [own], stable: [stable] },
+    { outgoing: access, clock, signal },
+  );
+  expect(status.result).toBe(result);
+});
 
 test.each([
   ['Passed', 'up', 'down'],
