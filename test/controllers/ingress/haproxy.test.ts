@@ -11,7 +11,7 @@ import { createCertificateAuthority, issueCertificate } from '../../../api/serve
 import { certificateIn } from '../../../controllers/ingress/certificate.ts';
 import type { Plan } from '../../../controllers/ingress/plans.ts';
 import type { Certificate, Routes, Server } from '../../../controllers/ingress/routes.ts';
-import { patience } from '../../kit/eventually.ts';
+import { eventually, patience } from '../../kit/eventually.ts';
 import { listening } from '../../kit/listening.ts';
 import { secretFor } from './objects.ts';
 import { TestProxy } from './proxy.ts';
@@ -364,10 +364,15 @@ it("a verified backend gets requests only if the service CA issued its certifica
 });
 
 describe('without a reload', () => {
-  const workers = async () => (await proxy.ask(proxy.paths.master, 'show proc')).match(/^\d+ +worker/gm);
+  /** The master's socket refuses connections for a moment after a reload. The current worker is listed first. */
+  const currentWorker = () =>
+    eventually(
+      'the master responds',
+      async () => /^\d+ +worker/m.exec(await proxy.ask(proxy.paths.master, 'show proc'))?.[0],
+    );
 
   it('the driver changes servers, adds Services and replaces certificates', async () => {
-    const before = await workers();
+    const before = await currentWorker();
     await proxy.driver.apply(routesWith({ ...usual, 'default:web:80': ['web-1'] }));
     expect((await ask('/')).name).toBe('web-1');
     const more = { 'shop.example/a;b/': 'default:new:80' };
@@ -376,7 +381,7 @@ describe('without a reload', () => {
     expect([(await ask('/')).name, (await ask('/a;b/c')).name]).toEqual(['web-0', 'new-0']);
     await proxy.driver.apply({ ...grown, certificates: new Map([['default/shop', certificate(pems[1]!)]]) });
     expect(await presentedCertificate('shop.example')).toBe(pems[1]!.split('-----')[2]!.replaceAll('\n', ''));
-    expect(await workers()).toEqual(before);
+    expect(await currentWorker()).toEqual(before);
     await vi.waitFor(async () => {
       await proxy.driver.removeLeft();
       const servers = await proxy.ask(proxy.paths.worker, 'show servers state default:web:80');
@@ -406,13 +411,13 @@ describe('without a reload', () => {
   });
 
   it('a new certificate takes effect immediately', async () => {
-    const before = await workers();
+    const before = await currentWorker();
     const { certificates, ...routes } = routesWith(usual);
     const added = { pem: pems[1]!, hosts: ['new.example', '*.new.example'] };
     await proxy.driver.apply({ ...routes, certificates: new Map([...certificates, ['default/new', added]]) });
     for (const [host, pem] of Object.entries({ 'a.new.example': pems[1]!, 'shop.example': pems[0]! }))
       expect(await presentedCertificate(host)).toBe(pem.split('-----')[2]!.replaceAll('\n', ''));
-    expect(await workers()).toEqual(before);
+    expect(await currentWorker()).toEqual(before);
   });
 
   it('a server added at runtime reuses idle connections like any other', async () => {

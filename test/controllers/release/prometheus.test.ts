@@ -14,6 +14,7 @@ import { checkQuery } from '../../../controllers/release/gates/prometheus.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { freePorts } from '../../kit/free-port.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { textOf } from '../../structure/source-tree.ts';
 
@@ -80,18 +81,15 @@ describe('a Prometheus gate', needs(program('prometheus')), () => {
       ],
     };
     await writeFile(join(directory, 'prometheus.yml'), JSON.stringify(config));
-    prometheus = spawn(
-      'prometheus',
-      ['--config.file=prometheus.yml', '--storage.tsdb.path=data', '--web.listen-address=127.0.0.1:0'],
-      {
-        cwd: directory,
-        stdio: ['ignore', 'ignore', 'pipe'],
-      },
-    );
+    const listenAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
+    url = `http://${listenAddress}`;
+    const flags = [
+      '--config.file=prometheus.yml',
+      '--storage.tsdb.path=data',
+      `--web.listen-address=${listenAddress}`,
+    ];
+    prometheus = spawn('prometheus', flags, { cwd: directory, stdio: 'ignore' });
     exited = once(prometheus, 'exit');
-    let log = '';
-    prometheus.stderr?.on('data', (text) => (log += text));
-    url = `http://${await eventually('Prometheus listens', () => /"Listening on".* address=(\S+)/.exec(log)?.[1])}`;
     await eventually(
       'two scrapes',
       async () => (await check({ query: 'rate(errors[1m])' })).result === 'Passed',
