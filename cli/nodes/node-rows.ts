@@ -68,7 +68,8 @@ export const nodeRows: readonly CommandRow[] = [
       ...drainFlags,
       {
         flags: '--keep-volumes',
-        description: 'leave local volumes on the machines instead of moving them; their claims become Lost',
+        description:
+          'leave local volumes on the machines instead of moving them; their claims become Lost. Also remove nodes of shared storage that is down',
       },
     ],
     examples: '  gantry remove node/n3\n  gantry remove n3 --deadline 2m',

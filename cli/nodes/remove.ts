@@ -4,6 +4,7 @@
  *
  * Without `--keep-volumes`, a move that fails keeps the node in the cluster. So does a volume that cannot move, but
  * only at a terminal: released scripts rely on the removal of such a node, and its data stays on the machine.
+ * `--keep-volumes` also removes a node of shared storage that is down for good.
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node } from '../../api/kinds/resources.ts';
@@ -20,7 +21,7 @@ import {
   refuseUnmovableClaims,
   volumesWithDataOn,
 } from '../../operations/nodes/remaining-volumes.ts';
-import { waitUntilSpare } from '../../operations/volumes/shared-storage-health.ts';
+import { SharedStorageDownError, waitUntilSpare } from '../../operations/volumes/shared-storage-health.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import { nodeNames } from './cordon.ts';
@@ -41,11 +42,16 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       if (wasServer instanceof ApiError) throw wasServer;
     });
     if (!node) return;
+    let isStorageDown = false;
+    const acceptStorageDown = (error: unknown): void => {
+      if (!options.keepVolumes || !(error instanceof SharedStorageDownError)) throw error;
+      isStorageDown = true;
+    };
     // The agent of a node that is not ready would never report that the tasks have terminated.
     if (isConditionTrue(node.status.conditions, 'Ready'))
       try {
         if (isStrict) await refuseUnmovableClaims(client, name);
-        await drain(name);
+        await drain(name).catch(acceptStorageDown);
         if (isStrict) await refuseRemainingClaims(client, name);
       } catch (error) {
         if (!(error instanceof UnreachableNodeError)) throw error;
@@ -57,10 +63,16 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     // A node that is down was not drained, and may hold the last copy of shared data.
     const { clock, signal, io } = context;
     const timeoutMs = parseTimeout(options.timeout);
-    await waitUntilSpare(name, { client, clock, signal, timeoutMs, onWait: (text) => io.err(`${text}\n`) });
+    const onWait = (text: string): void => io.err(`${text}\n`);
+    if (!isStorageDown)
+      await waitUntilSpare(name, { client, clock, signal, timeoutMs, onWait }).catch(acceptStorageDown);
     const volumes = await volumesWithDataOn(client, name);
     await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
     context.io.out(`node/${name} removed; run 'gantry leave' on the machine to clean it up\n`);
+    if (isStorageDown)
+      io.err(
+        `Warning: shared storage is down, and node ${name} may hold the last copy of its data; its files stay on the removed machine\n`,
+      );
     if (volumes.length > 0)
       context.io.err(
         `Warning: the data of ${volumes.map(volumeWithClaim).join(', ')} stays on the removed machine; the PersistentVolumeClaims are in phase Lost until the machine rejoins as node ${name}\n`,

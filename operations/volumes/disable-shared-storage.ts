@@ -34,6 +34,8 @@ import type { Client, ObjectKey } from '../../client/client.ts';
 import { ignoringChanges } from '../../controllers/ignoring-changes.ts';
 import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
 import { roleName } from '../../controllers/shared-storage/operator/permissions.ts';
+import { secretOf } from '../../controllers/shared-storage/operator/volume-objects.ts';
+import { readSharedHealth } from '../../controllers/shared-storage/spare-nodes.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface DisableOptions {
@@ -58,10 +60,12 @@ export async function disableSharedStorage(
   const classes = allClasses.flatMap(({ metadata, provisioner }) =>
     provisioner === sharedProvisioner ? [metadata.name] : [],
   );
-  await requireUnused(client, classes);
+  const isDown = !(await readSharedHealth(client, clock))?.status?.isAvailable;
+  await requireUnused(client, classes, isDown);
   for (const name of classes) await remove(StorageClass, { name });
   // The operator may have provisioned a volume meanwhile.
-  await requireUnused(client, []);
+  await requireUnused(client, [], isDown);
+  if (isDown) await forgetDeletedVolumes(client);
   await remove(ClusterRoleBinding, { name: roleName });
   await remove(ClusterRole, { name: roleName });
   await remove(RoleBinding, { namespace, name: roleName });
@@ -91,7 +95,29 @@ export async function disableSharedStorage(
   }
 }
 
-async function requireUnused(client: Client, classes: readonly string[]): Promise<void> {
+/** Reports whether only the operator's clean-up keeps a volume without a claim from disappearing. */
+function awaitsDeletion({ metadata, spec, status }: PersistentVolume): boolean {
+  const isReclaimed = status.phase === 'Released' && spec.persistentVolumeReclaimPolicy === 'Delete';
+  return isReclaimed || metadata.deletionTimestamp !== undefined;
+}
+
+/** Removes the objects whose finalizers the operator cannot complete, because Ceph is down. */
+async function forgetDeletedVolumes(client: Client): Promise<void> {
+  const patch = { type: 'merge', body: { metadata: { finalizers: null } } } as const;
+  const forget = async (resource: Resource<KubeObject>, key: ObjectKey): Promise<void> => {
+    await ignoringChanges(() => client.delete(resource, key));
+    await ignoringChanges(() => client.patch(resource, key, patch));
+  };
+  for (const { metadata, spec } of (await client.list(VolumeAttachment)).items)
+    if (spec.attacher === sharedProvisioner) await forget(VolumeAttachment, metadata);
+  for (const volume of (await client.list(PersistentVolume)).items) {
+    if (!isSharedVolume(volume) || !awaitsDeletion(volume)) continue;
+    await ignoringChanges(() => client.delete(Secret, secretOf(volume.metadata.name)));
+    await forget(PersistentVolume, volume.metadata);
+  }
+}
+
+async function requireUnused(client: Client, classes: readonly string[], isDown: boolean): Promise<void> {
   const volumes = (await client.list(PersistentVolume)).items.filter(isSharedVolume);
   const claims = (await client.list(PersistentVolumeClaim)).items.filter(({ spec }) =>
     spec.volumeName === undefined
@@ -103,9 +129,10 @@ async function requireUnused(client: Client, classes: readonly string[]): Promis
     ...claims.map((claim) => `claim ${keyOf(claim)}`),
     ...volumes
       .filter(({ metadata }) => !claims.some(({ spec }) => spec.volumeName === metadata.name))
+      .filter((volume) => !(isDown && awaitsDeletion(volume)))
       .map(({ metadata }) => `PersistentVolume ${metadata.name}`),
   ];
-  if (users.length === 0 && attachments.some(({ spec }) => spec.attacher === sharedProvisioner))
+  if (users.length === 0 && !isDown && attachments.some(({ spec }) => spec.attacher === sharedProvisioner))
     throw new ApiError(
       'Conflict',
       "a deleted volume is still attached to a node; repeat this command once 'gantry get volumeattachments' no longer shows it",

@@ -3,6 +3,7 @@ import { PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import { isSharedVolume, roleLabel, sharedStorage } from '../../api/kinds/storage/shared-storage.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { exclusionReason } from '../../controllers/shared-storage/members.ts';
 import {
@@ -15,6 +16,8 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 export { readSharedHealth, type SharedHealth };
 
 const pauseMs = 1000;
+/** Ceph recovers from a failover within two minutes. A longer outage needs an administrator. */
+const outageMs = 300_000;
 
 export function healthSummary({ settings, status }: SharedHealth): { isHealthy: boolean; text: string } {
   const unhealthy = (text: string) => ({ isHealthy: false, text });
@@ -71,7 +74,29 @@ export interface SpareWait {
   onWait: (message: string) => void;
 }
 
-/** Waits until shared storage can do without the node. Throws ApiError Timeout otherwise. */
+/** Shared storage is down and will not recover by itself, so it cannot say whether it needs a node. */
+export class SharedStorageDownError extends ApiError {
+  constructor(node: string, cause: string) {
+    super(
+      'Conflict',
+      `shared storage is down (${cause}), and node ${node} may hold the last copy of its data; see 'gantry storage status'. Repair it, and run the command again. If it is lost for good, run 'gantry remove ${node} --keep-volumes', and replace it with 'gantry storage disable' and 'gantry storage enable'`,
+    );
+  }
+}
+
+/** Returns the storage nodes that are not ready, if there are more of them than Ceph tolerates. */
+function tooManyAbsentNodes({ settings, status, nodes }: SharedHealth): string[] | undefined {
+  const isAbsent = (name: string): boolean =>
+    !isConditionTrue(nodes.find(({ metadata }) => metadata.name === name)?.status.conditions, 'Ready');
+  const members = status ? status.nodes.map(({ name }) => name) : settings.monitors.map(({ node }) => node);
+  const absent = members.filter(isAbsent);
+  return absent.length >= 2 ? absent : undefined;
+}
+
+/**
+ * Waits until shared storage can do without the node. Throws ApiError Timeout otherwise, or SharedStorageDownError
+ * if waiting cannot help.
+ */
 export async function waitUntilSpare(
   node: string,
   { client, clock, signal, timeoutMs, onWait }: SpareWait,
@@ -81,10 +106,18 @@ export async function waitUntilSpare(
   const { items } = await client.list(Task, { namespace, labelSelector: roleLabel, fieldSelector });
   if (items.length === 0) return;
   const endMs = clock.monotonicMs() + timeoutMs;
+  let availableMs = clock.monotonicMs();
   for (let previous = ''; ; await sleep(clock, pauseMs, signal)) {
     const health = await readSharedHealth(client, clock);
     const reason = health && reasonToKeep(node, health);
-    if (reason === undefined) return;
+    if (!health || reason === undefined) return;
+    if (health.status?.isAvailable) availableMs = clock.monotonicMs();
+    else {
+      const absent = tooManyAbsentNodes(health);
+      if (absent) throw new SharedStorageDownError(node, `nodes ${absent.join(', ')} are not ready or gone`);
+      if (clock.monotonicMs() - availableMs >= outageMs)
+        throw new SharedStorageDownError(node, `it has not recovered in ${outageMs / 60_000} minutes`);
+    }
     const message = `shared storage still needs node ${node}, because ${reason}; see 'gantry storage status'`;
     if (signal.aborted || clock.monotonicMs() >= endMs) throw new ApiError('Timeout', message);
     if (reason !== previous) onWait(`waiting: ${message}`);

@@ -82,8 +82,8 @@ export class StorageCluster {
     this.client = api.client;
   }
 
-  static async open(): Promise<StorageCluster> {
-    const cluster = new StorageCluster(await testCluster());
+  static async open(api?: TestCluster): Promise<StorageCluster> {
+    const cluster = new StorageCluster(api ?? (await testCluster()));
     for (const name of ['n1', 'n2', 'n3']) await cluster.addNode(name);
     cluster.startControllers();
     return cluster;
