@@ -2,7 +2,8 @@
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
-import { ephemeralVolumeNotes, whyDataNeeds } from '../history/undo-safety.ts';
+import { dependentVolumeNotes, ephemeralVolumeNotes } from '../history/ephemeral-data.ts';
+import { whyDataNeeds } from '../history/undo-safety.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { applyManager } from './apply-objects.ts';
 import { type AppliedObject, decideRollback, whyKept } from './decide-rollback.ts';
@@ -88,13 +89,12 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
     ...patch,
     metadata: { ...(patch['metadata'] as object), resourceVersion: live.metadata.resourceVersion },
   };
+  const change = { now: live, wanted: one.before ?? object };
+  const notes = [...ephemeralVolumeNotes(change), ...(await dependentVolumeNotes(client, change))];
   return {
     resource,
     object,
-    outcome: [
-      `rolled back${exceptions}`,
-      ...ephemeralVolumeNotes({ now: live, wanted: one.before ?? object }),
-    ].join('; '),
+    outcome: [`rolled back${exceptions}`, ...notes].join('; '),
     write: { verb: 'patch', resource, key: live.metadata, patch: { type: 'merge', body } },
   };
 }

@@ -2,18 +2,20 @@
  * Compares an undo with the data that exists now, before anything is written. An undo has no confirmation step, so it
  * cannot count as consent to delete data.
  *
- * Invariant: no undo leads to the deletion of a persistent claim, a snapshot, a backup or a backup's password.
+ * Invariant: no undo leads to the deletion of a persistent claim, a snapshot, a workflow's artifacts, a backup or a
+ * backup's password. Ephemeral volumes end with their tasks (ephemeral-data.ts).
  */
 
 import { hasWorkingPassword, scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../api/kinds/backups/retention-changes.ts';
+import { loweredRunLimit } from '../../api/kinds/jobs/run-retention.ts';
 import {
   autoscalerTargetOf,
   claimsScaledAway,
   deletesClaimsWhenScaled,
   retainWhenScaledAnnotation,
 } from '../../api/kinds/jobs/scaled-claims.ts';
-import { type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
+import { artifactsFinalizer, type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
 import {
   BackupTarget,
   ConfigMap,
@@ -31,15 +33,18 @@ import {
   VolumeRestore,
   VolumeSnapshot,
   VolumeSnapshotContent,
+  Workflow,
 } from '../../api/kinds/resources.ts';
 import { sharedStorage } from '../../api/kinds/storage/shared-storage.ts';
+import { unconfirmedAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
-import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { AnyObject, KubeObject, ObjectMeta } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
 import { sameJson } from '../../lib/json.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
+import { dependentVolumeNotes, ephemeralVolumeNotes } from './ephemeral-data.ts';
 
 export interface Rewind extends Located {
   /** The object as it is, or undefined if it was deleted. */
@@ -67,7 +72,7 @@ const isOf = ({ resource }: Located, { kind, group }: Pick<KindNames, 'kind' | '
 export async function planConsequences(client: Client, rewind: Rewind): Promise<Consequences> {
   const refusal = recreationRefusal(rewind) ?? storageRefusal(rewind);
   if (refusal !== undefined) throw new ApiError('Conflict', refusal);
-  const need = await whyDataNeeds(client, rewind);
+  const need = (await whyDataNeeds(client, rewind)) ?? (await whyArtifactsNeed(client, rewind));
   if (need !== undefined) throw new ApiError('Conflict', `cannot revert ${nameOf(rewind)}, because ${need}`);
   const parts = [
     await scaledClaims(client, rewind),
@@ -79,14 +84,24 @@ export async function planConsequences(client: Client, rewind: Rewind): Promise<
     notes: [
       ...parts.flatMap(({ notes }) => notes),
       ...ephemeralVolumeNotes(rewind),
+      ...(await dependentVolumeNotes(client, rewind)),
       ...recreationNotes(rewind),
     ],
   };
 }
 
-/** Annotations of claims and volumes record the state of the data, so an undo keeps the present ones. */
-export function keepsAnnotations(located: Located): boolean {
-  return isOf(located, PersistentVolume) || isOf(located, PersistentVolumeClaim);
+/** Returns the labels and annotations that an undo writes. Those that record the state of stored data do not go back. */
+export function undoneMetadata(rewind: Rewind): Pick<ObjectMeta, 'labels' | 'annotations'> {
+  const { now, wanted } = rewind;
+  const { labels, annotations } = wanted.metadata;
+  if (!now)
+    return isOf(rewind, PersistentVolume)
+      ? { labels, annotations: { ...annotations, [unconfirmedAnnotation]: 'true' } }
+      : { labels, annotations };
+  // A backup that has left its schedule would expire if it got the schedule's label back.
+  if (isOf(rewind, VolumeBackup)) return { labels: now.metadata.labels, annotations };
+  const isStorage = isOf(rewind, PersistentVolume) || isOf(rewind, PersistentVolumeClaim);
+  return { labels, annotations: isStorage ? now.metadata.annotations : annotations };
 }
 
 const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);
@@ -143,6 +158,22 @@ export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<stri
   });
   const target = items.find((one) => one.spec.secretName === key.name && hasWorkingPassword(one));
   return target && `its present password opens the backups in backuptarget/${target.metadata.name}`;
+}
+
+async function whyArtifactsNeed(client: Client, rewind: Rewind): Promise<string | undefined> {
+  const { now, wanted, key } = rewind;
+  const field = loweredRunLimit(now, wanted);
+  if (!now || !field || !(isOf(rewind, Workflow) || isOf(rewind, names.CronWorkflow))) return undefined;
+  const { items } = await client.list(Workflow, { namespace: key.namespace });
+  const run = items.find(
+    ({ metadata }) =>
+      metadata.finalizers?.includes(artifactsFinalizer) &&
+      [metadata, ...(metadata.ownerReferences ?? [])].some(({ uid }) => uid === now.metadata.uid),
+  );
+  return (
+    run &&
+    `its earlier ${field} could delete workflow/${run.metadata.name} with its artifacts; if you want that, set the field yourself`
+  );
 }
 
 const none: Consequences = { protections: [], notes: [] };
@@ -223,23 +254,6 @@ async function expiringBackups(client: Client, rewind: Rewind): Promise<Conseque
         `volumebackup/${metadata.name} is kept until you delete it, because the earlier retention could expire it`,
     ),
   };
-}
-
-/** Names the volumes that live only as long as the tasks that a change of the template or the replicas ends. */
-export function ephemeralVolumeNotes({ now, wanted }: Pick<Rewind, 'now' | 'wanted'>): string[] {
-  const [present = {}, next = {}] = [now?.spec, wanted.spec];
-  const endsTasks =
-    !sameJson(present['template'], next['template']) ||
-    Number(next['replicas']) < Number(present['replicas']);
-  const volumes = valueAt(present, 'template.spec.volumes') as
-    | { name: string; ephemeral?: object }[]
-    | undefined;
-  return (volumes ?? [])
-    .filter(({ ephemeral }) => endsTasks && ephemeral)
-    .map(
-      ({ name }) =>
-        `the claims of the ephemeral volume "${name}" are deleted with the tasks that end, as in any update`,
-    );
 }
 
 function recreationNotes(rewind: Rewind): string[] {

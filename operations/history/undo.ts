@@ -18,7 +18,7 @@ import { shownName } from '../objects/resource-names.ts';
 import { changeText } from './change-summary.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
-import { keepsAnnotations, planConsequences } from './undo-safety.ts';
+import { planConsequences, undoneMetadata } from './undo-safety.ts';
 
 export interface UndoRequest {
   /** A version number (`v3`) or a store revision (`1234`). By default, the last change is undone. */
@@ -97,8 +97,8 @@ function ownWrite(
 ): Write {
   const { resource } = located;
   const { status: _status, metadata, ...content } = wanted;
-  const { name, namespace, labels, ownerReferences } = metadata;
-  const { annotations: base } = now && keepsAnnotations(located) ? now.metadata : metadata;
+  const { name, namespace, ownerReferences } = metadata;
+  const { labels, annotations: base } = undoneMetadata({ ...located, now, wanted });
   const annotations = back ? { ...base, ...back.annotations } : base;
   if (now) {
     const object = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };

@@ -16,7 +16,7 @@ import {
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
-import { ephemeralVolumeNotes } from '../history/undo-safety.ts';
+import { ephemeralVolumeNotes } from '../history/ephemeral-data.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 

@@ -1,0 +1,72 @@
+/**
+ * Names the ephemeral volumes that an undo or a rollback ends. They belong to their tasks, so every update deletes
+ * them, and they are not kept: a retained volume would outlive its claim, and so escape the namespace's quota.
+ */
+import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
+import { ConfigMap, HorizontalPodAutoscaler, Job, Secret } from '../../api/kinds/resources.ts';
+import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { valueAt } from '../../api/meta/field-path.ts';
+import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
+
+interface Change {
+  /** The object as it is, or undefined if it was deleted. */
+  now: AnyObject | undefined;
+  wanted: AnyObject;
+}
+
+function volumeNotes(workload: AnyObject | undefined, tasks: string): string[] {
+  const volumes = valueAt(workload ?? {}, 'spec.template.spec.volumes') as
+    | { name: string; ephemeral?: object }[]
+    | undefined;
+  return (volumes ?? [])
+    .filter(({ ephemeral }) => ephemeral)
+    .map(
+      ({ name }) =>
+        `the claims of the ephemeral volume "${name}" are deleted with their data when ${tasks} end, as in any update`,
+    );
+}
+
+/** Names the ephemeral volumes of the changed workload itself. */
+export function ephemeralVolumeNotes({ now, wanted }: Change): string[] {
+  const [present = {}, next = {}] = [now?.spec, wanted.spec];
+  const endsTasks =
+    ['template', 'scale', 'ordinals'].some((field) => !sameJson(present[field], next[field])) ||
+    !sameJson(valueAt(present, 'identity.firstIndex'), valueAt(next, 'identity.firstIndex')) ||
+    Number(next['replicas']) < Number(present['replicas']) ||
+    (next['suspend'] === true && present['suspend'] !== true);
+  const expiry = loweredRunLimitNote(now, wanted);
+  return [...(endsTasks ? volumeNotes(now, 'the present tasks') : []), ...(expiry ? [expiry] : [])];
+}
+
+/** Names the ephemeral volumes of the workloads that follow a changed ConfigMap or Secret, or a changed autoscaler. */
+export async function dependentVolumeNotes(client: Client, change: Change): Promise<string[]> {
+  const isAffected = dependentsOf(change);
+  if (!isAffected) return [];
+  const { namespace } = change.wanted.metadata;
+  const { items } = await client.list(Job, { namespace }).catch((error: unknown) => {
+    // A user who may edit a ConfigMap need not be allowed to read jobs.
+    if (hasReason(error, 'Forbidden')) return { items: [] };
+    throw error;
+  });
+  return items
+    .filter(isAffected)
+    .flatMap((job) => volumeNotes(job as AnyObject, `the present tasks of job/${job.metadata.name}`));
+}
+
+function dependentsOf({ now, wanted }: Change): ((job: Job) => boolean) | undefined {
+  const differs = (field: string): boolean => !sameJson(now?.[field], wanted[field]);
+  if (wanted.kind === HorizontalPodAutoscaler.kind && differs('spec')) {
+    const target = valueAt(wanted, 'spec.scaleTargetRef') as { kind: string; name: string };
+    return (job) => {
+      const { kind, name } = controllerOf(job) ?? { kind: Job.kind, name: job.metadata.name };
+      return kind === target.kind && name === target.name;
+    };
+  }
+  const isSetting = wanted.kind === ConfigMap.kind || wanted.kind === Secret.kind;
+  if (!isSetting || !(differs('data') || differs('binaryData'))) return undefined;
+  const pin = `${wanted.kind.toLowerCase()}/${wanted.metadata.name}`;
+  return ({ spec }) => parseConfigPins(spec.template.metadata).has(pin);
+}
