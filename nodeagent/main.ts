@@ -54,6 +54,7 @@ import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
 import { Views } from './volumes/point-in-time/views.ts';
+import { VolumeRequests } from './volumes/volume-requests.ts';
 
 /**
  * The paths needed to run helper programs such as `gantry-fetch`. `node` is the Node.js binary, and
@@ -231,6 +232,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   ];
   const probeCounts = () => agent.probeCounts();
   const server = createServer(context, {
+    volumes: new VolumeRequests(facts.claims),
     runtime,
     images,
     stats: new StatsServer({
@@ -274,6 +276,7 @@ function logDestinations({ flags, logger }: AgentContext, archive: LogArchive | 
 }
 
 interface ServerParts {
+  volumes: VolumeRequests;
   runtime: Runtime;
   images: NodeImages;
   stats: StatsServer;
@@ -284,7 +287,7 @@ interface ServerParts {
 
 function createServer(
   { flags, client, records, serving, logger }: AgentContext,
-  { runtime, images, stats, executors, keptLogs, archive }: ServerParts,
+  { volumes, runtime, images, stats, executors, keptLogs, archive }: ServerParts,
 ): AgentServer {
   const { name, logDirectory } = flags;
   const limits = { perTask: flags.streamsPerTask, perNode: flags.streamsPerNode };
@@ -299,6 +302,7 @@ function createServer(
     parts: [
       images.requests,
       images.uploads,
+      volumes,
       new MessageRequests(executors),
       new ReleaseRequests({ programs, ...(flags.machine ? { machine: flags.machine } : {}) }),
     ],

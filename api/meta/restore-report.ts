@@ -16,6 +16,21 @@ export interface RestoreChange {
   detail?: string | undefined;
 }
 
+/** The path on a node's agent that lists the local volumes on its disk, as `HeldVolumes`. */
+export const heldVolumesPath = '/stats/volumes';
+
+export interface HeldVolumes {
+  paths: string[];
+}
+
+export interface RestoredVolume {
+  name: string;
+  node: string;
+  path: string;
+  /** The claim that is put back with the volume, as `namespace/name`. */
+  claim?: string | undefined;
+}
+
 export interface RestoreReport {
   /** The time, the cluster and the store revision of the backup. */
   time: string;
@@ -29,6 +44,8 @@ export interface RestoreReport {
   warnings?: string[];
   /** The VolumeBackups that are put back, each with the tag of its data in its target. */
   volumeBackups?: { namespace: string; name: string; targetName: string; tag: string }[];
+  /** The local volumes that are put back, and that had data at the time of the backup. */
+  volumes?: RestoredVolume[];
   /** The claims that are put back without a volume, because they had none at the time of the backup. */
   unboundClaims?: { namespace: string; name: string }[];
   /** The UID that the restored namespace has in the backup. */

@@ -1,7 +1,8 @@
-/** Formats what a restore would change, together with what the backup targets hold. Pure functions. */
+/** Formats what a restore would change, together with what the nodes and the backup targets hold. Pure functions. */
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { RestoreChange, RestoreReport } from '../../api/meta/restore-report.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { NodeSurvey } from '../../operations/volumes/node-survey.ts';
 import type { TargetSurvey } from '../../operations/volumes/restored-backups.ts';
 
 /** The maximum number of rows for objects that are only put back. All other changes are listed in full. */
@@ -36,6 +37,33 @@ function rowsOf(changes: readonly RestoreChange[]): string {
   ]);
   const more = changes.length - shown.length;
   return formatTable(rows) + (more > 0 ? `  … and ${more} more objects are put back\n` : '');
+}
+
+/** Returns the report with each node's answer on the volumes that are put back, and on their claims. */
+export function withNodeAnswers(report: RestoreReport, { paths }: NodeSurvey): RestoreReport {
+  const ofVolumes = new Map<string, string>();
+  const ofClaims = new Map<string, string>();
+  for (const { name, node, path, claim } of report.volumes ?? []) {
+    const isHeld = paths.get(node)?.has(path);
+    if (isHeld === undefined) continue;
+    if (!isHeld) ofVolumes.set(name, `node ${node} does not have its data`);
+    if (claim !== undefined)
+      ofClaims.set(
+        claim,
+        isHeld
+          ? `node ${node} has its volume, with the data that is there now`
+          : `node ${node} does not have its data; the claim is Lost until it is restored from a volume backup`,
+      );
+  }
+  const changes = report.changes.map((change) => {
+    const { kind, name, detail } = change;
+    // The API server's note on such a claim only says that the node has yet to answer.
+    if (kind === 'PersistentVolumeClaim')
+      return { ...change, detail: ofClaims.get(keyOf({ metadata: change })) ?? detail };
+    const answer = kind === 'PersistentVolume' ? ofVolumes.get(name) : undefined;
+    return answer === undefined ? change : { ...change, detail: detail ? `${answer}; ${detail}` : answer };
+  });
+  return { ...report, changes };
 }
 
 /** Returns the report with a note on each VolumeBackup whose data its target no longer holds. */

@@ -15,6 +15,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { surveyNodes } from '../../operations/volumes/node-survey.ts';
 import {
   type NamespaceVolumesRequest,
   restoreNamespaceVolumes,
@@ -24,7 +25,7 @@ import {
 import { untilClaimsAreChecked } from '../../operations/volumes/restored-claims.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { claimSourcesText, previewText, withPrunedBackups } from './restore-preview.ts';
+import { claimSourcesText, previewText, withNodeAnswers, withPrunedBackups } from './restore-preview.ts';
 
 export interface RestoreOptions {
   yes?: boolean;
@@ -46,7 +47,9 @@ export const restore: CommandFunction<RestoreOptions> = async (context, [file = 
   const path = namespace === undefined ? restorePath : namespaceRestorePath;
   const send = async (dryRun?: 'All'): Promise<RestoreReport> =>
     (await client.raw(withQuery(path, { name: namespace, withoutSecrets, dryRun }), call)) as RestoreReport;
-  const plan = await send('All');
+  const planned = await send('All');
+  const nodeSurvey = await surveyNodes(client, planned.volumes ?? []);
+  const plan = withNodeAnswers(planned, nodeSurvey);
   const scope =
     namespace === undefined
       ? undefined
@@ -54,6 +57,8 @@ export const restore: CommandFunction<RestoreOptions> = async (context, [file = 
   const since = age(plan.time, clock.now());
   if (yes) io.out(printable(previewText(plan, { namespace, since }), io));
   else await preview(context, plan, { scope, since });
+  for (const problem of nodeSurvey.problems)
+    io.err(printable(`Warning: the preview was not compared with the volumes on ${problem}\n`, io));
   for (const warning of plan.warnings ?? []) io.err(printable(`Warning: ${warning}\n`, io));
   const hasChanges = plan.changes.length > 0;
   if (!yes) {

@@ -1,6 +1,6 @@
 /** `gantry volume restore` restores one claim, or all Lost claims, from backups. */
 import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
-import { confirmedCondition } from '../../api/kinds/storage/volume-names.ts';
+import { confirmedCondition, notMountedReason } from '../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
@@ -42,8 +42,9 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
   const { items } = await client.list(PersistentVolumeClaim, allNamespaces ? {} : { namespace });
   const claims = items.filter(({ status }) => status.phase === 'Lost');
   const unconfirmed = items.flatMap((claim) => {
-    const { message } = conditionOf(claim.status.conditions, confirmedCondition) ?? {};
-    return message === undefined ? [] : [`${keyOf(claim)}: ${message}`];
+    const { reason, message } = conditionOf(claim.status.conditions, confirmedCondition) ?? {};
+    // A claim that only a mount can confirm never becomes Lost, so there is nothing to wait for.
+    return message === undefined || reason === notMountedReason ? [] : [`${keyOf(claim)}: ${message}`];
   });
   for (const text of unconfirmed)
     context.io.err(
@@ -70,12 +71,12 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
 async function restoreOne(
   { io, clock, signal, session }: CommandContext,
   claim: ObjectKey,
-  { as, backup: name, node, size, storageClass, atMs }: RestoreOptions & { atMs: number | undefined },
+  { as, backup: name, node, size, storageClass, lost, atMs }: RestoreOptions & { atMs: number | undefined },
 ): Promise<void> {
   const { client } = await session();
   const claimName = as ?? claim.name;
   const onProgress = (text: string): void => io.err(`${claim.namespace}/${claimName}: ${text}\n`);
-  const request = { claimName, node, size, storageClass, clock, signal, onProgress };
+  const request = { claimName, node, size, storageClass, onlyIfLost: lost, clock, signal, onProgress };
   const backup = await (name === undefined
     ? backupAt(client, claim, atMs, request)
     : backupNamed(client, { claim, name }, request));

@@ -4,7 +4,8 @@
  *   1. Create `replacementVolume()` and fill it with data tasks. No claim can bind to it.
  *   2. Call `holdClaim()`. The API server then binds no more tasks that use the claim.
  *   3. Wait until the claim's tasks have terminated.
- *   4. Call `switchClaims()`, which also ends the hold. The old volume follows its reclaim policy.
+ *   4. Call `switchClaims()`, which also ends the hold. The old volume follows its reclaim policy, unless the
+ *      claim was Lost.
  *
  * To give up, call `releaseClaim()` and delete the replacement, which deletes its data.
  *
@@ -19,6 +20,7 @@ import {
 } from '../../api/kinds/resources.ts';
 import { heldByAnnotation, holderOf } from '../../api/kinds/storage/claim-hold.ts';
 import { localVolume } from '../../api/kinds/storage/local-volume.ts';
+import { isDataMissing, replacedWhileLostAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -129,17 +131,33 @@ export async function switchClaims(
   await client.transact([...switches.flatMap(switchWrites), ...also]);
 }
 
-function switchWrites({ claim, from, to }: ClaimSwitch): Write[] {
+/**
+ * Reports whether a switch keeps the old volume's data despite its reclaim policy. A claim is also Lost while its
+ * node only fails to reach data that is newer than the replacement.
+ */
+export function retainsOldVolume({ claim, from }: ClaimSwitch): boolean {
+  return (
+    from?.spec.persistentVolumeReclaimPolicy === 'Delete' &&
+    (claim.status.phase === 'Lost' || isDataMissing(from))
+  );
+}
+
+function switchWrites(change: ClaimSwitch): Write[] {
+  const { claim, from, to } = change;
   const { apiVersion, kind } = claim;
   const { namespace, name, uid } = claim.metadata;
   const claimRef = { apiVersion, kind, namespace, name, uid };
   const { persistentVolumeReclaimPolicy } = (from ?? to).spec;
-  return [
+  const writes = [
     holdWrite(claim, null, { volumeName: to.metadata.name }),
     volumeWrite(to, { claimRef, persistentVolumeReclaimPolicy }),
-    // With a UID that no claim has, the old volume is Released, and no claim can bind to it.
-    ...(from ? [volumeWrite(from, { claimRef: { ...claimRef, uid: replacedUid(claim) } })] : []),
   ];
+  if (!from) return writes;
+  // With a UID that no claim has, the old volume is Released, and no claim can bind to it.
+  const released = { claimRef: { ...claimRef, uid: replacedUid(claim) } };
+  if (!retainsOldVolume(change)) return [...writes, volumeWrite(from, released)];
+  const retained = { ...released, persistentVolumeReclaimPolicy: 'Retain' };
+  return [...writes, volumeWrite(from, retained, { [replacedWhileLostAnnotation]: 'true' })];
 }
 
 /** Returns the write that sets the claim's holder, or removes it. It fails if the claim has changed. */
@@ -154,7 +172,12 @@ export function holdWrite(
   return { verb: 'patch', resource: PersistentVolumeClaim, key: { namespace, name }, patch };
 }
 
-function volumeWrite({ metadata: { name, resourceVersion } }: PersistentVolume, spec: object): Write {
-  const patch = { type: 'merge', body: { metadata: { resourceVersion }, spec } } as const;
+function volumeWrite(
+  { metadata: { name, resourceVersion } }: PersistentVolume,
+  spec: object,
+  annotations?: Record<string, string>,
+): Write {
+  const metadata = { resourceVersion, ...(annotations && { annotations }) };
+  const patch = { type: 'merge', body: { metadata, spec } } as const;
   return { verb: 'patch', resource: PersistentVolume, key: { name }, patch };
 }

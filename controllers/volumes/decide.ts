@@ -20,11 +20,15 @@ import {
   isBuiltInProvisioner,
   isDataMissing,
   isExternalProvisioner,
+  isProvisioned,
   isUnconfirmed,
   localProvisioner,
   localVolumeFinalizer,
+  mountErrorOf,
   nodeOfVolume,
+  notMountedReason,
   provisionedByAnnotation,
+  replacedWhileLostAnnotation,
   volumeProtection,
 } from '../../api/kinds/storage/volume-names.ts';
 import { decideProvisioning, type ProvisioningFacts } from './provisioning.ts';
@@ -117,9 +121,11 @@ function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefin
   const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
   if (isNodeGone)
     return `${place}, and that node no longer exists; rejoin the machine under the same node name`;
-  return isDataMissing(volume)
+  if (!isDataMissing(volume)) return undefined;
+  const mountError = mountErrorOf(volume);
+  return mountError === undefined
     ? `${place}, and that directory is missing or outside the node's volume directory; mount its disk again, or restore the claim with 'gantry volume restore'`
-    : undefined;
+    : `${place}, and the node cannot mount it: ${mountError}; repair the volume's image, or restore the claim with 'gantry volume restore'`;
 }
 
 function phaseEvents(
@@ -157,7 +163,7 @@ function claimStatus(
   return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };
 }
 
-/** Adds the Confirmed condition while the node has yet to look for a restored volume, and removes it afterwards. */
+/** Adds the Confirmed condition while nothing has observed a restored volume, and removes it afterwards. */
 function withConfirmation(
   status: PersistentVolumeClaim['status'],
   volume: PersistentVolume | undefined,
@@ -167,8 +173,11 @@ function withConfirmation(
   const isMarked = conditions.length < before.length;
   if (isMarked === (volume !== undefined && isUnconfirmed(volume))) return status;
   if (volume && !isMarked) {
-    const message = `the volume was restored from a backup, and node ${nodeOfVolume(volume)} has not confirmed its data`;
-    conditions.push({ type: confirmedCondition, status: 'Unknown', reason: 'Unconfirmed', message });
+    const [reason, pending] = isProvisioned(volume)
+      ? ['Unconfirmed', `node ${nodeOfVolume(volume)} has not confirmed its data`]
+      : [notMountedReason, 'no task has mounted it since'];
+    const message = `the volume was restored, and ${pending}`;
+    conditions.push({ type: confirmedCondition, status: 'Unknown', reason, message });
   }
   return conditions.length > 0 ? { ...rest, conditions } : rest;
 }
@@ -195,6 +204,7 @@ function isFreeFor({ metadata, spec }: PersistentVolume, claim: PersistentVolume
 export type VolumeAction =
   | { do: 'setPhase'; phase: PersistentVolume['status']['phase'] }
   | { do: 'delete' }
+  | { do: 'confirm' }
   | { do: 'drop'; finalizer: string };
 
 export interface VolumeFacts {
@@ -207,12 +217,15 @@ export interface VolumeFacts {
   hasNode: boolean;
   /** Whether a data task works on the volume. Only known for a volume that is being deleted. */
   hasDataTask?: boolean;
+  /** Whether the volume is unconfirmed, and a task has mounted it since its restore. */
+  wasMounted?: boolean;
 }
 
 export function decideVolume(
-  { metadata, spec, status }: PersistentVolume,
-  { hasClaim, hasNode, hasDataTask }: VolumeFacts,
+  volume: PersistentVolume,
+  { hasClaim, hasNode, hasDataTask, wasMounted }: VolumeFacts,
 ): VolumeAction[] {
+  const { metadata, spec, status } = volume;
   const phase = spec.claimRef?.uid === undefined ? 'Available' : hasClaim ? 'Bound' : 'Released';
   const { deletionTimestamp, finalizers = [] } = metadata;
   if (deletionTimestamp !== undefined) {
@@ -224,8 +237,13 @@ export function decideVolume(
       return [{ do: 'drop', finalizer: localVolumeFinalizer }];
   }
   if (phase !== status.phase) return [{ do: 'setPhase', phase }];
+  if (wasMounted) return [{ do: 'confirm' }];
   // An external provisioner deletes the data first, and then the volume. Without the volume, it would leak.
   if (isExternalProvisioner(metadata.annotations?.[provisionedByAnnotation])) return [];
   const isOver = phase === 'Released' && deletionTimestamp === undefined;
-  return isOver && spec.persistentVolumeReclaimPolicy === 'Delete' ? [{ do: 'delete' }] : [];
+  // With Retain, only the object is deleted, so files that reappear on the node stay there.
+  const isLeftOver =
+    metadata.annotations?.[replacedWhileLostAnnotation] !== undefined &&
+    (!hasNode || (isDataMissing(volume) && mountErrorOf(volume) === undefined));
+  return isOver && (spec.persistentVolumeReclaimPolicy === 'Delete' || isLeftOver) ? [{ do: 'delete' }] : [];
 }

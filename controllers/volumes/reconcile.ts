@@ -24,6 +24,7 @@ import {
   isProvisioned,
   nodeOfVolume,
   selectedNodeOf,
+  unconfirmedAnnotation,
 } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
@@ -37,6 +38,7 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { needsItsVolumes } from './data-task.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
+import { volumesToConfirm, wasMountedSinceRestore } from './mount-confirmation.ts';
 import { deselect } from './provisioning.ts';
 
 /**
@@ -68,7 +70,7 @@ export const volumeController = controller(PersistentVolume)
   .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
   .watches(PersistentVolumeClaim, volumesReservedFor, ({ type }) => type === 'deleted')
   .watches(VolumeSnapshotContent, volumesReservedFor, ({ type }) => type === 'deleted')
-  .watches(Task, dataTaskVolumes)
+  .watches(Task, (task, caches) => [...dataTaskVolumes(task), ...volumesToConfirm(task, caches)])
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
 
@@ -213,6 +215,7 @@ async function reconcileVolume(volume: PersistentVolume, context: Context): Prom
     hasClaim: await hasClaim(volume, context),
     hasNode: await hasNode(volume, context),
     hasDataTask: volume.metadata.deletionTimestamp !== undefined && (await hasDataTask(volume, context)),
+    wasMounted: wasMountedSinceRestore(volume, context),
   });
   await ignoringChanges(async () => {
     for (const action of actions) await actOnVolume(action, volume, context);
@@ -270,6 +273,12 @@ async function actOnVolume(
     case 'delete':
       await client.delete(PersistentVolume, { name }, uid === undefined ? {} : { preconditions: { uid } });
       return;
+    case 'confirm': {
+      const { resourceVersion } = volume.metadata;
+      const body = { metadata: { resourceVersion, annotations: { [unconfirmedAnnotation]: null } } };
+      await client.patch(PersistentVolume, { name }, { type: 'merge', body });
+      return;
+    }
     case 'drop':
       await client.update(PersistentVolume, withoutFinalizer(volume, action.finalizer));
   }

@@ -18,6 +18,8 @@ import {
   hasDataAnnotation,
   isProvisioned,
   isUnconfirmed,
+  mountErrorAnnotation,
+  mountErrorOf,
   pathOfVolume,
   unconfirmedAnnotation,
 } from '../../api/kinds/storage/volume-names.ts';
@@ -140,6 +142,16 @@ export class ClaimDirectories {
     await allDone(paths.map(async (path) => void (await this.#operations.run(path, () => findData(path)))));
   }
 
+  /** Returns the paths of the volumes on the node's disk, also of those without a PersistentVolume. Mounts nothing. */
+  async heldPaths(): Promise<string[]> {
+    const paths: string[] = [];
+    for (const name of await volumeNamesIn(this.directory)) {
+      const path = join(this.directory, name);
+      if ((await hasImage(path)) || (await isThere(path))) paths.push(path);
+    }
+    return paths;
+  }
+
   /**
    * Returns the hostPath type with which to mount a volume outside this node's volume directory. It asks the
    * API server only if the path is not a directory, so that most tasks can start without the control plane.
@@ -181,7 +193,12 @@ export class ClaimDirectories {
     ]);
     const exists = found.status === 'fulfilled' && found.value !== undefined;
     const isMissing = (hasData(volume) || !isOwn) && !exists;
+    const mountError = found.status === 'rejected' ? messageOf(found.reason).slice(0, 500) : undefined;
     const annotations = {
+      // Keep the first error, because a message that differs at each attempt would be written without end.
+      ...((mountError === undefined) === (mountErrorOf(volume) === undefined)
+        ? {}
+        : { [mountErrorAnnotation]: mountError ?? null }),
       ...(isUnconfirmed(volume) ? { [unconfirmedAnnotation]: null } : {}),
       ...((exists || isMissing) && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
       ...(isMissing === (metadata.annotations?.[dataMissingAnnotation] !== undefined)

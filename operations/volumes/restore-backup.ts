@@ -1,5 +1,5 @@
 /** Restores a claim from one of its backups, in place or into a new claim. */
-import { hasEnded } from '../../api/kinds/backups/backup-names.ts';
+import { hasEnded, onlyIfLostAnnotation } from '../../api/kinds/backups/backup-names.ts';
 import { newClaimBytes } from '../../api/kinds/backups/claim-history.ts';
 import {
   PersistentVolumeClaim,
@@ -29,6 +29,8 @@ export interface RestoreRequest extends Waiting {
   size?: string | undefined;
   /** The class of a new claim. */
   storageClass?: string | undefined;
+  /** Fails if the claim has its data back. Defaults to true for a claim that is Lost now. */
+  onlyIfLost?: boolean | undefined;
 }
 
 /** Replaces the data of the claim, or creates the claim again if it was deleted. */
@@ -50,22 +52,26 @@ export async function restoreUnderOwnName(
       'BadRequest',
       `claim "${key.name}" cannot shrink from ${storage} to ${request.size}; restore it into a new claim with --as`,
     );
-  await (claim ? restoreInPlace : restoreAsNew)(client, backup, request);
+  const { onlyIfLost = claim?.status.phase === 'Lost' } = request;
+  await (claim ? restoreInPlace : restoreAsNew)(client, backup, { ...request, onlyIfLost });
 }
 
 /** Throws ApiError Conflict if the restore fails. */
 async function restoreInPlace(client: Client, backup: VolumeBackup, request: RestoreRequest): Promise<void> {
   const { claimName, node: nodeName, size: storage } = request;
   const { namespace, name: backupName } = backup.metadata;
+  const annotations = request.onlyIfLost ? { [onlyIfLostAnnotation]: 'true' } : undefined;
   const { metadata } = await client.create(VolumeRestore, {
-    metadata: { generateName: `${claimName.slice(0, 200).replace(/[.-]+$/, '')}-`, namespace },
+    metadata: { generateName: `${claimName.slice(0, 200).replace(/[.-]+$/, '')}-`, namespace, annotations },
     spec: { claimName, backupName, nodeName, storage },
   });
   const awaited = { resource: VolumeRestore, key: metadata, isDone: hasEnded, condition: 'Complete' };
   const { status } = await untilEnded<VolumeRestore>(client, awaited, request);
-  if (status.phase === 'Completed') return;
-  const { reason, message } = conditionOf(status.conditions, 'Complete') ?? {};
-  throw new ApiError('Conflict', `the restore of claim "${claimName}" failed (${reason}): ${message}`);
+  const { reason, message = '' } = conditionOf(status.conditions, 'Complete') ?? {};
+  if (status.phase !== 'Completed')
+    throw new ApiError('Conflict', `the restore of claim "${claimName}" failed (${reason}): ${message}`);
+  // The message says what became of a Lost claim's former volume.
+  if (request.onlyIfLost) request.onProgress?.(message);
 }
 
 /** Creates a claim like the one that was backed up. Throws ApiError Conflict if the first attempt to fill it fails. */

@@ -3,16 +3,10 @@
  * from them. The targets may have pruned backups that the file lists, and may hold newer ones.
  */
 import { isRestorable } from '../../api/kinds/backups/backup-names.ts';
-import {
-  BackupTarget,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  VolumeBackup,
-} from '../../api/kinds/resources.ts';
+import { BackupTarget, PersistentVolumeClaim, VolumeBackup } from '../../api/kinds/resources.ts';
 import { dataSourceOf } from '../../api/kinds/storage/data-source.ts';
 import type { RestoreReport } from '../../api/meta/restore-report.ts';
 import type { Client } from '../../client/client.ts';
-import { found } from '../../controllers/found.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Waiting } from './backup-waits.ts';
 import { backupAt } from './choose-backup.ts';
@@ -60,7 +54,7 @@ export interface NamespaceVolumesRequest extends Waiting {
   /** The directory of the namespace's backups in the targets, at the time of the file. */
   directory: string;
   /** What the restore of the namespace's objects has just done. */
-  report: Pick<RestoreReport, 'changes' | 'unboundClaims'>;
+  report: Pick<RestoreReport, 'unboundClaims'>;
   onResult(result: ClaimResult): void;
 }
 
@@ -84,19 +78,7 @@ export async function restoreNamespaceVolumes(
     }
     const waiting = { ...request, onProgress: (text: string) => onProgress?.(`${name}: ${text}`) };
     const backup = await backupAt(client, { namespace, name }, undefined, waiting);
-    const former = await volumeToRetain(client, claim, request.report);
-    if (former) {
-      await setReclaimPolicy(client, former, 'Retain');
-      waiting.onProgress(
-        `its volume ${former} gets the reclaim policy Retain, because it may hold newer data; delete that volume when you no longer need it`,
-      );
-    }
-    await restoreUnderOwnName(client, backup, { ...waiting, claimName: name });
-    if (former) {
-      // The new volume has inherited the changed policy.
-      const { volumeName = former } = (await client.get(PersistentVolumeClaim, { namespace, name })).spec;
-      if (volumeName !== former) await setReclaimPolicy(client, volumeName, 'Delete');
-    }
+    await restoreUnderOwnName(client, backup, { ...waiting, claimName: name, onlyIfLost: true });
     const message = `restored from backup ${backup.metadata.name}, of ${backup.status.startTime}`;
     return { claim: name, outcome: 'restored', message };
   };
@@ -131,30 +113,6 @@ export async function restoreNamespaceVolumes(
     const message = `has backups, but is not in the file; to get it back, run 'gantry volume restore -n ${namespace} ${claim}'`;
     onResult({ claim, outcome: 'absent', message });
   }
-}
-
-/**
- * Returns the name of a Lost claim's volume, if its replacement could delete data. A claim is also Lost while its node
- * cannot mount the volume's image. A volume that the restore has put back was deleted before, with its data.
- */
-async function volumeToRetain(
-  client: Client,
-  { metadata, spec: { volumeName: name } }: PersistentVolumeClaim,
-  { changes }: NamespaceVolumesRequest['report'],
-): Promise<string | undefined> {
-  const isPutBack = changes.some(
-    (change) => change.kind === PersistentVolume.kind && change.name === name && change.effect === 'put back',
-  );
-  if (name === undefined || isPutBack) return undefined;
-  const { spec } = (await found(() => client.get(PersistentVolume, { name }))) ?? {};
-  return spec?.persistentVolumeReclaimPolicy === 'Delete' && spec.claimRef?.uid === metadata.uid
-    ? name
-    : undefined;
-}
-
-async function setReclaimPolicy(client: Client, name: string, policy: 'Retain' | 'Delete'): Promise<void> {
-  const body = { spec: { persistentVolumeReclaimPolicy: policy } };
-  await client.patch(PersistentVolume, { name }, { type: 'merge', body });
 }
 
 /** A claim that was put back without a volume may have got a new one already, so the report names those. */

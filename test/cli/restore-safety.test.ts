@@ -11,6 +11,8 @@ import {
   StatefulSet,
   Task,
 } from '../../api/kinds/resources.ts';
+import { isUnconfirmed } from '../../api/kinds/storage/volume-names.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
@@ -180,11 +182,92 @@ it('an undo names the ephemeral volumes that go with its tasks', async () => {
   await succeed('apply -f -', withEphemeral(1).replace('image: db', 'image: other'));
   for (const command of ['undo', 'rollout undo'])
     expect(await succeed(`${command} sts/w --dry-run`)).toMatch(
-      /\(dry run\)\n {2}the claims of the ephemeral volume "tmp"/,
+      /\(dry run\)\n {2}the claims of the ephemeral volume "tmp" are deleted with their data/,
     );
   expect((await plane.client.get(StatefulSet, key('w'))).spec.template.spec.containers[0]?.image).toBe(
     'other',
   );
+});
+
+it('an undo of a ConfigMap or an autoscaler names the ephemeral volumes of the workloads that it affects', async () => {
+  const settings = (text: string): string =>
+    `{apiVersion: v1, kind: ConfigMap, metadata: {name: conf}, data: {text: ${text}}}`;
+  const autoscaler = (max: number): string =>
+    `{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, metadata: {name: w}, spec: {maxReplicas: ${max}, scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: w}}}`;
+  const { resourceVersion } = (await plane.client.list(ConfigMap)).metadata;
+  const follower = `{apiVersion: gantry.dev/v1, kind: Job, metadata: {name: follower}, spec: {type: Service, replicas: 0, template: {metadata: {annotations: {gantry.dev/settings: "configmap/conf@${resourceVersion}@2030-01-01T00:00:00Z"}}, spec: {containers: [{name: main, image: db}], volumes: [{name: conf, configMap: {name: conf}}, {name: cache, ephemeral: {volumeClaimTemplate: {spec: ${claimSpec}}}}]}}, update: {follow: settings}}}`;
+  await succeed('apply -f -', [settings('one'), autoscaler(1), withEphemeral(1), follower].join('\n---\n'));
+  await succeed('apply -f -', [settings('two'), autoscaler(2)].join('\n---\n'));
+  const notesOf = async (name: string) => (await succeed(`undo ${name} --dry-run`)).match(/volume ".*/g);
+  expect(await notesOf('configmap/conf')).toEqual([expect.stringMatching(/"cache".*job\/follower/)]);
+  expect(await notesOf('hpa/w')).toEqual([expect.stringContaining('"tmp"')]);
+});
+
+it('a lower limit on finished runs is named by a restore, and refused by an undo that would delete artifacts', async () => {
+  const workflow = (ttl: number): string =>
+    `{apiVersion: gantry.dev/v1, kind: Workflow, metadata: {name: run, finalizers: [gantry.dev/delete-artifacts]}, spec: {ttlSecondsAfterFinished: ${ttl}, steps: [{name: one, job: {template: {spec: {containers: [{name: main, image: db}]}}}}]}}`;
+  await succeed('apply -f -', workflow(60));
+  await succeed(`backup ${file}`);
+  await succeed('apply -f -', workflow(6000));
+  expect(await succeed(`restore ${file}`)).toMatch(/run +the earlier spec.ttlSecondsAfterFinished deletes/);
+  expect(await line.gantry('undo workflow/run')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('could delete workflow/run with its artifacts'),
+  });
+});
+
+describe('a restored NFS volume', () => {
+  const volume =
+    '{apiVersion: v1, kind: PersistentVolume, metadata: {name: share}, spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], storageClassName: "", persistentVolumeReclaimPolicy: Retain, nfs: {server: nfs.test, path: /share}}}';
+  const claim = `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: files}, spec: {volumeName: share, storageClassName: "", ${claimSpec.slice(1)}}`;
+  const reader =
+    '{apiVersion: gantry.dev/v1, kind: Task, metadata: {name: reader}, spec: {containers: [{name: main, image: db, volumeMounts: [{name: files, mountPath: /files}]}], volumes: [{name: files, persistentVolumeClaim: {claimName: files}}]}}';
+  const isConfirmed = async () => !isUnconfirmed(await plane.client.get(PersistentVolume, { name: 'share' }));
+
+  async function reportContainer(phase: string, state: object): Promise<void> {
+    const task = await plane.client.get(Task, key('reader'));
+    const containerStatuses = [{ name: 'main', ready: false, restartCount: 0, state }];
+    await plane.client.updateStatus(Task, {
+      ...task,
+      status: { ...task.status, phase, containerStatuses },
+    } as Task);
+    await line.cluster.clock.advance(1000);
+  }
+
+  beforeEach(async () => {
+    const body = { status: { volumeTypes: ['nfs'] } };
+    await plane.client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
+    await succeed('apply -f -', `${volume}\n---\n${claim}`);
+    await succeed(`backup ${file}`);
+    await succeed('delete pvc/files pv/share --wait=false');
+  });
+
+  it.each([
+    ['Running', (startedAt: string) => ({ running: { startedAt } })],
+    ['Succeeded', (startedAt: string) => ({ terminated: { exitCode: 0, startedAt } })],
+  ])('is Unknown and usable until a task that has mounted it is %s', async (phase, stateAt) => {
+    expect(await succeed(`restore ${file} --yes`)).toMatch(
+      /default\/files +.*Unknown until a task mounts it/,
+    );
+    expect(await succeed('get volumes')).toContain('NotMounted');
+    await succeed('volume restore --lost');
+    expect((await line.gantry('apply -f -', { stdin: reader })).code).toBe(0);
+    await plane.client.commit({ mode: 'Incremental', binds: [{ ...key('reader'), node: 'n1' }] });
+    await reportContainer('Pending', { waiting: { reason: 'FailedMount' } });
+    await reportContainer('Unknown', stateAt('2001-01-01T00:00:00Z'));
+    expect(await isConfirmed()).toBe(false);
+    await reportContainer(phase, stateAt(timestamp(line.cluster.clock.now())));
+    await converge();
+    expect([await isConfirmed(), await succeed('get volumes')]).toEqual([
+      true,
+      expect.stringContaining('Healthy'),
+    ]);
+  });
+
+  it('is unconfirmed after an undo too', async () => {
+    await succeed('undo pv/share');
+    expect(await isConfirmed()).toBe(false);
+  });
 });
 
 it('a restore cancels the deletion of a claim that a task still mounts', async () => {

@@ -26,6 +26,9 @@ export const scheduleLabel = 'gantry.dev/backup-schedule';
 /** The annotation on a claim with the start time of its newest completed backup, in RFC 3339 format. */
 export const lastBackupAnnotation = 'gantry.dev/last-backup';
 
+/** The annotation that makes a VolumeRestore fail if its claim has its data back before the switch. */
+export const onlyIfLostAnnotation = 'gantry.dev/only-if-lost';
+
 /** The condition that is False on a backup whose files need a larger volume than the claim had. */
 export const fitsCondition = 'FitsClaim';
 

@@ -8,7 +8,7 @@ import type {
   VolumeBackupSchedule,
   VolumeSnapshot,
 } from '../resources.ts';
-import { isDataMissing, isUnconfirmed } from '../storage/volume-names.ts';
+import { isDataMissing, isProvisioned, isUnconfirmed } from '../storage/volume-names.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { byConditions, byStandardConditions } from './conditions.ts';
 import type { Related } from './related.ts';
@@ -56,7 +56,7 @@ export function volumeHealth(volume: PersistentVolume): Health {
     return health(
       'Unknown',
       'Unconfirmed',
-      'the volume was restored from a backup, and its node has not confirmed it',
+      `the volume was restored, and ${isProvisioned(volume) ? 'its node has not confirmed it' : 'no task has mounted it since'}`,
     );
   const { status } = volume;
   const { phase = 'Pending', reason = phase, message, lastPhaseTransitionTime } = status;

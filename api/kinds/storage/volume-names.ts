@@ -97,13 +97,24 @@ export const hasDataAnnotation = 'gantry.dev/has-data';
  */
 export const dataMissingAnnotation = 'gantry.dev/data-missing';
 
+/** The annotation that says why the node cannot mount a volume. Such a volume counts as missing, but may be intact. */
+export const mountErrorAnnotation = 'gantry.dev/mount-error';
+
 /**
- * The annotation on a local volume that `gantry restore` has put back. The node's agent removes it when it has looked
- * for the volume's data.
+ * The annotation on a Lost claim's former volume, which had the reclaim policy Delete and got Retain when it was
+ * replaced. Its PersistentVolume is removed once no node knows of any data.
+ */
+export const replacedWhileLostAnnotation = 'gantry.dev/replaced-while-lost';
+
+/**
+ * The annotation on a volume that `gantry restore` or `gantry undo` has put back. A restore sets it to its own time.
+ * It is removed when the node has looked for a local volume's data, or when a task has mounted any other volume.
  */
 export const unconfirmedAnnotation = 'gantry.dev/unconfirmed';
 /** The condition on a claim whose volume has that annotation. Its status is always Unknown. */
 export const confirmedCondition = 'Confirmed';
+/** The reason of that condition if no node can look for the data, so that only a mount confirms it. */
+export const notMountedReason = 'NotMounted';
 
 export function isUnconfirmed({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[unconfirmedAnnotation] !== undefined;
@@ -159,6 +170,10 @@ export function hasData({ metadata }: { metadata: ObjectMeta }): boolean {
 
 export function isDataMissing(volume: { metadata: ObjectMeta }): boolean {
   return hasData(volume) && volume.metadata.annotations?.[dataMissingAnnotation] === 'true';
+}
+
+export function mountErrorOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
+  return metadata.annotations?.[mountErrorAnnotation];
 }
 
 interface PlacedVolume {

@@ -16,6 +16,7 @@ import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts'
 import {
   dataMissingAnnotation,
   hasDataAnnotation,
+  mountErrorAnnotation,
   nodeOfVolume,
   unconfirmedAnnotation,
 } from '../../kinds/storage/volume-names.ts';
@@ -210,6 +211,7 @@ function volumeDenialReason(
 const reportedAnnotations = [
   hasDataAnnotation,
   dataMissingAnnotation,
+  mountErrorAnnotation,
   unconfirmedAnnotation,
   ...reportedSizeAnnotations,
 ];

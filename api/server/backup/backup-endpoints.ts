@@ -21,6 +21,7 @@ import type { User } from '../user.ts';
 import { decryptEntries } from './decrypt-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 import type { RestorePlan } from './restore-plan.ts';
+import { restoredVolumes } from './revived-volumes.ts';
 
 /** The maximum size of an uploaded backup file, in its compressed form. */
 const maxFileBytes = 1024 ** 3;
@@ -125,6 +126,7 @@ function report(
     exceptions,
     warnings,
     volumeBackups,
+    volumes: restoredVolumes(plan),
     unboundClaims,
     namespaceUid,
   };

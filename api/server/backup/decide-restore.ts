@@ -11,6 +11,7 @@
  */
 import type { AddressRange } from '../../../lib/ip-address.ts';
 import { sameJson } from '../../../lib/json.ts';
+import { loweredRunLimitNote } from '../../kinds/jobs/run-retention.ts';
 import { names } from '../../kinds/names.ts';
 import type { PersistentVolume, VolumeMove, VolumeSnapshotContent } from '../../kinds/resources.ts';
 import { isMoveFinished } from '../../kinds/storage/move-rules.ts';
@@ -70,7 +71,7 @@ export function decideRestore(
     if (plan.writes.has(key)) plan.amend(key, plan.after(key)!, detail);
   describeWorkloadChanges(plan);
 
-  matchRevivedVolumes(plan, isNewCluster);
+  matchRevivedVolumes(plan, { isNewCluster, nowMs });
   withdrawObservations(plan, { nowMs, formerUids });
   protectData(plan, { saved, kept });
   for (const item of now.objects.values())
@@ -185,6 +186,8 @@ function describeWorkloadChanges(plan: RestorePlan): void {
   );
   for (const { key, kindId: kind, object, effect } of [...plan.writes.values()]) {
     const [present = {}, next = {}] = [plan.now.objects.get(key)?.object.spec, object.spec];
+    const expiry = effect === 'change' && loweredRunLimitNote(plan.now.objects.get(key)?.object, object);
+    if (expiry) plan.amend(key, object, expiry);
     if (effect !== 'change' || !kinds.includes(kind)) continue;
     if (present['replicas'] !== next['replicas'])
       plan.amend(key, object, `scaled from ${present['replicas']} to ${next['replicas']}`);

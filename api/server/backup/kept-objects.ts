@@ -114,6 +114,8 @@ function claimDifference(present: PersistentVolumeClaim, saved: PersistentVolume
   const { namespace, name, uid } = present.metadata;
   if (uid !== saved.metadata.uid)
     return `recreated since the backup, so it may not hold the earlier data; to replace its data, run 'gantry volume restore -n ${namespace} ${name}'`;
+  if (present.status.phase === 'Lost')
+    return 'it is Lost, and the file holds no volume data; that must come from a volume backup';
   const [size, savedSize] = [present, saved].map(({ spec }) => spec.resources.requests['storage']);
   const isMoved = saved.spec.volumeName !== undefined && saved.spec.volumeName !== present.spec.volumeName;
   const changes = [

@@ -14,25 +14,33 @@ import type {
 } from '../../kinds/resources.ts';
 import { dataSourceOf, isUnpopulated } from '../../kinds/storage/data-source.ts';
 import {
+  hasData,
   holdsSnapshot,
+  isDataMissing,
   isProvisioned,
   localProvisioner,
   nodeOfVolume,
   unconfirmedAnnotation,
 } from '../../kinds/storage/volume-names.ts';
 import { storageBytes } from '../../kinds/storage/volume-size.ts';
-import type { KubeObject } from '../../meta/object-meta.ts';
+import { type KubeObject, keyOf, timestamp } from '../../meta/object-meta.ts';
+import type { RestoredVolume } from '../../meta/restore-report.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import type { Placed, RestorePlan } from './restore-plan.ts';
 
 const volumes = kindId(names.PersistentVolume);
 const volumeKey = (name = ''): string => storeKey(names.PersistentVolume, name);
 
-/**
- * `isNewCluster` says why an object of the backup is absent. In the backup's own cluster it was deleted, and so was
- * its data if its policy said so.
- */
-export function matchRevivedVolumes(plan: RestorePlan, isNewCluster: boolean): void {
+interface Circumstances {
+  /**
+   * Says why an object of the backup is absent. In the backup's own cluster it was deleted, and so was its data if
+   * its policy said so.
+   */
+  isNewCluster: boolean;
+  nowMs: number;
+}
+
+export function matchRevivedVolumes(plan: RestorePlan, circumstances: Circumstances): void {
   const claims = kindId(names.PersistentVolumeClaim);
   const byClaim = new Map(
     plan.now.ofKind(volumes).map((item) => {
@@ -43,8 +51,8 @@ export function matchRevivedVolumes(plan: RestorePlan, isNewCluster: boolean): v
   for (const claim of plan.revived<PersistentVolumeClaim>(claims))
     followPresentVolume(claim, byClaim.get(claim.object.metadata.uid), plan);
   for (const content of plan.revived<VolumeSnapshotContent>(kindId(names.VolumeSnapshotContent)))
-    matchContent(content, plan, isNewCluster);
-  for (const volume of plan.revived<PersistentVolume>(volumes)) matchVolume(volume, plan, isNewCluster);
+    matchContent(content, plan, circumstances.isNewCluster);
+  for (const volume of plan.revived<PersistentVolume>(volumes)) matchVolume(volume, plan, circumstances);
   for (const claim of plan.revived<PersistentVolumeClaim>(claims)) describeData(claim, plan);
 }
 
@@ -124,7 +132,7 @@ function holderOf(volume: PersistentVolume, plan: RestorePlan): KubeObject | und
 function matchVolume(
   { key, object }: Placed<PersistentVolume>,
   plan: RestorePlan,
-  isNewCluster: boolean,
+  { isNewCluster, nowMs }: Circumstances,
 ): void {
   const { metadata, spec } = object;
   const { claimRef, persistentVolumeReclaimPolicy: policy } = spec;
@@ -137,8 +145,8 @@ function matchVolume(
     const wasDeleted = policy === 'Delete' && (isOrphan || !isProvisioned(object));
     if (wasDeleted || (holder && isOrphan)) return void plan.writes.delete(key);
   }
-  const annotations = { ...metadata.annotations, [unconfirmedAnnotation]: 'true' };
-  const volume = isProvisioned(object) ? { ...object, metadata: { ...metadata, annotations } } : object;
+  const annotations = { ...metadata.annotations, [unconfirmedAnnotation]: timestamp(nowMs) };
+  const volume = { ...object, metadata: { ...metadata, annotations } };
   plan.amend(key, volume);
   if (!isOrphan || policy !== 'Delete' || metadata.deletionTimestamp) return;
   const orphan = released(volume);
@@ -164,15 +172,35 @@ function describeData({ key, object: claim }: Placed<PersistentVolumeClaim>, pla
     );
     return;
   }
+  plan.amend(key, claim, whereDataIs(volume, plan));
+}
+
+function whereDataIs(volume: PersistentVolume, plan: RestorePlan): string {
+  const { name } = volume.metadata;
   const node = nodeOfVolume(volume);
-  if (plan.now.objects.has(volumeKey(volumeName)))
-    plan.amend(key, claim, `it gets its volume ${volumeName} back, with the data that is there now`);
-  else if (isProvisioned(volume))
-    plan.amend(
-      key,
-      claim,
-      plan.after(storeKey(names.Node, node ?? ''))
-        ? `node ${node} must confirm its data; otherwise the claim is Lost until it is restored from a volume backup`
-        : `its node ${node} is gone; the claim is Lost until it is restored from a volume backup`,
-    );
+  const lost = 'the claim is Lost until it is restored from a volume backup';
+  if (isProvisioned(volume) && !plan.after(storeKey(names.Node, node ?? '')))
+    return `its node ${node} is gone; ${lost}`;
+  if (plan.now.objects.has(volumeKey(name)))
+    return isDataMissing(volume)
+      ? `node ${node} cannot find the data of its volume ${name}; ${lost}`
+      : `it gets its volume ${name} back, with the data that is there now`;
+  return isProvisioned(volume)
+    ? `node ${node} must confirm its data; otherwise ${lost}`
+    : `Gantry cannot check the data of its volume ${name}; its health is Unknown until a task mounts it`;
+}
+
+/** Lists the local volumes that are put back and that had data, so that a preview can ask their nodes. */
+export function restoredVolumes(plan: RestorePlan): RestoredVolume[] {
+  return plan.revived<PersistentVolume>(volumes).flatMap(({ object: volume }) => {
+    const [node, path] = [nodeOfVolume(volume), volume.spec.local?.path];
+    if (!isProvisioned(volume) || !hasData(volume) || node === undefined || path === undefined) return [];
+    const holder = holdsSnapshot(volume) ? undefined : holderOf(volume, plan);
+    const { name } = volume.metadata;
+    const isPutBackToo =
+      holder &&
+      (holder as PersistentVolumeClaim).spec.volumeName === name &&
+      !plan.now.withUid(holder.metadata.uid ?? '');
+    return [{ name, node, path, claim: isPutBackToo ? keyOf(holder) : undefined }];
+  });
 }

@@ -4,7 +4,12 @@
  *
  * Invariant: the user's claim and its tasks are not touched until the staging claim holds all the data.
  */
-import { hasEnded, isRestorable, isUnconfirmed } from '../../../api/kinds/backups/backup-names.ts';
+import {
+  hasEnded,
+  isRestorable,
+  isUnconfirmed,
+  onlyIfLostAnnotation,
+} from '../../../api/kinds/backups/backup-names.ts';
 import { restoredVolumeBytes } from '../../../api/kinds/backups/claim-history.ts';
 import type {
   PersistentVolume,
@@ -26,6 +31,7 @@ import {
 import {
   isBuiltInProvisioner,
   localProvisioner,
+  mountErrorOf,
   nodeOfVolume,
   selectedNodeAnnotation,
 } from '../../../api/kinds/storage/volume-names.ts';
@@ -34,7 +40,7 @@ import { conditionOf } from '../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import { formatBytes, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Draft } from '../../../client/client.ts';
-import type { ClaimSwitch } from '../../volumes/claim-switch.ts';
+import { type ClaimSwitch, retainsOldVolume } from '../../volumes/claim-switch.ts';
 import type { Explanation } from '../task-outcome.ts';
 
 export interface RestoreFacts {
@@ -84,6 +90,11 @@ export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): Rest
   const { claim, staging, stagedVolume } = facts;
   if (!claim || claim.metadata.deletionTimestamp !== undefined)
     return fail('ClaimNotFound', `PersistentVolumeClaim ${JSON.stringify(restore.spec.claimName)} not found`);
+  if (restore.metadata.annotations?.[onlyIfLostAnnotation] === 'true' && claim.status.phase !== 'Lost')
+    return fail(
+      'ClaimNotLost',
+      `the claim is no longer Lost, and its data may be newer than the backup (to replace it anyway, run 'gantry volume restore -n ${claim.metadata.namespace} ${claim.metadata.name}')`,
+    );
   if (restore.status.phase === 'Pending') return stage(restore, claim, facts);
   // Only controllers can set a holder, so this also proves that the claim is the one that was staged.
   if (!staging || staging.metadata.deletionTimestamp || holderOf(staging) !== holderFor(restore))
@@ -189,6 +200,14 @@ function replace(
     return report('Switching', 'NodeUnreachable', message);
   }
   if (users.length > 0) return { do: 'report', state: stopping };
-  const message = `the claim now has volume ${to.metadata.name}, with the data of backup ${restore.spec.backupName}`;
+  const message = `the claim now has volume ${to.metadata.name}, with the data of backup ${restore.spec.backupName}${oldVolumeNote(change)}`;
   return { do: 'switch', change, staging, state: { phase: 'Completed', reason: 'Restored', message } };
+}
+
+function oldVolumeNote(change: ClaimSwitch): string {
+  const { from } = change;
+  if (!from || !retainsOldVolume(change)) return '';
+  return mountErrorOf(from) === undefined
+    ? `; any files that remain of its former volume stay in ${from.spec.local?.path} on node ${nodeOfVolume(from)}`
+    : `; its former volume ${from.metadata.name} could not be mounted and may hold newer data, so it gets the reclaim policy Retain`;
 }

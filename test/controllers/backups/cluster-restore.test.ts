@@ -2,11 +2,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { scheduleLabel } from '../../../api/kinds/backups/backup-names.ts';
 import {
   BackupTarget,
   ConfigMap,
   Namespace,
+  Node,
   PersistentVolume,
   PersistentVolumeClaim,
   RoleBinding,
@@ -19,8 +22,11 @@ import {
   dataMissingAnnotation,
   hasDataAnnotation,
   isUnconfirmed,
+  mountErrorAnnotation,
   unconfirmedAnnotation,
 } from '../../../api/kinds/storage/volume-names.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import type { NodeClient } from '../../../api/server/agents/node-client.ts';
 import { found } from '../../../controllers/found.ts';
 import { reconcileNamespace } from '../../../controllers/namespace/namespace.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -29,10 +35,20 @@ import { BackupWorld, namespace } from './world.ts';
 let world: BackupWorld;
 let directory: string;
 let file: string;
+/** The paths of the volumes that the agents have on their disks, or undefined if they do not respond. */
+let heldPaths: string[] | undefined;
+const nodeClient = {
+  async stream({ pathname }: URL) {
+    if (!heldPaths || pathname !== '/stats/volumes') throw new ApiError('ServiceUnavailable', 'no response');
+    const body = Readable.from([Buffer.from(JSON.stringify({ paths: heldPaths }))]);
+    return Object.assign(body, { headers: { 'content-type': 'application/json' } });
+  },
+} as Partial<NodeClient> as NodeClient;
+
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'gantry-restore-'));
   file = join(directory, 'a.backup');
-  world = await BackupWorld.start();
+  world = await BackupWorld.start({ nodeClient });
 });
 afterEach(async () => {
   await world.stop();
@@ -134,6 +150,26 @@ it.each([
   expect(await phases()).toEqual(before);
 });
 
+it('the preview of a restore names a claim that stays Lost', async () => {
+  await gantry(`backup ${file}`);
+  await world.client.delete(Node, { name: 'n1' });
+  await world.pass();
+  expect((await gantry(`restore ${file}`)).out).toMatch(
+    /keep +PersistentVolumeClaim +shop\/data +it is Lost/,
+  );
+});
+
+it('undo does not return a backup to the schedule that would expire it', async () => {
+  await backUp('one');
+  const key = { namespace, name: 'one' };
+  const label = (value: string | null) =>
+    world.client.patch(VolumeBackup, key, merge({ metadata: { labels: { [scheduleLabel]: value } } }));
+  const { resourceVersion } = (await label('nightly')).metadata;
+  await label(null);
+  expect((await world.gantry(`undo volumebackup/one --to ${resourceVersion}`)).code).toBe(0);
+  expect((await world.client.get(VolumeBackup, key)).metadata.labels?.[scheduleLabel]).toBeUndefined();
+});
+
 it('volume restore --lost fails while a restored claim is unconfirmed', async () => {
   const { volumeName: name = '' } = (await world.claim()).spec;
   await world.client.patch(
@@ -230,6 +266,33 @@ describe('the restore of one namespace', () => {
     },
   );
 
+  it('is previewed with what the node holds', async () => {
+    const [{ metadata, spec }] = (await volumes()) as [PersistentVolume];
+    await world.client.patch(
+      PersistentVolume,
+      metadata,
+      merge({ metadata: { annotations: { [hasDataAnnotation]: 'true' } } }),
+    );
+    const status = {
+      addresses: [{ type: 'InternalIP', address: '192.0.2.1' }],
+      daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
+    };
+    await world.client.patch(Node, { name: 'n1' }, merge({ status }), { subresource: 'status' });
+    file = join(directory, 'b.backup');
+    await gantry(`backup ${file}`);
+    await deleteNamespace();
+    const preview = () => gantry(`restore ${file} -n shop`);
+    heldPaths = ['/elsewhere'];
+    expect((await preview()).out).toMatch(/shop\/data +node n1 does not have its data; the claim is Lost/);
+    heldPaths = [spec.local!.path];
+    expect((await preview()).out).toMatch(/shop\/data +node n1 has its volume/);
+    heldPaths = undefined;
+    expect(await preview()).toMatchObject({
+      out: expect.stringMatching(/shop\/data +node n1 must confirm its data/),
+      err: expect.stringContaining('not compared with the volumes on node n1: no response'),
+    });
+  });
+
   it('uses a retained volume, also if the claim was moved to it after the backup', async () => {
     expect((await world.gantry('volume restore data')).code).toBe(0);
     const { volumeName = '' } = (await world.claim()).spec;
@@ -251,11 +314,15 @@ describe('the restore of one namespace', () => {
 
   it('keeps the volume of a claim that was already Lost, whose image may only have failed to mount', async () => {
     const { volumeName: name = '' } = (await world.claim()).spec;
-    const annotations = { [hasDataAnnotation]: 'true', [dataMissingAnnotation]: 'true' };
+    const annotations = {
+      [hasDataAnnotation]: 'true',
+      [dataMissingAnnotation]: 'true',
+      [mountErrorAnnotation]: 'no free loop device',
+    };
     await world.client.patch(PersistentVolume, { name }, merge({ metadata: { annotations } }));
     expect(await restoreNamespace()).toMatchObject({
       code: 0,
-      err: expect.stringContaining(`${name} gets the reclaim policy Retain`),
+      err: expect.stringContaining(`${name} could not be mounted`),
     });
     await world.pass(1000);
     const states = (await volumes()).map(({ metadata, spec }) => [

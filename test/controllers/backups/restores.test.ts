@@ -9,7 +9,12 @@ import {
   VolumeRestore,
 } from '../../../api/kinds/resources.ts';
 import { holderOf } from '../../../api/kinds/storage/claim-hold.ts';
-import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import {
+  dataMissingAnnotation,
+  hasDataAnnotation,
+  mountErrorAnnotation,
+  nodeOfVolume,
+} from '../../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
 import { BackupWorld, namespace, variableOf } from './world.ts';
@@ -162,6 +167,59 @@ describe('a restore in place', () => {
     await world.startControllers();
     await world.until(async () => (await reason()) === 'Restored');
     expect(await settledVolume()).not.toBe(original);
+  });
+});
+
+describe('the restore of a Lost claim', () => {
+  async function reportFromNode(annotations: Record<string, string | null>): Promise<void> {
+    const body = { metadata: { annotations } };
+    await world.client.patch(PersistentVolume, { name: original! }, { type: 'merge', body });
+    await world.pass();
+  }
+  const missing = { [hasDataAnnotation]: 'true', [dataMissingAnnotation]: 'true' };
+  const former = () => world.client.get(PersistentVolume, { name: original! });
+
+  it.each(['--lost', 'data'])('with %s keeps a volume that only failed to mount', async (words) => {
+    await reportFromNode({ ...missing, [mountErrorAnnotation]: 'no free loop device' });
+    expect(await world.gantry(`volume restore ${words}`)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining(`${original} could not be mounted and may hold newer data`),
+    });
+    const present = await world.client.get(PersistentVolume, { name: (await settledVolume())! });
+    expect(present.spec.persistentVolumeReclaimPolicy).toBe('Delete');
+    const { metadata, spec, status } = await former();
+    expect([metadata.deletionTimestamp, spec.persistentVolumeReclaimPolicy, status.phase]).toEqual([
+      undefined,
+      'Retain',
+      'Released',
+    ]);
+  });
+
+  it('removes a missing volume with the policy Retain, so that the agent spares a disk that returns', async () => {
+    await reportFromNode(missing);
+    expect((await world.gantry('volume restore --lost')).code).toBe(0);
+    await world.pass();
+    expect(await former()).toMatchObject({
+      metadata: { deletionTimestamp: expect.any(String) },
+      spec: { persistentVolumeReclaimPolicy: 'Retain' },
+    });
+  });
+
+  it('fails if the data comes back during the copy', async () => {
+    await reportFromNode(missing);
+    world.faults.set('populate', 'hang');
+    let comeback: Promise<unknown> | undefined;
+    const onErr = (soFar: string): void => {
+      const body = { metadata: { annotations: { [dataMissingAnnotation]: null } } };
+      if (soFar.includes('creating a new volume') || world.steps.includes('populate'))
+        comeback ??= world.client.patch(PersistentVolume, { name: original! }, { type: 'merge', body });
+    };
+    expect(await world.line.gantry('volume restore --lost -A', { onErr })).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('(ClaimNotLost): the claim is no longer Lost'),
+    });
+    await comeback;
+    expect(await settledVolume()).toBe(original);
   });
 });
 

@@ -19,6 +19,7 @@ import { channel } from '../../../api/meta/streams/stream-channels.ts';
 import type { Client } from '../../../client/client.ts';
 import { type ControllerDefinition, controller } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
+import type { TestClusterOptions } from '../../../cluster/testing/test-cluster.ts';
 import type { AlertMessage } from '../../../controllers/alerts/delivery/message.ts';
 import { alertDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
 import { backupConfirmationController } from '../../../controllers/backups/confirmation/reconcile.ts';
@@ -72,8 +73,8 @@ export class BackupWorld {
   }
 
   /** Starts with the nodes n1 and n2, a ready target, and the claim `data` on n1. */
-  static async start(): Promise<BackupWorld> {
-    const world = new BackupWorld(await commandLine());
+  static async start(options: TestClusterOptions = {}): Promise<BackupWorld> {
+    const world = new BackupWorld(await commandLine(options));
     await world.client.create(Namespace, { metadata: { name: namespace } });
     for (const name of ['n1', 'n2']) await world.addNode(name);
     const agent = controller(Task).reconcile((task) => world.#runAgent(task));

@@ -177,6 +177,7 @@ describe('a recovery by the manual', needs(program('restic'), program('initdb'))
     await follow('Restore a backup onto new machines', async (verb, out) => {
       if (verb !== 'restore') return;
       expect(out).toContain('their tasks are Unknown: n2');
+      expect(await cluster.client.raw('/api/v1/nodes/n1/proxy/stats/volumes')).toEqual({ paths: [] });
       await eventually('the database is reported as down', async () => {
         const { readyReplicas = 0 } = (await cluster.client.get(StatefulSet, key)).status;
         const { spec, status } = await cluster.client.get(Task, { ...key, name: 'db-0' });

@@ -1,9 +1,14 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PersistentVolume } from '../../../api/kinds/resources.ts';
-import { hasData, hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
+import {
+  hasData,
+  hasDataAnnotation,
+  isDataMissing,
+  mountErrorOf,
+} from '../../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -67,6 +72,23 @@ describe('the directory of a claim', () => {
     await expect(open(cutOff)).rejects.toThrow('the API server is down');
     mkdirSync(path, { recursive: true });
     expect(await open(cutOff)).toBe(path);
+  });
+
+  it('is reported as held, with the error, while its image cannot be mounted', async () => {
+    await open();
+    expect(await claims.heldPaths()).toEqual([path]);
+    rmSync(path, { recursive: true });
+    mkdirSync(`${path}.image`);
+    writeFileSync(`${path}.image/disk.xfs`, 'data');
+    // A file in place of the mount point makes the mount fail before any program runs.
+    writeFileSync(`${path}.image/mount`, '');
+    const report = async () => {
+      await claims.note(await volume()).catch(() => {});
+      return [isDataMissing(await volume()), mountErrorOf(await volume()), await claims.heldPaths()];
+    };
+    expect(await report()).toEqual([true, expect.stringContaining('ENOTDIR'), [path]]);
+    rmSync(`${path}.image`, { recursive: true });
+    expect(await report()).toEqual([true, undefined, []]);
   });
 
   it('is marked as having data only if a previous agent created it', async () => {
