@@ -195,7 +195,8 @@ export class Informer<T extends KubeObject> {
     for (const change of changes) {
       const { object } = change;
       if (!this.#guarded) notifyAll(change);
-      else if (change.type === 'deleted') this.#guarded.deliverDeletion(object, () => notifyAll(change));
+      else if (change.type === 'deleted')
+        this.#guarded.deliverDeletion(object, (last) => notifyAll({ type: 'deleted', object: last }));
       else
         this.#guarded.deliver(object, change.type === 'updated' ? change.old : undefined, (old) =>
           notifyAll(old ? { type: 'updated', object, old } : { type: 'added', object }),

@@ -2,12 +2,10 @@
 import type { Lease } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
 import {
-  contentOf,
   groupMessage,
   groupOf,
-  holdsContent,
+  holdsCurrentObject,
   holdsGroup,
-  readObject,
   recordMessage,
   recordOf,
 } from '../client/quarantine/records.ts';
@@ -21,11 +19,9 @@ export async function quarantineMessages(
 ): Promise<string[]> {
   const records = leases.flatMap((lease) => recordOf(lease) ?? []);
   const objects = await Promise.all(
-    records.map(async (record) => {
-      // A caller who may not read the object cannot tell whether it was released, and is shown the record.
-      const content = await readObject(client, record).then(contentOf, () => record.content);
-      return content !== '' && holdsContent(record, content, nowMs) ? [recordMessage(record)] : [];
-    }),
+    records.map(async (record) =>
+      (await holdsCurrentObject(client, record, nowMs)) ? [recordMessage(record)] : [],
+    ),
   );
   const groups = [...groupBy(records, groupOf).values()].filter((group) => holdsGroup(group, nowMs));
   return [...objects.flat(), ...groups.map(groupMessage)];

@@ -30,7 +30,7 @@ export class GuardedDelivery<T extends KubeObject> {
     const work = this.#workOf(object);
     const { key } = work;
     const seen = this.#withheld.has(key) ? this.#withheld.get(key) : old;
-    if (this.#guard.holds(work, () => this.#withheld.has(key) && this.#redeliver(key))) {
+    if (this.#isHeld(work)) {
       this.#withheld.set(key, seen);
       return;
     }
@@ -38,17 +38,31 @@ export class GuardedDelivery<T extends KubeObject> {
     this.#guard.run(work, () => notify(seen));
   }
 
-  /** Always calls `notify`, because the garbage collector must learn of every deletion. */
-  deliverDeletion(object: T, notify: () => void): void {
+  /**
+   * Always calls `notify`, because the garbage collector must learn of every deletion. If a later version was
+   * withheld, passes the one that the handlers saw last.
+   */
+  deliverDeletion(object: T, notify: (last: T) => void): void {
     const work = this.#workOf(object);
+    const last = this.#withheld.get(work.key) ?? object;
     this.#withheld.delete(work.key);
-    this.#guard.run(work, notify);
+    this.#guard.run(work, () => notify(last));
   }
 
-  /** Calls `notify` for a new handler, unless the other handlers are waiting for the object too. */
+  /**
+   * Calls `notify` for a new handler, unless the object is held. A standby process can have cached the object before
+   * the leader recorded its failure. A held object is delivered as a new one when it is released.
+   */
   replay(object: T, notify: () => void): void {
     const work = this.#workOf(object);
-    if (!this.#withheld.has(work.key)) this.#guard.run(work, notify);
+    if (this.#withheld.has(work.key) || this.#isHeld(work)) this.#withheld.set(work.key, undefined);
+    else this.#guard.run(work, notify);
+  }
+
+  #isHeld(work: Work): boolean {
+    return this.#guard.holds(work, () => {
+      if (this.#withheld.has(work.key)) this.#redeliver(work.key);
+    });
   }
 
   #workOf(object: T): Work {

@@ -24,6 +24,7 @@ import {
   groupMessage,
   groupOf,
   holdsContent,
+  holdsCurrentObject,
   holdsGroup,
   isRecent,
   leaseOf,
@@ -62,6 +63,11 @@ interface HeldWork {
 
 const reviewEveryMs = 10_000;
 const idleMs = 3600_000;
+/**
+ * No work starts until the last failure is recorded. The obstacle can be a webhook that only that work would bring
+ * back, so the quarantine gives up after this many attempts.
+ */
+const maxRecordAttempts = 3;
 
 export class Quarantine implements WorkGuard {
   readonly #options: QuarantineOptions;
@@ -76,6 +82,7 @@ export class Quarantine implements WorkGuard {
   #groups = new Map<string, QuarantineRecord[]>();
   #onReady: (() => void) | undefined;
   #mayRead: boolean | undefined;
+  #failedAttempts = 0;
 
   constructor(options: QuarantineOptions) {
     const { client, component, logger, clock = systemClock } = options;
@@ -95,13 +102,17 @@ export class Quarantine implements WorkGuard {
       this.#index();
       this.#loop.wake();
     });
+    void this.#leases.whenSynced().then(() => this.#loop.wake());
     options.tracer?.onCulprit((failure) => {
       this.#unrecorded.push(failure);
       this.#loop.wake();
     });
   }
 
-  /** Resolves once the records are known, including that of the previous process. No work may start earlier. Never resolves after `stop`. */
+  /**
+   * Resolves once the records are known, including that of the previous process. No work may start earlier. Never
+   * resolves after `stop`.
+   */
   start(): Promise<void> {
     return new Promise((resolve) => {
       this.#onReady = resolve;
@@ -163,9 +174,10 @@ export class Quarantine implements WorkGuard {
   }
 
   async #review(): Promise<number> {
+    this.#mayRead ??= await this.#mayListRecords();
     for (; this.#unrecorded[0]; this.#unrecorded.shift()) await this.#record(this.#unrecorded[0]);
-    this.#mayRead ??= await this.#startWatching();
-    if (this.#mayRead && !this.#leases.hasSynced) return reviewEveryMs;
+    // The informer starts only now, so that its first list includes the record of the previous process.
+    if (this.#mayRead && !this.#leases.start().hasSynced) return reviewEveryMs;
     this.#onReady?.();
     const nowMs = this.#clock.now();
     for (const [id, { retry, reportedAtMs }] of [...this.#held]) {
@@ -178,7 +190,7 @@ export class Quarantine implements WorkGuard {
   }
 
   /** Returns false if the process may not read the records, like a scheduler with a role of its own. */
-  async #startWatching(): Promise<boolean> {
+  async #mayListRecords(): Promise<boolean> {
     const { client, logger } = this.#options;
     try {
       await client.list(Lease, { ...quarantineScope, limit: 1 });
@@ -190,36 +202,46 @@ export class Quarantine implements WorkGuard {
       );
       return false;
     }
-    void this.#leases
-      .start()
-      .whenSynced()
-      .then(() => this.#loop.wake());
     return true;
   }
 
   async #record({ cause, culprit }: Required<Failure>): Promise<void> {
     const { client, component, logger } = this.#options;
     const { worker, resource, key, version } = culprit as Culprit;
-    const object = await readObject(client, { resource, key });
-    // A later version is not held, but the failure still counts, so that constant edits gain a tenant nothing.
-    const content = versionOf(object) === version ? contentOf(object) : '';
+    // If the object has changed since, it is not held. The failure still counts towards the limit of its namespace,
+    // so that a tenant cannot avoid the quarantine with constant edits.
+    const content = await readObject(client, { resource, key }).then(
+      (object) => (versionOf(object) === version ? contentOf(object) : ''),
+      (error: unknown) => {
+        this.#throwToRetry(error);
+        logger.warn({ err: error, key }, 'cannot read the object, so its failure is only counted');
+        return '';
+      },
+    );
     const record = { component, worker, resource, key, content, cause, time: timestamp(this.#clock.now()) };
     logger.error(
       { worker, kind: resource.kind, key, cause },
       'quarantining the work that made the process fail',
     );
     try {
-      if (this.#mayRead !== false) await createIfMissing(client, Lease, leaseOf(record));
+      if (this.#mayRead) await createIfMissing(client, Lease, leaseOf(record));
       else this.#unstored.push(record);
     } catch (error) {
-      if (!hasReason(error, 'Forbidden', 'Invalid', 'BadRequest')) throw error;
+      this.#throwToRetry(error);
       logger.warn(
         { err: error, key },
         'cannot store the quarantine record, so only this process skips the work',
       );
       this.#unstored.push(record);
     }
+    this.#failedAttempts = 0;
     this.#index();
+  }
+
+  /** Rethrows `error` if another attempt to record the failure is worthwhile. */
+  #throwToRetry(error: unknown): void {
+    const isFinal = hasReason(error, 'Forbidden', 'Invalid', 'BadRequest');
+    if (!isFinal && ++this.#failedAttempts < maxRecordAttempts) throw error;
   }
 
   async #deleteExpired(): Promise<void> {
@@ -227,7 +249,7 @@ export class Quarantine implements WorkGuard {
     for (const lease of this.#leases.cache.list()) {
       const [record, nowMs] = [recordOf(lease), this.#clock.now()];
       if (record?.component !== component || isRecent(record, nowMs)) continue;
-      if (holdsContent(record, contentOf(await readObject(client, record)), nowMs)) continue;
+      if (await holdsCurrentObject(client, record, nowMs)) continue;
       await client.delete(Lease, lease.metadata).catch((error: unknown) => {
         if (!hasReason(error, 'NotFound')) throw error;
       });

@@ -32,7 +32,7 @@ export interface QuarantineRecord {
   worker: string;
   resource: Resource<KubeObject>;
   key: string;
-  /** The `contentOf` the object. Empty if the object had already changed when the record was made. */
+  /** The `contentOf` the object. Empty if the object had changed or was unreadable when the record was made. */
   content: string;
   cause: Failure['cause'];
   time: string;
@@ -114,6 +114,17 @@ export async function readObject(
     if (hasReason(error, 'NotFound', 'BadRequest')) return undefined;
     throw error;
   });
+}
+
+/** Returns whether the record still holds its object. An object that cannot be read counts as unchanged. */
+export async function holdsCurrentObject(
+  client: Client,
+  record: QuarantineRecord,
+  nowMs: number,
+): Promise<boolean> {
+  if (record.content === '') return false;
+  const content = await readObject(client, record).then(contentOf, () => record.content);
+  return holdsContent(record, content, nowMs);
 }
 
 const outcomes: Record<Failure['cause'], string> = {

@@ -1,9 +1,12 @@
 /** What happens once an object has been blamed. test/cluster/hung-components.test.ts tests the blaming. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ConfigMap, Event, Lease, Namespace, RoleBinding } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
+import { interceptClient } from '../../../client/client-interceptor.ts';
 import { controller } from '../../../client/controller.ts';
+import { Informer } from '../../../client/informer.ts';
 import { Quarantine } from '../../../client/quarantine/quarantine.ts';
 import { quarantineScope } from '../../../client/quarantine/records.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
@@ -17,10 +20,13 @@ const groups = ['system:authenticated'];
 let cluster: TestCluster;
 let alice: Client;
 let stops: (() => Promise<void>)[];
+/** The calls of the controllers that fail as they would with an unreachable webhook, such as `create Lease`. */
+let failing: string | undefined;
 
 beforeEach(async () => {
   cluster = await testCluster();
   stops = [];
+  failing = undefined;
   alice = cluster.clientAs({ name: 'alice', groups });
   for (const name of ['a', 'b']) await cluster.client.create(Namespace, { metadata: { name } });
   await cluster.client.create(RoleBinding, {
@@ -47,6 +53,7 @@ interface Process {
   reconciled: string[];
   /** The work that the process has done, by ID. */
   traced: Map<string, TracedWork>;
+  guard: Quarantine;
   settle: () => Promise<void>;
 }
 
@@ -63,7 +70,13 @@ async function start(...culprits: TracedWork[]): Promise<Process> {
       for (const culprit of culprits) listener({ cause: 'hang', culprit });
     },
   };
-  const common = { client: cluster.clientAs({ name: 'system:gantry-controllers', groups }), clock, logger };
+  const client = interceptClient(cluster.clientAs({ name: 'system:gantry-controllers', groups }), {
+    call: (call, proceed) =>
+      `${call.verb} ${call.resource?.kind}` === failing
+        ? Promise.reject(new ApiError('InternalError', 'failed calling webhook'))
+        : proceed(),
+  });
+  const common = { client, clock, logger };
   const guard = new Quarantine({ ...common, component: 'controllers', tracer });
   const runtime = new ControllerRuntime({ ...common, component: 'controllers', guard });
   for (const name of ['first', 'second'])
@@ -85,7 +98,7 @@ async function start(...culprits: TracedWork[]): Promise<Process> {
     await cluster.until(() => runtime.idle && clock.now() >= untilMs);
   };
   await settle();
-  return { reconciled, traced, settle };
+  return { reconciled, traced, guard, settle };
 }
 
 async function workOn(keys: string[], worker = 'first controller'): Promise<TracedWork[]> {
@@ -183,6 +196,56 @@ test('an object that made the watch handlers fail is withheld from them until it
   for (const { metadata } of await leases()) await cluster.client.delete(Lease, metadata);
   await next.settle();
   expect(skippedBy(next, 'second')).toEqual([]);
+});
+
+/** Starts an informer of the namespace `a` without handlers, and then has another process blame `a/one`. */
+async function cachedBeforeBlame(): Promise<Process & { informer: Informer<ConfigMap> }> {
+  const standby = await start();
+  const { client, clock } = cluster;
+  const options = { client, clock, logger, resource: ConfigMap, scope: { namespace: 'a' } };
+  const informer = new Informer({ ...options, guard: standby.guard });
+  stops.push(() => informer.stop());
+  await onClock(clock, informer.start().whenSynced());
+  await start(standby.traced.get('watch handlers/v1/configmaps/a/one')!);
+  return { ...standby, informer };
+}
+
+test('a standby that cached an object before it was blamed withholds it from new handlers', async () => {
+  const { informer, settle } = await cachedBeforeBlame();
+  const changes: string[] = [];
+  informer.onChange(({ type, object }) => void changes.push(`${type} ${keyOf(object)}`));
+  expect(changes.splice(0).sort()).toEqual(['added a/four', 'added a/three', 'added a/two']);
+  for (const { metadata } of await leases()) await cluster.client.delete(Lease, metadata);
+  await settle();
+  expect(changes).toEqual(['added a/one']);
+});
+
+test('the deletion of a withheld object carries the version that the handlers saw last', async () => {
+  const { client, clock } = cluster;
+  const informer = new Informer({
+    client,
+    clock,
+    logger,
+    resource: ConfigMap,
+    guard: { holds: ({ object }) => (object as ConfigMap).data !== undefined, run: (_work, body) => body() },
+  });
+  stops.push(() => informer.stop());
+  await onClock(clock, informer.start().whenSynced());
+  const deleted: ConfigMap[] = [];
+  informer.onChange(({ type, object }) => void (type === 'deleted' && deleted.push(object)));
+  await edit('a/one');
+  await alice.delete(ConfigMap, at('a/one'));
+  await cluster.until(() => deleted.length > 0);
+  expect(deleted.map(({ data }) => data)).toEqual([undefined]);
+});
+
+test.each([
+  ['create Lease', ['a/one']],
+  ['get ConfigMap', []],
+])('the controllers start although each attempt to %s for the record fails', async (call, skipped) => {
+  const culprits = await workOn(['a/one']);
+  failing = call;
+  expect(skippedBy(await start(...culprits), 'first')).toEqual(skipped);
 });
 
 test('a process that may not read the records starts without them', async () => {
