@@ -20,6 +20,8 @@ interface Limit {
 
 const requirementFields = new Set(['matchLabels', 'matchExpressions', 'matchFields', 'nodeSelector']);
 const resourceFields = new Set(['requests', 'limits', 'overhead']);
+/** The fields whose keys have no such meaning: a workflow's values, and the schema in a CustomResourceDefinition. */
+const dataFields = new Set(['arguments', 'default', 'openAPIV3Schema']);
 
 const limits: readonly Limit[] = [
   {
@@ -76,7 +78,7 @@ function excessIn(
       if (typeof value !== 'object' || value === null) return;
       const isList = Array.isArray(value);
       for (const [name, member] of Object.entries(value)) {
-        if (typeof member !== 'object' || member === null) continue;
+        if (typeof member !== 'object' || member === null || dataFields.has(name)) continue;
         const field = isList ? `${path}[${name}]` : `${path}.${name}`;
         tally.count += countOf(name, member);
         if (tally.count > max) tally.field ||= field;

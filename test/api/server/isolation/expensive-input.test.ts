@@ -116,6 +116,47 @@ describe('the complexity of an object', () => {
     expect([status, body.details.causes[0].field]).toEqual([422, 'spec.resources']);
   });
 
+  it("does not include a workflow's values", async () => {
+    const value = { requests: mapOf(101, 'GET', '/page/') };
+    const spec = {
+      parameters: [{ name: 'load', type: 'object', default: value }],
+      arguments: { load: value },
+      steps: [{ name: 'ask', approval: {} }],
+    };
+    const workflows = '/apis/gantry.dev/v1/namespaces/default/workflows';
+    expect((await server.post(workflows, { metadata: { name: 'values' }, spec }, asAnn)).status).toBe(201);
+  });
+
+  it('does not include the schema of a CustomResourceDefinition, which may describe many selectors', async () => {
+    const rbac = '/apis/rbac.authorization.k8s.io/v1';
+    const metadata = { name: 'installer' };
+    await server.post(`${rbac}/clusterroles`, {
+      metadata,
+      rules: [
+        { apiGroups: ['apiextensions.k8s.io'], resources: ['customresourcedefinitions'], verbs: ['create'] },
+      ],
+    });
+    await server.post(`${rbac}/clusterrolebindings`, {
+      metadata,
+      subjects: [{ kind: 'User', name: 'ann' }],
+      roleRef: { kind: 'ClusterRole', ...metadata },
+    });
+    const matchLabels = { type: 'object', description: 'Labels.', additionalProperties: { type: 'string' } };
+    const selectors = times(350, (index) => [`s${index}`, { type: 'object', properties: { matchLabels } }]);
+    const openAPIV3Schema = { type: 'object', properties: Object.fromEntries(selectors) };
+    const definition = {
+      metadata: { name: 'models.example.com' },
+      spec: {
+        group: 'example.com',
+        scope: 'Namespaced',
+        names: { plural: 'models', kind: 'Model' },
+        versions: [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema } }],
+      },
+    };
+    const path = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+    expect((await server.post(path, definition, asAnn)).status).toBe(201);
+  });
+
   it('may stay above a limit, but not grow', async () => {
     await server.post(jobs, withTask('stored', { nodeSelector: mapOf(1500, 'a') }));
     const change = (spec: object) => server.mergePatch(`${jobs}/stored`, { spec }, asAnn);
