@@ -18,8 +18,11 @@ interface Interpreter {
   option?: RegExp;
   /** The options whose value is the next word, and is not code. */
   withValue?: RegExp;
-  /** Whether options may follow operands, as in `su root -c SCRIPT`. */
-  mixesOptions?: true;
+  /**
+   * How many operands may precede an option, such as one in `su root -c SCRIPT`. Later options belong to another
+   * program, as in `flock FILE tool -c CONFIG`. Defaults to 0.
+   */
+  leadingOperands?: number;
 }
 
 /** An entry without `option` runs its first operand, unless that names a file. */
@@ -29,7 +32,18 @@ const interpreters: readonly Interpreter[] = [
     option: /^(-[a-zA-Z]{0,20}c[a-zA-Z]{0,20}$|--command\b)/,
     withValue: /^([-+][a-zA-Z]{0,20}[oO]|--rcfile|--init-file)$/,
   },
-  { name: /^(su|runuser|flock)$/, option: /^(-[a-z]{0,5}c|--(session-)?command\b)/, mixesOptions: true },
+  {
+    name: /^(su|runuser)$/,
+    option: /^(-[a-z]{0,5}c|--(session-)?command\b)/,
+    withValue: /^(-[a-z]{0,5}[sgGw]|--(shell|group|supp-group|whitelist-environment))$/,
+    leadingOperands: 1,
+  },
+  {
+    name: /^flock$/,
+    option: /^(-[a-z]{0,5}c|--command\b)/,
+    withValue: /^(-[a-z]{0,5}[wE]|--(timeout|wait|conflict-exit-code))$/,
+    leadingOperands: 1,
+  },
   { name: /^env$/, option: /^(-[iv]?S|--split-string\b)/, withValue: /^-[uC]$/ },
   { name: /^(i?python|pypy)[\d.]{0,10}$/, option: /^-[bBdEiIOPqsSuvx]{0,20}c/, withValue: /^-[WX]$/ },
   {
@@ -45,7 +59,11 @@ const interpreters: readonly Interpreter[] = [
     option: /^(-[eE]|--eval\b)/,
     withValue: /^-[lpt]$/,
   },
-  { name: /^(pwsh|powershell)(\.exe)?$/, option: /^--?(c|command)$/i, mixesOptions: true },
+  {
+    name: /^(pwsh|powershell)(\.exe)?$/,
+    option: /^--?(c|command)$/i,
+    leadingOperands: Number.POSITIVE_INFINITY,
+  },
   { name: /^[gm]?awk$/, withValue: /^-[vF]$/ },
 ];
 
@@ -88,9 +106,13 @@ export function scriptArguments({ words, followsEntrypoint }: Command): ScriptAr
   return { certain: [...certain], possible };
 }
 
-function scriptsOf({ option, withValue, mixesOptions }: Interpreter, args: readonly string[]): string[] {
+function scriptsOf(
+  { option, withValue, leadingOperands = 0 }: Interpreter,
+  args: readonly string[],
+): string[] {
   const scripts: string[] = [];
   let takesScript = option === undefined;
+  let operands = 0;
   for (let at = 0; at < args.length; at++) {
     const word = args[at]!;
     const start = option?.exec(word)?.[0];
@@ -107,8 +129,8 @@ function scriptsOf({ option, withValue, mixesOptions }: Interpreter, args: reado
       scripts.push(word);
       takesScript = false;
       // Perl and others accept several scripts, but the next operand is an argument of the script.
-      if (!option?.test(args[at + 1] ?? '') && !mixesOptions) break;
-    } else if (!mixesOptions) break;
+      if (!option?.test(args[at + 1] ?? '') && leadingOperands === 0) break;
+    } else if (++operands > leadingOperands) break;
   }
   return scripts;
 }
