@@ -7,7 +7,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
-import { builtinResources, type Resource } from '../../api/kinds/resources.ts';
+import type { KindNames } from '../../api/kinds/names.ts';
+import { builtinResources, CustomResourceDefinition, Job, type Resource } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
@@ -55,7 +57,7 @@ export async function schemasOfBuild(directory: string): Promise<ApiSchemas> {
 export async function missingFeatures(client: Client, target: ApiSchemas): Promise<MissingFeature[]> {
   const current = (await client.raw('/openapi/v2')) as ApiSchemas;
   const [unowned, owned]: [MissingFeature[], MissingFeature[]] = [[], []];
-  for (const resource of builtinResources) {
+  for (const resource of [...builtinResources, ...(await newerResources(client))]) {
     const [own, other] = [schemaOf(current, resource), schemaOf(target, resource)];
     if (!own || (other && !lacksSomething(own, other))) continue;
     for await (const { items } of listPages(client, resource))
@@ -67,6 +69,31 @@ export async function missingFeatures(client: Client, target: ApiSchemas): Promi
       }
   }
   return [...unowned, ...owned];
+}
+
+type DiscoveredKind = Pick<KindNames, 'kind' | 'namespaced'> & { name: string; verbs: string[] };
+
+/** Returns Gantry's kinds that the cluster has and this command lacks, because the command is of an older build. */
+async function newerResources(client: Client): Promise<Resource<KubeObject>[]> {
+  const { resources } = (await client.raw(`/apis/${Job.apiVersion}`)) as { resources: DiscoveredKind[] };
+  const known = new Set(builtinResources.filter(({ group }) => group === Job.group).map(({ kind }) => kind));
+  const newer: Resource<KubeObject>[] = [];
+  for (const { name: plural, kind, namespaced, verbs } of resources) {
+    const isUnknown = !known.has(kind) && verbs.includes('list') && verbs.includes('create');
+    if (isUnknown && !(await isCustomResource(client, `${plural}.${Job.group}`)))
+      newer.push({ ...Job, plural, kind, namespaced });
+  }
+  return newer;
+}
+
+async function isCustomResource(client: Client, name: string): Promise<boolean> {
+  try {
+    await client.get(CustomResourceDefinition, { name });
+    return true;
+  } catch (error) {
+    if (hasReason(error, 'NotFound')) return false;
+    throw error;
+  }
 }
 
 /** Leaves out the status, which the other build's controllers write again. */

@@ -2,7 +2,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Job, Probe, Workflow } from '../../../api/kinds/resources.ts';
+import { CustomResourceDefinition, Job, Probe, Workflow } from '../../../api/kinds/resources.ts';
+import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import {
@@ -60,6 +61,40 @@ test('a field, a value and a kind that the build lacks are named with the object
     { object: 'Probe default/site', fields: [] },
     { object: 'Workflow default/gated', fields: ['spec.steps[1].approval'] },
   ]);
+});
+
+test('a kind is named even if the command is too old to know it', async () => {
+  // The cluster appears to have a kind Novelty, whose objects are its Probes.
+  const renamed = async (path: string): Promise<unknown> =>
+    JSON.parse(
+      JSON.stringify(await cluster.client.raw(path)).replaceAll('"kind":"Probe"', '"kind":"Novelty"'),
+    );
+  const { get, list } = cluster.client;
+  const client = { raw: renamed, get: get.bind(cluster.client), list: list.bind(cluster.client) } as Client;
+  expect(await missingFeatures(client, await schemasWith(() => {}))).toEqual([
+    { object: 'Novelty default/site', fields: [] },
+  ]);
+});
+
+test("a custom resource in Gantry's group is not a missing kind", async () => {
+  const { client } = cluster;
+  const target = await schemasWith(() => {});
+  const schema = { openAPIV3Schema: { type: 'object' } };
+  await client.create(CustomResourceDefinition, {
+    metadata: { name: 'widgets.gantry.dev' },
+    spec: {
+      group: 'gantry.dev',
+      scope: 'Cluster',
+      names: { plural: 'widgets', kind: 'Widget' },
+      versions: [{ name: 'v1', served: true, storage: true, schema }],
+    } as Json,
+  });
+  await cluster.until(async () =>
+    JSON.stringify(await client.raw('/apis/gantry.dev/v1')).includes('widgets'),
+  );
+  const body = { apiVersion: 'gantry.dev/v1', kind: 'Widget', metadata: { name: 'one' } };
+  await client.raw('/apis/gantry.dev/v1/widgets', { method: 'POST', body });
+  expect(await missingFeatures(client, target)).toEqual([]);
 });
 
 test('defaults and statuses do not count as use', async () => {
