@@ -4,6 +4,7 @@
  * and names from the cluster. If the cluster is unavailable, no types or names are printed and the shell
  * completes file names.
  */
+import { listPages } from '../client/list-pages.ts';
 import type { CommandContext, CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
 import { type CliEnvironment, commandContext } from './context.ts';
@@ -121,6 +122,14 @@ async function prefixedNames(current: string, session: Session): Promise<string[
 async function namesOf(type: string, { client, discovery, namespace }: Session): Promise<string[]> {
   const resource = await discovery.one(type);
   const where = resource.namespaced ? { namespace } : {};
-  const { items } = await client.list(resource, { ...where, limit: maximumNames, resourceVersion: '0' });
-  return items.map(({ metadata }) => metadata.name);
+  const found: string[] = [];
+  for await (const { items } of listPages(client, resource, {
+    ...where,
+    limit: maximumNames,
+    resourceVersion: '0',
+  })) {
+    found.push(...items.map(({ metadata }) => metadata.name));
+    if (found.length >= maximumNames) break;
+  }
+  return found;
 }

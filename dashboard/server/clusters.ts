@@ -80,7 +80,7 @@ async function listIn(
   // Kubernetes omits the type from the items of a list.
   const items = list.items.map((item) => ({ ...item, apiVersion: resource.apiVersion, kind: resource.kind }));
   return list.metadata.continue
-    ? { items, note: `Only the first ${maxListed} ${what} were read.` }
+    ? { items, note: `Only the first ${items.length} ${what} were read.` }
     : { items };
 }
 

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Secret } from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -38,6 +39,13 @@ describe('completion', () => {
     [['get', 'nonsense', ''], []],
   ])('after %j offers %j', async (words, expected) => {
     expect(await offered(...words)).toEqual(expected);
+  });
+
+  it('offers the names of large objects, which take several pages', async () => {
+    const names = [...'abcdefghij'];
+    const data = { text: 'x'.repeat(1_000_000) };
+    for (const name of names) await line.cluster.client.create(Secret, { metadata: { name }, data });
+    expect(await offered('get', 'secret', '')).toEqual(names);
   });
 
   it('has a script for bash, zsh and fish, and rejects other shells', async () => {
