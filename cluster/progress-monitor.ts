@@ -30,12 +30,13 @@ const maxStepMs = 5000;
 const minStallMs = 2000;
 /** Failures that are further apart are unrelated. */
 const forgetAfterMs = 30 * 60_000;
+/** How often the limits may double when the component keeps hanging and no object is to blame. */
 const maxDoublings = 5;
 const msPerTick = 10;
 /** The signals with which Node.js ends itself after a fatal error. */
 const abortSignals: readonly string[] = ['SIGABRT', 'SIGTRAP', 'SIGILL', 'SIGSEGV', 'SIGBUS'];
 
-/** One look at a process. Both parts are undefined if the process has none. */
+/** The state of a process at one moment. Both fields are undefined if the process writes no heartbeat. */
 export interface Observation {
   heartbeat: HeartbeatRecord | undefined;
   mainThread: Pick<ProcStat, 'state' | 'cpuTicks'> | undefined;
@@ -85,7 +86,7 @@ export class ProgressMonitor {
     return variables;
   }
 
-  /** Returns whether the process hangs. One without a heartbeat, such as etcd or an older build, never does. */
+  /** Returns whether the process hangs. Returns false if it writes no heartbeat, like etcd or an older build. */
   check({ heartbeat, mainThread }: Observation, nowMs: number): boolean {
     if (!heartbeat || !mainThread) return false;
     const seen = { seenAtMs: nowMs, seenTicks: mainThread.cpuTicks };
@@ -98,7 +99,7 @@ export class ProgressMonitor {
     const asleepMs =
       last.asleepMs + (mainThread.state === 'S' ? Math.min(maxStepMs, nowMs - last.seenAtMs) : 0);
     this.#stall = { beats: last.beats, cpuMs, asleepMs, ...seen };
-    // If restarts do not help and no object is to blame, the work may just be long, so allow more each time.
+    // If restarts do not help and no object is to blame, the work may just be long, so the limits double each time.
     const isRecent = nowMs - this.#exitedAtMs < forgetAfterMs;
     const scale = 2 ** (isRecent ? Math.min(maxDoublings, Math.max(0, this.#unexplainedHangs - 1)) : 0);
     this.#isHung ||= cpuMs >= scale * this.#limits.cpuMs || asleepMs >= scale * this.#limits.asleepMs;

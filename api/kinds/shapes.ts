@@ -85,13 +85,10 @@ export const flag = (description: string) => Type.Boolean({ description });
  */
 export const absentMeans = Symbol('meaning of an unset field');
 
-/** Marks a field that holds a user's JSON value, in which `null` is data and does not mean "unset". */
+/** A schema key for a field that holds a user's JSON value, in which `null` is data and does not mean "unset". */
 export const keepsNulls = Symbol('null is a value');
 
-/** Sets `keepsNulls` without changing the shape's type, because declaration files cannot name the symbol. */
-export function keepingNulls<T extends object>(shape: T): T {
-  return Object.assign(shape, { [keepsNulls]: true });
-}
+export const keepingNulls = <S extends object>(schema: S): S => ({ ...schema, [keepsNulls]: true });
 
 /** Marks a field for which unset and empty mean different things. */
 export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({

@@ -79,6 +79,9 @@ export const reasons = {
 
 export type Reason = keyof typeof reasons;
 
+/** The most causes that one error reports. Checks stop there, because describing thousands would take seconds. */
+export const maxCauses = 50;
+
 /** A validation error for one field. `field` is a path such as `spec.template.spec.containers[0].image`. */
 export interface Cause {
   field: string;

@@ -35,7 +35,7 @@ export function valueAt(object: unknown, path: string): unknown {
  * typos, and they are more expensive to compare.
  */
 const maxWordLength = 64;
-/** The candidates can be all objects of a namespace. */
+/** The most candidates that `didYouMean` compares, because they can be the names of all objects in a namespace. */
 const maxCompared = 1000;
 
 /** Formats a result of `didYouMean` for the end of a message. Returns an empty string if there is none. */

@@ -6,7 +6,7 @@
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, maxCauses } from '../../meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import { compilePattern } from './regular-expression.ts';
 
@@ -130,7 +130,6 @@ function each(keywords: readonly string[], test: Test): Record<string, Test> {
 }
 
 const maxDepth = 64;
-const maxCauses = 50;
 
 /** Validates a root schema. `path` is its field path in the CRD. */
 export function schemaCauses(schema: unknown, path: string): Cause[] {

@@ -8,7 +8,7 @@
 
 import { Optional } from '@marcbachmann/cel-js';
 import { messageOf } from '../../../lib/errors.ts';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, maxCauses } from '../../meta/api-error.ts';
 import { CelBudget } from './cel-budget.ts';
 import {
   type CelCompileOptions,
@@ -21,7 +21,6 @@ import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';
 import { parseJsonPath } from './json-path.ts';
 
-const maxCauses = 50;
 const reasons = [
   'FieldValueInvalid',
   'FieldValueForbidden',

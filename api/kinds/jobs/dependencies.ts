@@ -12,9 +12,12 @@ import {
   waitingForDependency,
 } from './job-state.ts';
 
-/** The waiting jobs whose own dependencies are searched for a cycle or a failure. Every waiting job searches. */
+/**
+ * The most jobs that one search for a cycle or a failed dependency follows. The controller runs a search for every
+ * waiting job, so a long chain would otherwise take quadratic time.
+ */
 const maxFollowed = 200;
-/** A suggestion compares a name with those of all jobs. */
+/** The most missing jobs that get a "did you mean", because each suggestion compares the names of all jobs. */
 const maxSuggestions = 5;
 
 type Dependency = NonNullable<Job['spec']['after']>[number];

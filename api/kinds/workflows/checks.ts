@@ -3,13 +3,10 @@
  * is checked against each step that uses it.
  */
 import { TimeSlice } from '../../../lib/in-turns.ts';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, maxCauses } from '../../meta/api-error.ts';
 
 /** Yields the causes of each check, if any. One check must be short, because other work runs only in between. */
 export type Checks = Generator<readonly Cause[], void>;
-
-/** Enough to show what is wrong. Suggesting names for thousands of mistakes would take seconds. */
-export const maxCauses = 50;
 
 /** Returns the first causes that the checks find. Throws the reason of `signal` if it aborts. */
 export async function runChecks(checks: Checks, signal?: AbortSignal): Promise<Cause[]> {

@@ -15,7 +15,7 @@ interface Paste {
   reference: string;
 }
 
-/** By the name of each variable that reaches such an argument, directly or through other variables. */
+/** The pastes of a job, by the name of each variable whose value reaches one, directly or through other variables. */
 type Pastes = Record<keyof ScriptArguments, Map<string, Paste>>;
 
 /** Returns why the job may not receive the environment variables `names`, or undefined if it may. */
@@ -36,7 +36,7 @@ const placeOf = ({ container, reference }: Paste): string => `container "${conta
 const adviceFor = ({ reference }: Paste): string =>
   `read the environment variable instead, as in "$${reference}" in a shell`;
 
-/** Thousands of steps may share one job template. */
+/** Caches the pastes of each job, because thousands of steps may share one job template. */
 const knownPastes = new WeakMap<StepJobSpec, Pastes>();
 
 function pasteOf(job: StepJobSpec, names: readonly string[], level: keyof Pastes): Paste | undefined {

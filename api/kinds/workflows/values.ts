@@ -4,10 +4,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isJsonObject } from '../../../lib/json.ts';
-import { type Cause, causeIf } from '../../meta/api-error.ts';
+import { type Cause, causeIf, maxCauses } from '../../meta/api-error.ts';
 import { didYouMean } from '../../meta/field-path.ts';
 import { requiredValue } from '../causes.ts';
-import { maxCauses } from './checks.ts';
 
 export const valueTypes = ['string', 'integer', 'number', 'boolean', 'list', 'object'] as const;
 export type ValueType = (typeof valueTypes)[number];
@@ -49,7 +48,7 @@ export function valueText(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-/** These leave room for the rest of a request, within the API server's limits. */
+/** The limits on a Workflow's values. They are below the API server's limits, to leave room for the other fields. */
 const storable = { depth: 50, fields: 40_000, values: 150_000 };
 
 /** Returns why values cannot be stored in a Workflow, as its arguments or outputs, or undefined if they can. */

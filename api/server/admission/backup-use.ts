@@ -4,12 +4,12 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type KindNames, names } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import type { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
 const kindsWithHooks = [names.VolumeBackup, names.VolumeBackupSchedule].map(kindId);
 
@@ -30,11 +30,9 @@ export function admitBackupUse({ user, served, backend }: Call, object: AnyObjec
     purpose: string,
     scope = `in namespace ${JSON.stringify(namespace)}`,
   ): ApiError =>
-    new ApiError(
-      'Forbidden',
-      `${qualified(served.kind)} ${JSON.stringify(name)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot ${action} ${scope}, which is required to ${purpose}`,
-      { group: served.kind.group, kind: served.kind.plural, name },
-    );
+    forbiddenWrite(served.kind, name, {
+      why: `${field}: user ${JSON.stringify(user.name)} cannot ${action} ${scope}, which is required to ${purpose}`,
+    });
   if (hasHooks && ![names.Task, names.Pod].some((one) => may(one, { verb: 'create', subresource: 'exec' })))
     throw refusal('spec.hooks', 'create tasks/exec or pods/exec', 'run hooks');
   // A RoleBinding must not grant this permission, so it is checked outside the namespace.

@@ -9,10 +9,11 @@ import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import type { ClusterRole } from '../../kinds/access/role.ts';
 import type { RoleBinding } from '../../kinds/access/role-binding.ts';
 import { names } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import type { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize, type PathAttributes, type ResourceAttributes } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
 const roles: readonly string[] = [names.Role.kind, names.ClusterRole.kind];
 const bindings: readonly string[] = [names.RoleBinding.kind, names.ClusterRoleBinding.kind];
@@ -126,10 +127,5 @@ function forbiddenError(
   { metadata: { name } }: Pick<AnyObject, 'metadata'>,
   why: string,
 ): ApiError {
-  const { group, plural } = kind;
-  return new ApiError('Forbidden', `${plural}.${group} ${JSON.stringify(name)} is forbidden: ${why}`, {
-    group,
-    kind: plural,
-    name,
-  });
+  return forbiddenWrite(kind, name, { why });
 }

@@ -8,11 +8,12 @@
 import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { Service } from '../../kinds/resources.ts';
 import { externalAddresses, externalAddressesCondition } from '../../kinds/services/external-addresses.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import type { ApiError } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
 /**
  * Throws ApiError Forbidden if the user adds an external IP to a Service without permission. Also sets a
@@ -61,11 +62,6 @@ function forbiddenError(
   { metadata: { name } }: AnyObject,
   address: string,
 ): ApiError {
-  const { group, plural: kind } = served.kind;
   const why = `spec.externalIPs: user ${JSON.stringify(user.name)} may not use ${address}, because the Service would receive all traffic that nodes and tasks send to that address. An administrator can allow it with a role that grants the verb "use" on services/externalips and lists the address in resourceNames`;
-  return new ApiError('Forbidden', `${kind} ${JSON.stringify(name)} is forbidden: ${why}`, {
-    group,
-    kind,
-    name,
-  });
+  return forbiddenWrite(served.kind, name, { why });
 }

@@ -1,11 +1,10 @@
 /** The hub creates a FleetDeployment's objects with its own credentials, so the author must be allowed to create them. */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
 /** Throws ApiError Forbidden. */
 export function admitFleetDeployment(
@@ -19,9 +18,7 @@ export function admitFleetDeployment(
     ? [names.Deployment, names.Service]
     : [names.Deployment])
     if (!authorize({ user, verb: 'create', group, resource, namespace }, backend.grants).allowed)
-      throw new ApiError(
-        'Forbidden',
-        `${qualified(kind)} "${name}" is forbidden: it creates ${resource} in member clusters, but user ${JSON.stringify(user.name)} cannot create ${resource} in namespace "${namespace}"`,
-        { group: kind.group, kind: kind.plural, name },
-      );
+      throw forbiddenWrite(kind, name, {
+        why: `it creates ${resource} in member clusters, but user ${JSON.stringify(user.name)} cannot create ${resource} in namespace "${namespace}"`,
+      });
 }

@@ -12,7 +12,7 @@ import type { Task } from '../../kinds/tasks/task.ts';
 import { validateResources } from '../../kinds/tasks/task-container.ts';
 import { qosClass } from '../../kinds/tasks/task-qos.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import {
   formatAmount,
@@ -23,7 +23,7 @@ import {
 } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 
@@ -105,12 +105,8 @@ function itemsFor({ backend }: Call, { metadata: { namespace } }: AnyObject): Li
 
 function refuse({ served: { kind } }: Call, { metadata: { name } }: AnyObject, problems: string[]): void {
   if (problems.length === 0) return;
-  const what = problems.length === 1 ? problems[0] : `[${problems.join(', ')}]`;
-  throw new ApiError('Forbidden', `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${what}`, {
-    name,
-    group: kind.group,
-    kind: kind.plural,
-  });
+  const why = problems.length === 1 ? problems[0]! : `[${problems.join(', ')}]`;
+  throw forbiddenWrite(kind, name, { why });
 }
 
 function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): string[] {

@@ -4,12 +4,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
 
 export const kindsWithNodeCommands: readonly string[] = [names.NodeMaintenance, names.NodeHealthCheck].map(
@@ -30,9 +29,7 @@ export function admitNodeCommands(
       : isDeepStrictEqual(object.spec, old?.spec);
   if (isExempt || authorize({ user, verb: '*', group: '*', resource: '*' }, backend.grants).allowed) return;
   const { name } = object.metadata;
-  throw new ApiError(
-    'Forbidden',
-    `${qualified(served.kind)} ${JSON.stringify(name)} is forbidden: it can run commands as root on nodes, so user ${JSON.stringify(user.name)} needs the role cluster-admin in the whole cluster`,
-    { group: served.kind.group, kind: served.kind.plural, name },
-  );
+  throw forbiddenWrite(served.kind, name, {
+    why: `it can run commands as root on nodes, so user ${JSON.stringify(user.name)} needs the role cluster-admin in the whole cluster`,
+  });
 }

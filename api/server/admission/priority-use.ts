@@ -13,12 +13,12 @@ import {
   needsPermission,
   type PriorityClass,
 } from '../../kinds/scheduling/priority-class.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import type { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
 import { imageListOf } from './image-policies/image-uses.ts';
 import { codeOf, jobSpecsOf, workloadSpecsOf } from './job-specs.ts';
@@ -141,14 +141,8 @@ function forbiddenError(
   const message = exists
     ? `user ${JSON.stringify(user.name)} may not use ${priorityClass} in namespace ${JSON.stringify(namespace)}; choose a lower-priority class, or ask an administrator to grant the RBAC verb "use" on this class`
     : `${priorityClass} not found; check the name, or ask an administrator to create the class first`;
-  return new ApiError(
-    'Forbidden',
-    `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${field}: ${message}`,
-    {
-      group: kind.group,
-      kind: kind.plural,
-      name,
-      causes: [{ field, message, reason: 'FieldValueForbidden' }],
-    },
-  );
+  return forbiddenWrite(kind, name, {
+    why: `${field}: ${message}`,
+    causes: [{ field, message, reason: 'FieldValueForbidden' }],
+  });
 }

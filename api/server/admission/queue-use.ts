@@ -25,13 +25,13 @@ import {
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import type { ApiError, Cause } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
 import { formatAmount, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { imageListOf } from './image-policies/image-uses.ts';
@@ -236,9 +236,5 @@ function forbiddenError(
   { queue, field }: { queue: string; field: string },
 ): ApiError {
   const why = `${field}: user ${JSON.stringify(user.name)} may not use queue ${JSON.stringify(queue)}`;
-  return new ApiError('Forbidden', `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${why}`, {
-    group: kind.group,
-    kind: kind.plural,
-    name,
-  });
+  return forbiddenWrite(kind, name, { why });
 }

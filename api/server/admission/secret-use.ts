@@ -19,13 +19,12 @@ import type {
   NodePool,
   Probe,
 } from '../../kinds/resources.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { jobSpecsOf } from './job-specs.ts';
@@ -59,12 +58,9 @@ export function admitSecretUse({ user, served, backend }: Call, object: AnyObjec
     if (before.some((use) => use.name === name && use.url === url)) continue;
     const attributes = { user, verb: 'get', group: '', resource: 'secrets', namespace, name } as const;
     if (authorize(attributes, backend.grants).allowed) continue;
-    const { group, plural } = served.kind;
-    throw new ApiError(
-      'Forbidden',
-      `${qualified(served.kind)} ${JSON.stringify(objectName)} is forbidden: ${field}: user ${JSON.stringify(user.name)} cannot get Secret ${JSON.stringify(name)} in namespace ${JSON.stringify(namespace)}; referencing a Secret in this field requires permission to read it`,
-      { group, kind: plural, name: objectName },
-    );
+    throw forbiddenWrite(served.kind, objectName, {
+      why: `${field}: user ${JSON.stringify(user.name)} cannot get Secret ${JSON.stringify(name)} in namespace ${JSON.stringify(namespace)}; referencing a Secret in this field requires permission to read it`,
+    });
   }
 }
 

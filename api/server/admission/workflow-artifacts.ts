@@ -4,14 +4,13 @@
  */
 import { names } from '../../kinds/names.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
-import type { WorkflowDefinition, WorkflowStep } from '../../kinds/workflows/definition.ts';
+import type { StepJobSpec, WorkflowDefinition, WorkflowStep } from '../../kinds/workflows/definition.ts';
 import type { ArtifactStore } from '../../kinds/workflows/step-data.ts';
 import { jobSpecOf, stepsIn } from '../../kinds/workflows/workflow-state.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { definitionsOf } from './job-specs.ts';
 import { imagelessLabel, policyLabelsOf } from './namespace-policy.ts';
 
@@ -26,20 +25,20 @@ export interface ArtifactImage {
 /** Returns one entry for each definition in the object whose steps get added containers. */
 export function artifactImagesOf(kind: string, object: AnyObject): ArtifactImage[] {
   return definitionsOf(kind, object).flatMap(({ definition, path }) => {
-    const job = firstJobWithScripts(definition);
+    const job = firstJobWithAddedContainers(definition);
     const image = definition.artifactStore?.image;
     return job ? [{ image, field: `${path}.artifactStore.image`, spec: job.template.spec as TaskSpec }] : [];
   });
 }
 
-function firstJobWithScripts(definition: Partial<WorkflowDefinition>) {
+function firstJobWithAddedContainers(definition: Partial<WorkflowDefinition>): StepJobSpec | undefined {
   const { artifactStore: store } = definition;
-  const found = store && stepsIn(definition, '').find(({ step }) => needsScripts(step, store));
+  const found = store && stepsIn(definition, '').find(({ step }) => getsAddedContainers(step, store));
   return found && jobSpecOf(definition, found.step);
 }
 
-/** A step that only writes to a volume needs none, unless its files are cached or deleted later. */
-function needsScripts(
+/** A step that only writes artifacts to a volume gets no added container, unless its files are cached or deleted later. */
+function getsAddedContainers(
   { artifacts: { inputs = [], outputs = [] } = {}, cache }: WorkflowStep,
   store: ArtifactStore,
 ): boolean {
@@ -57,10 +56,8 @@ export function admitArtifactImages({ backend, served: { kind } }: Call, object:
   const { field } = artifactImagesOf(kindId(kind), object).find(({ image }) => image === undefined) ?? {};
   if (field === undefined) return;
   const message = `is required, because namespace "${namespace}" has the label ${imagelessLabel}=forbid; name an image with sh and, for S3, rclone for the containers that handle artifacts`;
-  throw new ApiError('Forbidden', `${qualified(kind)} "${name}" is forbidden: ${field}: ${message}`, {
-    group: kind.group,
-    kind: kind.plural,
-    name,
+  throw forbiddenWrite(kind, name, {
+    why: `${field}: ${message}`,
     causes: [{ field, message, reason: 'FieldValueRequired' }],
   });
 }

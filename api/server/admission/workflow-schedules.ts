@@ -3,15 +3,16 @@
  * and a template can change or appear after a schedule names it. The API server therefore records the author,
  * and checks each run as if the author had submitted it.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
 import type { Backfill, CronWorkflow } from '../../kinds/resources.ts';
 import { runCauses, workflowSpecPath } from '../../kinds/workflows/cron-workflow.ts';
+import { type Cause, maxCauses } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { maxCauses } from '../schema/field-errors.ts';
 import { admitScheduledRun, recordAuthor, requireMayCall, requireMayUse } from './workflow-authors.ts';
 import { refuseIf, resolveTemplates, storedTemplates, warnOf } from './workflow-templates.ts';
 
@@ -54,7 +55,7 @@ function admitBackfill(call: Call, { metadata: { namespace = '' }, spec }: Backf
 }
 
 /** Throws ApiError Forbidden if the user may not submit a run. Returns what is wrong with the templates. */
-function checkRuns(call: Call, cron: CronWorkflow) {
+function checkRuns(call: Call, cron: CronWorkflow): { causes: Cause[]; isIncomplete: boolean } {
   const { metadata } = cron;
   const find = storedTemplates(call, metadata.namespace ?? '');
   let isIncomplete = false;

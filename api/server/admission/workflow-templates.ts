@@ -17,13 +17,13 @@ import {
   templateNotFound,
   templatePath,
 } from '../../kinds/workflows/workflow-state.ts';
-import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
+import { ApiError, type Cause, causeIf, maxCauses } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
 import { maxValueBytes } from '../../store/store.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
+import { completeCause, invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { recordAuthor, recordRunAuthors, requireMayCall, requireMayUse } from './workflow-authors.ts';
 

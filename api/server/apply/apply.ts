@@ -20,7 +20,6 @@ import {
   isEmptySet,
   noFields,
   sameFields,
-  union,
   unionOfAll,
 } from './field-set.ts';
 import { fieldsOfLastApplied, kubectlManager } from './last-applied.ts';
@@ -64,9 +63,11 @@ export function decideApply(schema: JsonSchema, live: AnyObject, application: Ap
   const owners = ownersOf(schema, live, application);
   const before = owners.find((owner) => isSameManager(owner, manager));
   const others = owners.filter((owner) => owner !== before);
-  const owned = (): FieldSet => union(fields, unionOfAll(others.map((other) => other.fields)));
   const object = before
-    ? (withoutFields(schema, merged, { before: before.fields, owned: owned() }) as AnyObject)
+    ? (withoutFields(schema, merged, {
+        before: before.fields,
+        owned: unionOfAll([fields, ...others.map((other) => other.fields)]),
+      }) as AnyObject)
     : merged;
   const changed = changedFields(schema, wholeView(live), wholeView(object));
   const conflicts = others

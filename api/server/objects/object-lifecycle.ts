@@ -232,6 +232,20 @@ export function conflict(resource: { group: string; plural: string }, name: stri
   );
 }
 
+/** Returns the error for a write that a rule of the cluster refuses. `causes` names the fields that break the rule. */
+export function forbiddenWrite(
+  resource: { group: string; plural: string },
+  name: string,
+  { why, causes }: { why: string; causes?: Cause[] },
+): ApiError {
+  return new ApiError('Forbidden', `${qualified(resource)} ${JSON.stringify(name)} is forbidden: ${why}`, {
+    name,
+    group: resource.group,
+    kind: resource.plural,
+    ...(causes && { causes }),
+  });
+}
+
 export function notFound(resource: { group: string; plural: string }, name: string): ApiError {
   return new ApiError('NotFound', `${qualified(resource)} ${JSON.stringify(name)} not found`, {
     name,

@@ -6,10 +6,10 @@
 import { isJsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { ApiError, type Cause, maxCauses } from '../../meta/api-error.ts';
 import { suggestionText } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
+import { completeCause, invalidError } from '../schema/field-errors.ts';
 import type { UnknownField } from '../schema/unknown-fields.ts';
 import type { ServedKind } from './kind-table.ts';
 import { validateMetadata } from './metadata-validation.ts';

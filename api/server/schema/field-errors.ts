@@ -7,12 +7,10 @@ import type { ErrorObject } from 'ajv';
 import { durationMs } from '../../../lib/duration.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { errorHint, expectedValue } from '../../kinds/shapes.ts';
-import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { ApiError, type Cause, maxCauses } from '../../meta/api-error.ts';
 import { fieldPath, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 
-/** The maximum number of causes reported in one error. */
-export const maxCauses = 50;
 const maxShownValue = 120;
 
 /**

@@ -5,12 +5,13 @@
  *
  * Invariant: a write that does not raise an object's count is admitted.
  */
+
 import type { Clock } from '../../../lib/clock.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { HTTPRoute, Ingress, NetworkPolicy, Service } from '../../kinds/resources.ts';
-import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 interface Total {
@@ -86,11 +87,8 @@ export class NamespaceTotals {
       const counts = this.#countsIn(total, namespace).set(id, count);
       const all = sum([...counts.values()], (each) => each);
       if (all <= total.max) continue;
-      const message = `${total.field}: this object has ${count} ${total.what}, which brings the namespace to ${all}; the limit is ${total.max}. Remove some, or use another namespace`;
-      throw new ApiError('Forbidden', `${kind.plural} ${JSON.stringify(name)} is forbidden: ${message}`, {
-        kind: kind.plural,
-        name,
-      });
+      const why = `${total.field}: this object has ${count} ${total.what}, which brings the namespace to ${all}; the limit is ${total.max}. Remove some, or use another namespace`;
+      throw forbiddenWrite(kind, name, { why });
     }
     const untilMs = this.#clock.monotonicMs() + pendingMs;
     if (!dryRun) this.#pending.push(...raised.map((each) => ({ ...each, untilMs })));
@@ -140,7 +138,13 @@ function listeners({ spec }: AnyObject): number {
   return (spec?.['listeners'] as unknown[] | undefined)?.length ?? 0;
 }
 
-function rulesOf(object: AnyObject) {
+interface PolicyRule {
+  ports: readonly { port?: unknown }[];
+  peers: readonly { ipBlock?: { except?: readonly string[] } }[];
+  isEgress: boolean;
+}
+
+function rulesOf(object: AnyObject): PolicyRule[] {
   const { ingress = [], egress = [] } = (object as NetworkPolicy).spec ?? {};
   return [
     ...ingress.map(({ ports = [], from = [] }) => ({ ports, peers: from, isEgress: false })),

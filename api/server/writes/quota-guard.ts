@@ -24,13 +24,13 @@ import {
 } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import type { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { quotaKey, storeKey } from '../objects/keys.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
-import { qualified } from '../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
@@ -208,7 +208,6 @@ export class QuotaGuard {
   }
 }
 
-function refused({ kind: { group, plural }, object: { metadata } }: Addition, what: string): ApiError {
-  const message = `${qualified({ group, plural })} ${JSON.stringify(metadata.name)} is forbidden: ${what}`;
-  return new ApiError('Forbidden', message, { name: metadata.name, group, kind: plural });
+function refused({ kind, object }: Addition, why: string): ApiError {
+  return forbiddenWrite(kind, object.metadata.name, { why });
 }

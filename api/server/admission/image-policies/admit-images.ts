@@ -11,12 +11,12 @@ import { names, systemNamespace } from '../../../kinds/names.ts';
 import type { ImagePolicy } from '../../../kinds/resources.ts';
 import { type ImageName, parseReference } from '../../../kinds/tasks/image-reference.ts';
 import type { TaskSpec } from '../../../kinds/tasks/task.ts';
-import { ApiError, hasReason } from '../../../meta/api-error.ts';
+import { hasReason } from '../../../meta/api-error.ts';
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import type { Call } from '../../call.ts';
 import { kindId } from '../../objects/keys.ts';
-import { qualified } from '../../objects/object-lifecycle.ts';
+import { forbiddenWrite } from '../../objects/object-lifecycle.ts';
 import { componentNames } from '../../user.ts';
 import { taskSpecsOf, workloadSpecsOf } from '../job-specs.ts';
 import { admitStoredImages } from '../stored-images.ts';
@@ -118,7 +118,7 @@ function imagesOf({ served }: Call, object: AnyObject): SpecImage[] {
       .map((use) => ({ ...use, spec, field: `${path}.${use.field}` }))
       .filter((use) => !isPlaceholder(use)),
   );
-  // Only the images of a task are pinned, so nothing sets these.
+  // Admission pins images only in a Task, so it never calls `set` for the artifact image of a workflow.
   const added = artifactImagesOf(kind, object).map((use) => ({ ...use, owner: use.field, set: () => {} }));
   return [...written, ...added];
 }
@@ -197,10 +197,8 @@ function report(
       '?',
     );
   if (refuses)
-    throw new ApiError('Forbidden', `${qualified(kind)} "${name}" is forbidden: ${message}`, {
-      group: kind.group,
-      kind: kind.plural,
-      name,
+    throw forbiddenWrite(kind, name, {
+      why: message,
       causes: [{ field: use.field, message: problem, reason: 'FieldValueForbidden' }],
     });
   warnings.push(message);
