@@ -6,6 +6,7 @@
  * catches the work when it repeats the failure.
  */
 import { type AsyncHook, createHook, executionAsyncResource } from 'node:async_hooks';
+import { freemem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { backgroundClock, type Clock } from './clock.ts';
 import { type Failure, failureVariable, Heartbeat, heartbeatVariable, type TracedWork } from './heartbeat.ts';
@@ -17,7 +18,10 @@ const beatEveryMs = 2000;
 const traceForMs = 10 * 60_000;
 /** A leader that computes for this long without a break cannot renew its Lease. */
 const stallMs = 10_000;
-/** Work that starts with a fuller heap is not to blame if the process runs out of memory or keeps collecting. */
+/**
+ * Work that starts with a fuller heap is not to blame if the process runs out of memory, keeps collecting or swaps.
+ * The heap can grow only to its limit, and only by as much as the machine has available.
+ */
 const maxHeapShare = 2 / 3;
 /** The async resources that continue the work that created them. Connections are shared, so they do not. */
 const continuations = new Set(['PROMISE', 'Timeout', 'Immediate', 'TickObject', 'Microtask']);
@@ -33,6 +37,8 @@ export interface TracerOptions {
   clock: Clock;
   /** Returns the CPU time that the process has used so far. */
   cpuMs: () => number;
+  /** Returns the memory that the machine has available. */
+  freeBytes: () => number;
   lastFailure?: Failure | undefined;
 }
 
@@ -40,6 +46,7 @@ export class WorkTracer {
   readonly #heartbeat: Heartbeat;
   readonly #clock: Clock;
   readonly #cpuMs: () => number;
+  readonly #freeBytes: () => number;
   readonly #hook: AsyncHook;
   readonly #loop: Loop;
   readonly #attempts = new WeakMap<object, Attempt>();
@@ -48,6 +55,8 @@ export class WorkTracer {
   readonly #lastFailure: Failure | undefined;
   #onCulprit: (failure: Required<Failure>) => void = () => {};
   #traceUntilMs: number | undefined;
+  /** The size to which the heap could grow at the last heartbeat of a trace. */
+  #maxHeapBytes = 0;
   #beatAt: { ms: number; cpuMs: number };
   /** The attempt whose code is running. */
   #current: Attempt | undefined;
@@ -55,10 +64,11 @@ export class WorkTracer {
   #published: Attempt | undefined;
   #publishedAtMs = 0;
 
-  constructor({ heartbeat, clock, cpuMs, lastFailure }: TracerOptions) {
+  constructor({ heartbeat, clock, cpuMs, freeBytes, lastFailure }: TracerOptions) {
     this.#heartbeat = heartbeat;
     this.#clock = clock;
     this.#cpuMs = cpuMs;
+    this.#freeBytes = freeBytes;
     this.#lastFailure = lastFailure;
     this.#beatAt = { ms: clock.monotonicMs(), cpuMs: cpuMs() };
     this.#hook = createHook({
@@ -100,8 +110,8 @@ export class WorkTracer {
   run<R>(describe: () => TracedWork, body: () => R): R {
     if (this.#clock.monotonicMs() - this.#beatAt.ms >= beatEveryMs) this.#beat();
     if (this.#traceUntilMs === undefined) return body();
-    const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
-    const attempt: Attempt = { work: describe(), hadFreeHeap: used < maxHeapShare * limit, isOver: false };
+    const hadFreeHeap = getHeapStatistics().used_heap_size < maxHeapShare * this.#maxHeapBytes;
+    const attempt: Attempt = { work: describe(), hadFreeHeap, isOver: false };
     const end = (): void => {
       attempt.isOver = true;
     };
@@ -151,6 +161,10 @@ export class WorkTracer {
     const ms = this.#clock.monotonicMs();
     if (this.#hasStalledSince(this.#beatAt.ms)) this.#trace();
     else if (ms >= (this.#traceUntilMs ?? Number.POSITIVE_INFINITY)) this.#endTrace();
+    if (this.#traceUntilMs !== undefined) {
+      const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
+      this.#maxHeapBytes = Math.min(limit, used + this.#freeBytes());
+    }
     this.#beatAt = { ms, cpuMs: this.#cpuMs() };
     this.#heartbeat.beat();
   }
@@ -181,6 +195,7 @@ export function startHeartbeat(environment: NodeJS.ProcessEnv): WorkTracer | und
     heartbeat: new Heartbeat(file),
     clock: backgroundClock,
     cpuMs: ownCpuMs,
+    freeBytes: freemem,
     lastFailure: failure === undefined ? undefined : (JSON.parse(failure) as Failure),
   });
   process.on('uncaughtExceptionMonitor', () => tracer.reportCrash());

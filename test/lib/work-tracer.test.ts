@@ -9,16 +9,18 @@ import { WorkTracer } from '../../lib/work-tracer.ts';
 let directory: string;
 let tracer: WorkTracer;
 let culprits: string[];
-let [nowMs, cpuMs] = [0, 0];
+let [nowMs, cpuMs, freeBytes] = [0, 0, 0];
 const clock: Clock = { ...systemClock, monotonicMs: () => nowMs };
 const heartbeat = () => readHeartbeat(join(directory, 'heartbeat'), process.pid)!;
 
 beforeEach(() => {
+  freeBytes = 2 ** 32;
   directory = mkdtempSync(join(tmpdir(), 'gantry-tracer-'));
   tracer = new WorkTracer({
     heartbeat: new Heartbeat(join(directory, 'heartbeat')),
     clock,
     cpuMs: () => cpuMs,
+    freeBytes: () => freeBytes,
   }).start();
   culprits = [];
   tracer.onCulprit(({ culprit }) => culprits.push(culprit.id));
@@ -68,6 +70,14 @@ test('work that keeps stalling the process is blamed, although it ends each time
 test('work is not blamed for time in which the process did not run', async () => {
   await work('slow', 10_000);
   for (let count = 0; count < 3; count++) expect(await work('starved', 60_000, 500)).toBe('starved');
+  await sleep(systemClock, 1);
+  expect(culprits).toEqual([]);
+});
+
+test('work is not blamed if the machine was already short of memory', async () => {
+  await work('slow', 10_000);
+  freeBytes = 2 ** 20;
+  for (let count = 0; count < 3; count++) expect(await work('swapped', 12_000)).toBeUndefined();
   await sleep(systemClock, 1);
   expect(culprits).toEqual([]);
 });
