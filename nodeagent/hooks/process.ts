@@ -13,11 +13,10 @@ const retryMs = 500;
 
 export const processHook: StartHook = async (start) => {
   const { container, imageConfig, root, spec, node, record } = start;
-  if (!node.cgroups && (container.tty || container.stdin))
+  if (!node.cgroups && container.tty)
     return {
       reason: 'ContainerCannotRun',
-      message:
-        'tty and stdin are not supported on this node, which runs tasks as plain processes (--driver=unconfined)',
+      message: 'tty is not supported on this node, which runs tasks as plain processes (--driver=unconfined)',
     };
   const security = { ...record.task.spec.securityContext, ...container.securityContext };
   const rootfs = root.from === 'image' ? root.rootfs : undefined;

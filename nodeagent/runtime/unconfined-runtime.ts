@@ -21,6 +21,7 @@ import { followLinks } from '../images/image-files.ts';
 import type { Attachment, Command } from './command.ts';
 import { startDetached } from './detached-process.ts';
 import { ExitFiles } from './exit-files.ts';
+import { attachBy } from './oci/attach-command.ts';
 import { plainExec } from './oci/exec-command-line.ts';
 import { ExecProcess } from './oci/exec-process.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
@@ -32,6 +33,7 @@ import {
   rootlessExec,
 } from './rootless-container.ts';
 import {
+  type AttachStreamOptions,
   type ContainerSpec,
   type ContainerStartFailure,
   type ContainerState,
@@ -39,6 +41,7 @@ import {
   type Runtime,
   type Signal,
 } from './runtime.ts';
+import { createInput, inputCommands, inputWriter } from './unconfined-input.ts';
 
 export interface UnconfinedRuntimeOptions {
   rootDirectory: string;
@@ -51,7 +54,7 @@ const killPollMs = 5;
 const killLimitMs = 10_000;
 
 /**
- * The shell script that runs a task's process and writes its exit code to a file.
+ * Returns the shell script that runs a task's process and writes its exit code to a file.
  *
  * The script first waits for a line on stdin, which the agent sends after saving the script's PID. A task
  * therefore never runs without the agent being able to find it.
@@ -60,8 +63,11 @@ const killLimitMs = 10_000;
  * It traps those signals with an empty handler. If it ignored them instead, the task would inherit that
  * setting and ignore them too.
  */
-const wrapper =
-  'read -r exit || exit; exec </dev/null; trap : HUP INT QUIT USR1 USR2 TERM; exit=$1; shift; "$@"; code=$?; echo $code > "$exit.part"; mv "$exit.part" "$exit"';
+function wrapperOf({ stdin }: ContainerSpec, directory: string): string {
+  const signals = 'HUP INT QUIT USR1 USR2 TERM';
+  const { before, after } = inputCommands(stdin, { directory, signals });
+  return `read -r exit || exit; ${before}; trap : ${signals}; exit=$1; shift; "$@"; code=$?; echo $code > "$exit.part"; mv "$exit.part" "$exit"; ${after}`;
+}
 
 export class UnconfinedRuntime implements Runtime {
   readonly name = 'unconfined';
@@ -93,6 +99,7 @@ export class UnconfinedRuntime implements Runtime {
       ? await prepareRootless(spec, { directory, seccompDirectory })
       : { command: spec.args };
     if ('reason' in prepared) return prepared;
+    if (spec.stdin) await createInput(directory);
     const written: WrittenSpec = { ...spec, command: prepared.command };
     await writeFile(join(directory, 'spec.json'), JSON.stringify(written), { mode: 0o600 });
     return undefined;
@@ -106,7 +113,7 @@ export class UnconfinedRuntime implements Runtime {
       const exitFile = join(this.#exits.directory, cid);
       const identity = await startDetached(
         '/bin/sh',
-        ['-c', wrapper, 'gantry-task', exitFile, ...spec.command],
+        ['-c', wrapperOf(spec, directory), 'gantry-task', exitFile, ...spec.command],
         {
           stdio: ['pipe', log, log],
           ...placeOf(spec),
@@ -205,12 +212,9 @@ export class UnconfinedRuntime implements Runtime {
     return ExecProcess.start(cid, request, { prepare, directory, clock: this.#clock });
   }
 
-  /**
-   * Returns an attach session without stdin or a terminal. The `unconfined` driver runs tasks as plain host
-   * processes, which have neither. The session's output is read from the container's log.
-   */
-  async attach(): Promise<Attachment> {
-    return { stdin: null, resize: async () => {}, leave: async () => {} };
+  /** A process of this driver has no terminal to resize. The session's output is read from the container's log. */
+  attach(cid: string, { stdin }: AttachStreamOptions): Promise<Attachment> {
+    return attachBy(stdin ? inputWriter(this.#directory(cid)) : undefined, async () => {});
   }
 
   /**

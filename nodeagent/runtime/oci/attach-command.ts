@@ -1,6 +1,6 @@
 /**
- * Attaches to a container through its monitor process. A helper command forwards stdin to the container. The
- * container's output is read from its log.
+ * Attaches to a container with a helper command that forwards stdin to it. The container's output is read from
+ * its log.
  */
 import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';

@@ -226,6 +226,27 @@ describe.each([
     expect(readdirSync(join(rootDirectory, isConfined ? 'c' : 'p'))).toEqual([]);
   });
 
+  it('forwards attached input to a container with stdin open', async () => {
+    const { cid } = await run('read word; echo "got $word"; sleep 1000', { stdin: 'open' });
+    const attachment = await runtime.attach(cid, { stdin: true, tty: false });
+    attachment.stdin?.write('this\n');
+    await eventually('it was read', async () => (await logText(cid)).includes('got this'));
+    await attachment.leave();
+    expect((await runtime.state(cid)).status).toBe('running');
+    await runtime.delete(cid);
+  });
+
+  it('ends the input of a container with stdin once when its first client does', async () => {
+    const { cid } = await run('echo up; sort', { stdin: 'once' });
+    await eventually('it runs without a client', async () => (await logText(cid)) === 'up\n');
+    const attachment = await runtime.attach(cid, { stdin: true, tty: false });
+    attachment.stdin?.end('b\na\n');
+    expect((await exitOf(cid)).exitCode).toBe(0);
+    await eventually('it has sorted', async () => (await logText(cid)) === 'up\na\nb\n');
+    await attachment.leave();
+    await runtime.delete(cid);
+  });
+
   if (driver === 'unconfined' && from === 'image')
     it('removes the cgroups that runc created for a killed container', async () => {
       const { cid } = await run('echo up; sleep 1000', {
@@ -440,16 +461,6 @@ describe.each([
     const command = await runtime.exec(cid, wish({ command: ['/bin/nope'] }));
     for (const stream of [command.stdout, command.stderr]) stream.resume();
     expect(await command.exited).toMatchObject({ exitCode: 127, why: expect.stringContaining('/bin/nope') });
-    await runtime.delete(cid);
-  });
-
-  it('forwards attached input to a container with stdin open', async () => {
-    const { cid } = await run('read word; echo "got $word"; sleep 1000', { stdin: 'open' });
-    const attachment = await runtime.attach(cid, { stdin: true, tty: false });
-    attachment.stdin?.write('this\n');
-    await eventually('it was read', async () => (await logText(cid)).includes('got this'));
-    await attachment.leave();
-    expect((await runtime.state(cid)).status).toBe('running');
     await runtime.delete(cid);
   });
 

@@ -78,3 +78,26 @@ it.each([false, true])(
     expect(await said).toContain(`hello typed from ${directory}`);
   },
 );
+
+it('a process that no client attaches to can exit, and leaves no process that waits for its input', async () => {
+  const directory = mkdtempSync(join(tmpdir(), "gantry-unconfined-'s "));
+  const options = { rootDirectory: directory, runDirectory: directory, logger: silentLogger };
+  const runtime = new UnconfinedRuntime(options);
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const spec: Partial<ContainerSpec> = {
+    cid: 'c-0',
+    root: { from: 'host' },
+    logPath: join(directory, 'log'),
+    workingDir: directory,
+    args: ['sh', '-c', 'exit 3'],
+    env: ['PATH=/bin:/usr/bin'],
+    stdin: 'once',
+  };
+  expect(await runtime.create(spec as ContainerSpec)).toBeUndefined();
+  await runtime.start('c-0');
+  await eventually(
+    'its processes have ended',
+    () => !execFileSync('ps', ['-ewwo', 'args']).includes(directory),
+  );
+  expect(await runtime.state('c-0')).toMatchObject({ status: 'exited', exitCode: 3 });
+});
