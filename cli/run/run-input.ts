@@ -9,8 +9,9 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { attachQuery } from '../../api/meta/streams/stream-requests.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import { type Clock, sleep, waitAtMost } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { ignore } from '../../lib/logger.ts';
 import { ReplayableInput } from '../../lib/replayable-input.ts';
 import type { RunEvent } from '../../operations/run/follow-run.ts';
 import { containerName } from '../../operations/run/run-job.ts';
@@ -18,7 +19,7 @@ import type { Session } from '../session.ts';
 import { readOutput, sendInput } from '../tasks/task-exec.ts';
 
 export interface RunInputOptions {
-  source: AsyncIterable<Buffer>;
+  source: ReplayableInput;
   openStream: Session['openStream'];
   clock: Clock;
   warn(text: string): void;
@@ -35,16 +36,35 @@ interface Attempt {
 const retryMs = 1000;
 /** Enough for an API server to restart. A proxy that passes no WebSockets fails every try. */
 const maxAttachTries = 120;
+const emptyCheckMs = 100;
+const silenceWarningMs = 60_000;
+
+/**
+ * Returns undefined if the input has already ended without data, as the pipes from cron and from many CI systems
+ * have. Such a run needs neither a connection to its tasks nor the permission to attach.
+ */
+export async function openInput(
+  source: AsyncIterable<Buffer>,
+  clock: Clock,
+): Promise<ReplayableInput | undefined> {
+  const input = new ReplayableInput(source);
+  let isEmpty = false;
+  const check = input.has(0).then((hasData) => (isEmpty = !hasData));
+  // A read error is reported when a task needs the input.
+  await waitAtMost(clock, emptyCheckMs, check.catch(ignore));
+  return isEmpty ? undefined : input;
+}
 
 export class RunInput {
   readonly #options: RunInputOptions;
   readonly #input: ReplayableInput;
   /** The newest attempt of each index. */
   readonly #attempts = new Map<number, Attempt>();
+  readonly #finished = new AbortController();
 
   constructor(options: RunInputOptions) {
     this.#options = options;
-    this.#input = new ReplayableInput(options.source);
+    this.#input = options.source;
   }
 
   onEvent(event: RunEvent): void {
@@ -56,6 +76,7 @@ export class RunInput {
       return;
     }
     if (known && (known.task.spec.attempt ?? 0) > (task.spec.attempt ?? 0)) return;
+    if (this.#attempts.size === 0) void this.#warnOfSilence();
     known?.ended.abort();
     const attempt = { task, ended: new AbortController() };
     this.#attempts.set(task.spec.index ?? 0, attempt);
@@ -67,11 +88,26 @@ export class RunInput {
 
   /** Stops sending. Returns why the run has no result, if a task got only a part of the input. */
   async finish(): Promise<string | undefined> {
+    this.#finished.abort();
     const attempts = [...this.#attempts.values()];
     for (const { ended } of attempts) ended.abort();
     await this.#input.close();
     const name = attempts.find(({ isCutShort }) => isCutShort)?.task.metadata.name;
     return name && `task ${name} got only a part of standard input, because the connection to it was lost`;
+  }
+
+  /** A script may have inherited a pipe that nothing writes to or closes. A program that reads it would hang. */
+  async #warnOfSilence(): Promise<void> {
+    const { clock, warn } = this.#options;
+    const { signal } = this.#finished;
+    const isSilent = await Promise.race([
+      this.#input.has(0).then(ignore, ignore),
+      sleep(clock, silenceWarningMs, signal).then(() => !signal.aborted),
+    ]);
+    if (isSilent)
+      warn(
+        'standard input is open, but has had no data for a minute; a program that reads it waits. To give it no input, add < /dev/null',
+      );
   }
 
   async #feed(attempt: Attempt): Promise<void> {
@@ -80,6 +116,7 @@ export class RunInput {
     await this.#input.has(0);
     const stream = await this.#attach(attempt);
     if (!stream) return;
+    if (ended.signal.aborted) return stream.close();
     ended.signal.addEventListener('abort', () => stream.close());
     let isAllSent = false;
     const sending = sendInput(stream, this.#input.fromStart()).then(() => {

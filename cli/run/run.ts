@@ -5,6 +5,7 @@ import { Job } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
+import type { ReplayableInput } from '../../lib/replayable-input.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { followRun, type RunEvent } from '../../operations/run/follow-run.ts';
 import { type ProjectFiles, sizeText, totalBytes } from '../../operations/run/project-files.ts';
@@ -26,7 +27,7 @@ import { parseDryRun } from '../manifests/dry-run.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
-import { RunInput } from './run-input.ts';
+import { openInput, RunInput } from './run-input.ts';
 import { parseRunRequest, type RunOptions } from './run-options.ts';
 import { runPrinter, say } from './run-printer.ts';
 
@@ -60,7 +61,9 @@ async function submitAndFollow(
   // Programs such as Node.js and sshd give every command a socket, whether or not they have input for it.
   if (options.detach && (inputType === 'pipe' || inputType === 'file'))
     say(context, 'warning: with --detach, the program gets no standard input; upload a file for it to read');
-  const request = { ...parsed, takesInput: inputType !== 'none' && !options.detach && dryRun === 'none' };
+  const mayHaveInput = inputType !== 'none' && !options.detach && dryRun === 'none';
+  const source = mayHaveInput ? await openInput(context.terminal.input, context.clock) : undefined;
+  const request = { ...parsed, takesInput: source !== undefined };
   const session = await openSession(context, options);
   const cluster: RunContext = {
     client: session.withWarningHandler(warningPrinter(context)),
@@ -81,16 +84,23 @@ async function submitAndFollow(
   context.setExitTimeout(cancelTimeoutMs);
   const { job, sentBytes } = await submitRun(cluster, prepared, progressPrinter(context));
   if (files) say(context, `uploaded ${filesText(files)}; sent ${sizeText(sentBytes)}`);
-  if (!options.detach) return attach(context, { session, job, request });
+  if (!options.detach) return attach(context, { session, job, request, source });
   if (format.type === 'table') context.io.out(`job/${job.metadata.name}\n`);
   else await printJob(context, job, format);
   say(context, `to see the output, run: gantry logs -f ${reference(job)}`);
   return exitCodes.ok;
 }
 
+interface SubmittedRun {
+  session: Session;
+  job: Job;
+  request: RunRequest;
+  source: ReplayableInput | undefined;
+}
+
 async function attach(
   context: CommandContext,
-  { session: { client, openStream }, job, request }: { session: Session; job: Job; request: RunRequest },
+  { session: { client, openStream }, job, request, source }: SubmittedRun,
 ): Promise<number> {
   const { clock } = context;
   const { name } = job.metadata;
@@ -101,9 +111,7 @@ async function attach(
     following.abort();
   };
   const warn = (text: string): void => say(context, `warning: ${text}`);
-  const input = request.takesInput
-    ? new RunInput({ source: context.terminal.input, openStream, clock, warn, giveUp })
-    : undefined;
+  const input = source && new RunInput({ source, openStream, clock, warn, giveUp });
   const printer = runPrinter(context, request);
   const onEvent = (event: RunEvent): void => {
     input?.onEvent(event);

@@ -2,14 +2,16 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { channel } from '../../api/meta/streams/stream-channels.ts';
-import { RunInput, type RunInputOptions } from '../../cli/run/run-input.ts';
+import { openInput, RunInput, type RunInputOptions } from '../../cli/run/run-input.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { VirtualClock } from '../../lib/clock.ts';
+import { ReplayableInput } from '../../lib/replayable-input.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
 
 const taskOf = (attempt: number) =>
@@ -33,7 +35,7 @@ async function run(options: Partial<RunInputOptions> = {}) {
   const source = new PassThrough();
   const messages: string[] = [];
   const input = new RunInput({
-    source,
+    source: new ReplayableInput(source),
     clock,
     warn: (text) => messages.push(text),
     giveUp: (reason) => messages.push(`gave up: ${reason}`),
@@ -99,7 +101,7 @@ it('a run gives up if it cannot attach for two minutes', async () => {
   start(0);
   await eventuallyPasses(async () => {
     await clock.advance(120_000);
-    expect(messages).toEqual(['gave up: cannot send standard input: no WebSockets']);
+    expect(messages.at(-1)).toBe('gave up: cannot send standard input: no WebSockets');
   });
 });
 
@@ -110,4 +112,26 @@ it('a run gives up if its input cannot be read to the end', async () => {
   await received('one ');
   source.destroy(new Error('EIO'));
   await said('gave up: cannot send standard input: EIO');
+});
+
+it('a pipe that has ended without data is no input, unlike one that has data or stays open', async () => {
+  const clock = new VirtualClock();
+  expect(await openInput(new PassThrough().end(), clock)).toBeUndefined();
+  const filled = await openInput(new PassThrough().end('text'), clock);
+  onTestFinished(() => filled?.close());
+  expect(await text(filled!.fromStart())).toBe('text');
+  const open = openInput(new PassThrough(), clock);
+  await clock.advance(100);
+  expect(await open).toBeDefined();
+});
+
+it('a run warns once if its input stays open and empty, and sends what comes later', async () => {
+  const { clock, source, start, received, said } = await run();
+  start(0);
+  await clock.advance(60_000);
+  start(1);
+  await clock.advance(60_000);
+  await said('add < /dev/null');
+  source.end('late');
+  await received('late<end>');
 });
