@@ -10,7 +10,7 @@
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
-#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server, gVisor
+#         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
@@ -99,6 +99,7 @@ for set in "$@"; do
       need linux.uml user-mode-linux
       need docker-registry docker-registry docker-registry
       need curl curl
+      need rclone rclone
       need chromium chromium
       need java default-jre-headless
       need pebble pebble

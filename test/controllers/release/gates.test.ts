@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, BlockList } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { lookbackSeconds } from '../../../api/kinds/jobs/query-window.ts';
 import type { GateStatus, ReleaseStatus } from '../../../api/kinds/jobs/staged-release.ts';
 import type { Job, Probe, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -19,10 +20,12 @@ import { VirtualClock } from '../../../lib/clock.ts';
 
 const clock = new VirtualClock();
 const now = clock.now() / 1000;
+let lastParameters = new URLSearchParams();
 /** Responds with the text of the query. */
-const server = createServer(({ url = '' }, response) =>
-  response.end(new URLSearchParams(url.split('?')[1]).get('query')),
-);
+const server = createServer(({ url = '' }, response) => {
+  lastParameters = new URLSearchParams(url.split('?')[1]);
+  response.end(lastParameters.get('query'));
+});
 beforeAll(async () => void (await once(server.listen(0, '127.0.0.1'), 'listening')));
 afterAll(() => void server.close());
 
@@ -59,6 +62,11 @@ test.each([
   ['NoData', 'not a query result', null],
 ])('a query gate reports %s: %s', async (result, message, response) => {
   expect(await check(response)).toEqual({ result, message: expect.stringContaining(message) });
+});
+
+test('a query gate has Prometheus ignore old samples, because a result does not show their age', async () => {
+  await check(vector(['0']));
+  expect(lastParameters.get('lookback_delta')).toBe(`${lookbackSeconds}s`);
 });
 
 test.each([

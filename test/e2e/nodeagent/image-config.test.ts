@@ -81,7 +81,14 @@ describe.each(['oci', 'cri'] as const)('an image, with the driver %s,', (driver)
     const expected = expect.stringContaining(
       'such as /data/seed; the container therefore runs without a user namespace',
     );
-    if (driver === 'oci') expect(warnings).toMatchObject([{ message: expected }]);
+    if (driver !== 'oci') return;
+    expect(warnings).toMatchObject([{ message: expected }]);
+    const command = ['sh', '-c', 'read -r inside outside size < /proc/self/uid_map && test "$size" = 65536'];
+    await agent.create('mapped', { image: 'npm:1', command }, { restartPolicy: 'Never', hostUsers: false });
+    expect((await agent.over('mapped')).status.phase).toBe('Succeeded');
+    expect(agent.events.map(({ message }) => message)).toContainEqual(
+      expect.stringContaining('with hostUsers: false, the container cannot change them'),
+    );
   });
 
   it('gets writable volumes, initialized from the image, even with a read-only root', async () => {

@@ -1,11 +1,12 @@
 /** Runs the MPI helper as a leader and its workers on this machine, with a shell and with the real mpirun. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { shellQuoted } from '../../../lib/shell-quote.ts';
 import { freePorts } from '../../kit/free-port.ts';
-import { linux, needs } from '../../kit/prerequisites.ts';
+import { howToInstall, linux, needs } from '../../kit/prerequisites.ts';
 
 /** Runs a script as the leader's command. Each member has its index in the variable MEMBER. */
 async function runJob(
@@ -50,21 +51,20 @@ describe('the MPI helper', needs(linux), () => {
     expect(stderr).toContain('started nothing in these members: 1');
   });
 
-  for (const [version, mpirun, reason] of [
-    [4, '/usr/bin/orterun', 'run "apt-get install openmpi-bin" on Debian 12'],
-    [
-      5,
-      `${process.env['GANTRY_OPENMPI5'] ?? '/opt/openmpi5'}/bin/mpirun`,
-      'run "micromamba create -p /opt/openmpi5 -c conda-forge openmpi=5"',
-    ],
-  ] as const)
+  for (const version of [4, 5]) {
+    const mpirun = resolve(`node_modules/.cache/test-tools/openmpi/${version}/bin/mpirun`);
+    const reason = `Open MPI ${version} is not installed; ${howToInstall}`;
     it(
       `runs the ranks of Open MPI ${version} in all members`,
-      needs({ isMet: existsSync(mpirun), reason, isOptional: true }),
+      needs({ isMet: existsSync(mpirun), reason }),
       async () => {
-        const { exitCode, stdout } = await runJob(4, `${mpirun} sh -c 'basename $TMPDIR'`);
-        expect(exitCode).toBe(0);
+        const { exitCode, stdout, stderr } = await runJob(
+          4,
+          `${shellQuoted(mpirun)} sh -c 'basename $TMPDIR'`,
+        );
+        expect(exitCode, stderr).toBe(0);
         expect([stdout.split('\n').length, new Set(stdout.split('\n')).size]).toEqual([8, 4]);
       },
     );
+  }
 });
