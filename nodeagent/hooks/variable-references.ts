@@ -64,7 +64,7 @@ export function withKnownVariables(text: string, variables: Variables, budget = 
   return expanded + rest;
 }
 
-/** Splits after the last `)`. A search for references in the rest would read to its end from every `$(`. */
+/** Splits after the last `)`. The rest has no reference, and a search for one there would take quadratic time. */
 function splitAfterReferences(text: string): [closed: string, rest: string] {
   const end = text.lastIndexOf(')') + 1;
   return [text.slice(0, end), text.slice(end)];

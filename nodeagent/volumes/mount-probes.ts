@@ -21,7 +21,7 @@ export interface MountProblem {
 const script =
   'stat -f -- "$1" >/dev/null && stat --cached=never -- "$1" >/dev/null && ls -f -- "$1" | head -c 1 >/dev/null';
 
-/** The messages of the errors that any mount returns for good. */
+/** The errors from which no type of mount recovers. */
 const permanentError =
   /Transport endpoint is not connected|transport endpoint shutdown|connection abort|Stale file handle/;
 /** After an eviction, a Ceph client also returns these errors, and refuses to report the file system's size. */
@@ -104,7 +104,7 @@ export class MountProbes {
       if (clock.monotonicMs() - endedMs >= freshMs) this.#probes.delete(key);
     const known = this.#probes.get(directory);
     if (known) return known.outcome;
-    // The process has no timeout, because it ends as soon as the server is back.
+    // The probe has no timeout: a second probe would hang too, and this one ends as soon as the server is back.
     const ended = probeMount(path, { signal: this.#stopped.signal, timeoutMs: 0 });
     const outcome = new Promise<MountProblem | undefined>((resolve) => {
       const timer = clock.after(patienceMs, () => resolve(unresponsive));

@@ -43,8 +43,8 @@ export interface Mounter {
   isResponsibleFor?(use: VolumeUse): boolean;
   /**
    * Called before every start of a container, also after a restart of the agent or the machine. If the volume
-   * is mounted already, it must succeed without the API server, and it replaces a broken mount. The task's author sees the error's message.
-   * `signal` is aborted when the task ends or the agent stops.
+   * is mounted already, the call must succeed without the API server. It must replace a broken mount.
+   * The task's author sees the error's message. `signal` is aborted when the task ends or the agent stops.
    */
   mount(use: VolumeUse, signal: AbortSignal): Promise<Mounted>;
   /**

@@ -231,8 +231,8 @@ const differences: readonly Difference[] = [
     guard: ({ steps }, { generation }) => {
       const index = steps.findIndex(({ keyword }) => keyword === 'RUN');
       const run = steps[index];
-      // A secret that is neither given nor required mounts nothing, but is part of the cache key.
-      // It replaces buildah's --no-cache. The steps before it give the same layers each time.
+      // This mount replaces buildah's --no-cache: a secret that is neither given nor required mounts nothing, but is
+      // part of the cache key. The steps before the first RUN give the same layers each time, and need no such mark.
       const mark = { type: 'secret', options: { id: `generation-${generation}` } };
       if (run && generation) steps[index] = { ...run, mounts: [...(run.mounts ?? []), mark] };
     },

@@ -41,7 +41,10 @@ export function inExecForm(step: Step): Step {
   return { ...step, words: [...(step.shell ?? defaultShell), ...step.words], isShellForm: false };
 }
 
-/** Copies the source of a bind mount into a stage of its own, and mounts that. A cache that starts from a stage is one too. */
+/**
+ * Copies the source of a bind mount into a stage of its own, and mounts that stage. A cache mount with `from` is
+ * treated as a writable bind mount.
+ */
 export function withCopiedSource(mount: Mount, { line }: Step, { platform }: Stage): Mount {
   const { from, options } = mount;
   if (mount.type !== 'bind' && !from) return mount;

@@ -64,8 +64,8 @@ export class Connections {
   }
 
   /**
-   * Reports whether HTTPS is required for this URL. It is not if the registry that named the URL is configured with
-   * an `http://` endpoint, because requests to that registry are readable anyway.
+   * Reports whether HTTPS is required for this URL. A registry with an `http://` endpoint may name other plain URLs,
+   * because the requests to that registry are not encrypted either.
    */
   isStrict(url: URL, namedBy?: string): boolean {
     const isNamedInPlain =
