@@ -1,12 +1,23 @@
 /** Runs the MPI helper as a leader and its workers on this machine, with a shell and with the real mpirun. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { shellQuoted } from '../../../lib/shell-quote.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { howToInstall, linux, needs } from '../../kit/prerequisites.ts';
+
+/** The daemons of Open MPI 5 do not use loopback. Later interfaces may belong to other tests, and disappear. */
+const [network] =
+  Object.entries(networkInterfaces()).find(([, addresses]) =>
+    addresses?.some(({ internal, family }) => !internal && family === 'IPv4'),
+  ) ?? [];
+const hasNetwork = {
+  isMet: network !== undefined,
+  reason: 'this machine has only loopback addresses',
+  isOptional: true,
+};
 
 /** Runs a script as the leader's command. Each member has its index in the variable MEMBER. */
 async function runJob(
@@ -21,7 +32,12 @@ async function runJob(
   const start = (index: number) => {
     const settings = JSON.stringify({ ...common, index, hostname: `job-${index}` });
     const role = index === 0 ? ['leader', settings, 'sh', '-c', script] : ['worker', settings];
-    const env = { MEMBER: `${index}`, TMPDIR: mkdtempSync(join(tmpdir(), 'mpi-')) };
+    const env = {
+      MEMBER: `${index}`,
+      TMPDIR: mkdtempSync(join(tmpdir(), 'mpi-')),
+      OMPI_MCA_oob_tcp_if_include: network,
+      PRTE_MCA_prte_if_include: network,
+    };
     const member = execa(
       process.execPath,
       ['--import', 'tsx', 'nodeagent/distributed/mpi/main.ts', ...role],
@@ -56,7 +72,7 @@ describe('the MPI helper', needs(linux), () => {
     const reason = `Open MPI ${version} is not installed; ${howToInstall}`;
     it(
       `runs the ranks of Open MPI ${version} in all members`,
-      needs({ isMet: existsSync(mpirun), reason }),
+      needs({ isMet: existsSync(mpirun), reason }, hasNetwork),
       async () => {
         const { exitCode, stdout, stderr } = await runJob(
           4,
