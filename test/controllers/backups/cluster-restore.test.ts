@@ -387,5 +387,8 @@ describe('the restore of one namespace', () => {
     expect((await world.line.gantry(`restore ${file} -n shop --yes`, { user })).err).toMatch(
       /forbidden|cannot/i,
     );
+    await expect(
+      world.line.cluster.clientAs(user).raw('/api/v1/nodes/n1/proxy/stats/volumes'),
+    ).rejects.toMatchObject({ reason: 'Forbidden' });
   });
 });

@@ -103,7 +103,6 @@ describe('an administrator sees the marker', () => {
       ),
       `/apis/metrics.k8s.io/v1beta1/namespaces/${markedNamespace}/pods`,
       '/api/v1/nodes/n1/proxy/stats/summary',
-      '/api/v1/nodes/n1/proxy/stats/volumes',
       '/metrics/state',
       `/journal?from=0&namespace=${markedNamespace}`,
       ...['job', 'task'].map((of) => `/measurements?from=0&of=${of}&namespace=${markedNamespace}`),
