@@ -11,6 +11,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeStoreFile } from './atomic-file.ts';
+import { imageAt } from './image-store.ts';
 
 /** The fingerprints of the credentials that may use an image, or 'everybody' for a public image. */
 export type ImageAccess = 'everybody' | ReadonlySet<string>;
@@ -34,10 +35,10 @@ export function isAllowed(access: ImageAccess, fingerprint?: string): boolean {
 export async function grantPrivateAccess(
   directory: string,
   digest: string,
-  { fingerprint, isNew }: { fingerprint: string; isNew: boolean },
+  fingerprint: string,
 ): Promise<void> {
   const known = await readAccess(directory, digest);
-  if (known === 'everybody' && !isNew) return;
+  if (known === 'everybody' && (await imageAt(directory, digest))) return;
   const logins = [...new Set([...(known === 'everybody' ? [] : known), fingerprint])];
   await writeStoreFile(directory, accessPath(directory, digest), JSON.stringify(logins));
 }

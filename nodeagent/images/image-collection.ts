@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { hasCode } from '../volumes/system-errors.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { removeBases } from './base-cache.ts';
+import { downloadRecords } from './blob-access.ts';
 import { removeUnusedBlobs } from './blob-removal.ts';
 import { readNames, removeName } from './image-names.ts';
 import { blobPath, blobsOf, imageDirectory, imageSizeBytes } from './image-store.ts';
@@ -131,6 +132,10 @@ async function removeLeftovers(directory: string, nowMs: number): Promise<void> 
     const files = (await readdir(path).catch(() => [])).map((file) => join(path, file));
     if ((await Promise.all([path, ...files].map(isOld))).every(Boolean))
       await rm(path, { recursive: true, force: true });
+  }
+  for (const name of await readdir(join(directory, downloadRecords)).catch(() => [])) {
+    const path = join(directory, downloadRecords, name);
+    if (await isOld(path)) await rm(path, { force: true });
   }
   for (const [name, { digest }] of await readNames(directory))
     if ((await imageSizeBytes(directory, digest)) === undefined) await removeName(directory, name);

@@ -12,8 +12,10 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
+import { type BlobUser, forgetDownloads, recordDownload, reusableBlobs } from './blob-access.ts';
 import { pinBlobs, removeUnusedBlobs } from './blob-removal.ts';
 import { type FreeDiskSpace, freeBytes, noSpace, requireSpace } from './disk-space.ts';
+import { grantPrivateAccess } from './image-access.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';
 import type { ResolvedImage } from './image-resolve.ts';
 import { addBlob, blobPath, inScratch, makeBlobDirectory } from './image-store.ts';
@@ -22,8 +24,7 @@ import { type Download, downloadBlob } from './registry/download.ts';
 import type { PeerFetch } from './registry/image-peers.ts';
 import { unpackImage } from './unpack.ts';
 
-export interface FetchOptions {
-  directory: string;
+export interface FetchOptions extends BlobUser {
   signal: AbortSignal;
   report: ProgressReporter;
   /**
@@ -33,16 +34,6 @@ export interface FetchOptions {
   fromPeers?: PeerFetch;
   /** Tries to free disk space for the image. */
   freeDiskSpace?: FreeDiskSpace;
-  /**
-   * The blobs that this node stores only because they belong to other tenants' private images. The current
-   * image pull may not reuse these blobs, and must download its own copies.
-   */
-  foreign: ReadonlySet<string>;
-  /**
-   * Identifies the credential used for this pull, so that a partial download made with one credential is
-   * never resumed with another.
-   */
-  user: string;
 }
 
 /**
@@ -61,9 +52,11 @@ export async function fetchImage(
   manifest: FoundManifest,
   options: FetchOptions,
 ): Promise<void> {
-  const { directory, foreign, report } = options;
+  const { directory, fingerprint, report } = options;
   const { config, layers } = parseManifest(manifest.bytes);
-  const find = () => missing([config, ...layers], options);
+  const digests = [config, ...layers].map(({ digest }) => digest);
+  const reusable = await reusableBlobs(options);
+  const find = (): Promise<Descriptor[]> => missing([config, ...layers], directory, reusable);
   const bytes = sizeOf(await find()) * diskPerDownload;
   await requireSpace(directory, bytes, options.freeDiskSpace);
   await makeBlobDirectory(directory);
@@ -71,15 +64,16 @@ export async function fetchImage(
   let isFull = false;
   await inScratch(directory, async (scratch) => {
     try {
-      // A pin must not keep another tenant's blob after its image is gone, because any pull could then reuse it.
-      const reusable = [config, ...layers].flatMap(({ digest }) => (foreign.has(digest) ? [] : digest));
-      await pinBlobs(scratch, [manifest.digest, ...reusable]);
+      await pinBlobs(scratch, [manifest.digest, ...digests]);
       // Until they were pinned, garbage collection could delete the blobs that this image shares with another.
       wanted = await find();
       await fetchBlobs(image, wanted, { ...options, scratch });
       await addBlob(directory, manifest.bytes, manifest.digest);
+      // Access comes after the blobs, which prove it, and before the image, which would otherwise be public.
+      if (fingerprint !== undefined) await grantPrivateAccess(directory, manifest.digest, fingerprint);
       report(`unpacking ${formatMebibytes(sizeOf(layers))}`);
       await unpackImage(directory, manifest.digest, scratch);
+      await forgetDownloads(options, digests);
     } catch (error) {
       isFull = hasCode(error, 'ENOSPC') || (await freeBytes(directory)) < bytes;
       if (!isFull) await keepParts(wanted, { ...options, scratch });
@@ -94,13 +88,14 @@ function sizeOf(blobs: readonly Descriptor[]): number {
 
 async function missing(
   blobs: readonly Descriptor[],
-  { directory, foreign }: FetchOptions,
+  directory: string,
+  reusable: ReadonlySet<string>,
 ): Promise<Descriptor[]> {
   const unique = [...new Map(blobs.map((blob) => [blob.digest, blob])).values()];
   const sizes = await Promise.all(
     unique.map(({ digest }) => stat(blobPath(directory, digest)).catch(() => undefined)),
   );
-  return unique.filter(({ digest, size }, index) => foreign.has(digest) || sizes[index]?.size !== size);
+  return unique.filter(({ digest, size }, index) => !reusable.has(digest) || sizes[index]?.size !== size);
 }
 
 type ScratchOptions = FetchOptions & { scratch: string };
@@ -124,7 +119,7 @@ async function fetchBlobs(
       report(`${formatMebibytes(sum)} of ${formatMebibytes(sizeOf(blobs))}`);
     };
     await fetchBlob(image, blob, { ...options, download: { path, signal: either, onBytes } });
-    await pinBlobs(options.scratch, [blob.digest]);
+    await recordDownload(options, blob.digest);
     await rename(path, blobPath(directory, blob.digest));
   };
   const results = await Promise.allSettled(
@@ -167,10 +162,15 @@ async function fetchBlob(
     } catch (error) {
       download.signal.throwIfAborted();
       problem ??= error;
-      if (!hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden', 'ServiceUnavailable')) break;
+      if (!isUnavailable(error)) break;
     }
   }
   throw problem ?? new ApiError('NotFound', blob.digest);
+}
+
+/** Returns whether another repository or credential may succeed where a download has failed. */
+export function isUnavailable(error: unknown): boolean {
+  return hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden', 'ServiceUnavailable');
 }
 
 function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Descriptor): string {
@@ -179,10 +179,13 @@ function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Desc
 
 /**
  * Returns the path at which a partially downloaded blob is saved, so that the next pull can resume the
- * download. If no pull resumes it, garbage collection deletes the file.
+ * download with the same credential. If no pull resumes it, garbage collection deletes the file.
  */
-function savedPartPath({ directory, user }: FetchOptions, { digest }: Descriptor): string {
-  return join(directory, 'tmp', `part-${user}-${digest.replace(':', '-')}`);
+function savedPartPath(
+  { directory, fingerprint = 'everybody' }: FetchOptions,
+  { digest }: Descriptor,
+): string {
+  return join(directory, 'tmp', `part-${fingerprint}-${digest.replace(':', '-')}`);
 }
 
 /**

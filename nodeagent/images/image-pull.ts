@@ -9,12 +9,11 @@ import { mkdir } from 'node:fs/promises';
 import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Credential, fingerprint } from '../../api/registry/credentials.ts';
-import type { FoundManifest } from '../../api/registry/registry-client.ts';
+import type { FoundManifest, Repository } from '../../api/registry/registry-client.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { FreeDiskSpace } from './disk-space.ts';
-import { foreignBlobs } from './foreign-blobs.ts';
-import { grantPrivateAccess, isAllowed, makePublic, readAccess } from './image-access.ts';
-import { fetchImage } from './image-fetch.ts';
+import { isAllowed, makePublic, readAccess } from './image-access.ts';
+import { fetchImage, isUnavailable } from './image-fetch.ts';
 import { lookUpImageName, writeName } from './image-names.ts';
 import { manifestOf, type ResolvedImage, resolveImage } from './image-resolve.ts';
 import { imageAt } from './image-store.ts';
@@ -57,6 +56,11 @@ export interface PulledImage {
   namedDigest: string;
 }
 
+/** The repositories from which a pull downloads, and the credential to which that restricts the image. */
+interface Source extends Pick<FetchParams, 'print'> {
+  resolved: ResolvedImage;
+}
+
 interface Fetching {
   done: Promise<void>;
   reports: Set<ProgressReporter>;
@@ -83,17 +87,12 @@ export class ImagePulls {
     }
   }
 
-  async #resolve({
-    name,
-    logins,
-    stored,
-    signal,
-  }: PullParams): Promise<{ resolved: ResolvedImage; print: FetchParams['print'] }> {
+  async #resolve({ name, logins, stored, signal }: PullParams): Promise<Source[]> {
     const { directory, registries, authFile, cluster } = this.#options;
     if (stored) {
       if (!cluster)
         throw new ApiError('ServiceUnavailable', "this agent has no connection to the cluster's registry");
-      return { resolved: resolveStoredImage(cluster, name), print: namespaceFingerprint(stored) };
+      return [{ resolved: resolveStoredImage(cluster, name), print: namespaceFingerprint(stored) }];
     }
     this.#connections ??= new Connections(registries);
     const resolved = await resolveImage(name, {
@@ -103,31 +102,33 @@ export class ImagePulls {
       signal,
       mayBeCached: (await lookUpImageName(directory, formatReference(name))) !== undefined,
     });
-    const { login } = resolved.from;
-    // An image pulled with the node's own credentials is available to every task on the node.
-    return { resolved, print: login && logins.includes(login) ? fingerprint(login, name) : undefined };
+    return sourcesOf(resolved, { name, logins });
   }
 
   async #pull(params: PullParams): Promise<PulledImage> {
-    const { name, signal, report } = params;
+    await mkdir(this.#options.directory, { recursive: true, mode: 0o711 });
+    params.report('contacting the registry');
+    let problem: unknown;
+    for (const source of await this.#resolve(params))
+      try {
+        return await this.#pullFrom(source, params);
+      } catch (error) {
+        if (!isUnavailable(error)) throw error;
+        problem ??= error;
+      }
+    throw problem;
+  }
+
+  async #pullFrom({ resolved, print }: Source, { name, signal, report }: PullParams): Promise<PulledImage> {
     const { directory } = this.#options;
-    await mkdir(directory, { recursive: true, mode: 0o711 });
-    report('contacting the registry');
     const normal = formatReference(name);
-    const { resolved, print } = await this.#resolve(params);
     const { namedDigest } = resolved;
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Record who may use the node's copy of the image: all tasks, or only tasks that have this registry
-    // credential. Access is granted by manifest digest, whichever registry served the manifest.
-    //
-    // This must come after the download, which proves that the registry has the layers too. Otherwise an
-    // attacker could put just the manifest of another tenant's private image in their own registry and pull
-    // it. The digest would match, and the attacker would gain access to the private layers already on this
-    // node.
+    // Access is by manifest digest, whichever registry served the manifest. It must therefore come after the
+    // download, which proves that the registry has the layers too.
     if (print === undefined) await makePublic(directory, digest);
-    else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))
       await writeName(directory, each, { digest, origin: 'pulled' });
     return { digest, namedDigest };
@@ -156,11 +157,9 @@ export class ImagePulls {
     const { print, signal } = how;
     const manifest = await manifestOf(resolved, signal);
     const { digest } = manifest;
-    const access = await readAccess(directory, digest);
-    const isNew = (await imageAt(directory, digest)) === undefined;
-    if (print !== undefined && isNew && access === 'everybody')
-      await grantPrivateAccess(directory, digest, { fingerprint: print, isNew });
-    if (isNew || !isAllowed(access, print)) await this.#fetchOnce(resolved, manifest, how);
+    const isUsable =
+      isAllowed(await readAccess(directory, digest), print) && (await imageAt(directory, digest));
+    if (!isUsable) await this.#fetchOnce(resolved, manifest, how);
     return digest;
   }
 
@@ -194,12 +193,28 @@ export class ImagePulls {
       directory,
       signal,
       report,
-      user: print ?? 'everybody',
-      foreign: await foreignBlobs(directory, print),
+      fingerprint: print,
       ...(freeDiskSpace ? { freeDiskSpace } : {}),
       ...(fromPeers ? { fromPeers } : {}),
     });
   }
+}
+
+/**
+ * Groups the repositories by the task's credential that they need, in the order in which to try them. A layer that
+ * needs such a credential must not end up in an image that a mirror without credentials has made public.
+ */
+function sourcesOf(resolved: ResolvedImage, { name, logins }: Pick<PullParams, 'name' | 'logins'>): Source[] {
+  // An image pulled with the node's own credentials is available to every task on the node.
+  const printOf = ({ login }: Repository): string | undefined =>
+    login && logins.includes(login) ? fingerprint(login, name) : undefined;
+  const all = [resolved.from, ...resolved.others];
+  const prints = new Set([printOf(resolved.from), ...all.flatMap((place) => printOf(place) ?? [])]);
+  return [...prints].map((print) => {
+    const from = all.find((place) => printOf(place) === print)!;
+    const others = all.filter((place) => place !== from && [print, undefined].includes(printOf(place)));
+    return { resolved: { ...resolved, from, others }, print };
+  });
 }
 
 interface FetchParams extends Pick<PullParams, 'signal' | 'report'> {

@@ -7,6 +7,7 @@
  *   blobs/sha256/<hex>    verified manifests, configurations and layers, as downloaded
  *   names/<escaped name>  the digest that a name refers to (image-names.ts)
  *   access/<hex>.json     the credentials that may use a private image (image-access.ts)
+ *   downloads/            the blobs that each credential's unfinished pulls have downloaded (blob-access.ts)
  *
  * Invariant: a name always refers to a complete image. Stored images are immutable.
  */

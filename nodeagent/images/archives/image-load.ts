@@ -7,9 +7,9 @@ import { join, resolve } from 'node:path';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import { maxManifestBytes } from '../../../api/registry/digests.ts';
 import { runCommand } from '../../command.ts';
+import { reusableBlobs } from '../blob-access.ts';
 import { pinBlobs } from '../blob-removal.ts';
 import { timeoutFor } from '../disk-space.ts';
-import { foreignBlobs } from '../foreign-blobs.ts';
 import { makePublic } from '../image-access.ts';
 import { writeName } from '../image-names.ts';
 import { type Image, inScratch, listImages, moveBlobs } from '../image-store.ts';
@@ -91,9 +91,9 @@ async function copyIn(
 async function linkLayers(directory: string, layout: string): Promise<void> {
   const [from, to] = [directory, layout].map((each) => join(each, 'blobs', 'sha256')) as [string, string];
   await mkdir(to, { recursive: true });
-  const foreign = await foreignBlobs(directory);
+  const reusable = await reusableBlobs({ directory });
   for (const hex of await readdir(from).catch(() => [])) {
-    if (foreign.has(`sha256:${hex}`)) continue;
+    if (!reusable.has(`sha256:${hex}`)) continue;
     const { size } = await stat(join(from, hex)).catch(() => ({ size: 0 }));
     // Ignore link errors. Linking fails if the blob has just been deleted from the image store. In that case,
     // skopeo copies the blob from the archive.
