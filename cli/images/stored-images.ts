@@ -6,7 +6,7 @@ import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { clearBuildCache } from '../../operations/build/build-tools.ts';
 import { copyImage } from '../../operations/build/copy-image.ts';
-import { collectGarbage } from '../../operations/build/garbage-collection.ts';
+import { collectGarbage, collectNamespaceGarbage } from '../../operations/build/garbage-collection.ts';
 import {
   deleteStoredImage,
   listStoredImages,
@@ -110,7 +110,10 @@ async function pruneRegistry(context: CommandContext, { allNamespaces }: ImageOp
     io.out(`${formatMebibytes(await collectGarbage(session))} freed\n`);
   } catch (error) {
     if (!hasReason(error, 'Forbidden')) throw error;
-    io.err('The space of deleted images is freed when a cluster administrator runs this command.\n');
+    const freedBytes = await collectNamespaceGarbage(client, session.namespace);
+    if (freedBytes === undefined)
+      io.err('The space of deleted images is freed when a cluster administrator runs this command.\n');
+    else io.out(`${formatMebibytes(freedBytes)} freed in namespace ${session.namespace}\n`);
   }
 }
 

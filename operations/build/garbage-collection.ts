@@ -4,10 +4,15 @@
  * Invariant: the list of versions to keep is read after the registry has stopped, and nothing is deleted unless
  * the whole list arrives. The registry starts again when the script ends, however it ends.
  */
-import { imageRegistry, registryFiles, storageName } from '../../api/kinds/images/registry-names.ts';
+import {
+  garbagePath,
+  imageRegistry,
+  registryFiles,
+  revisionPath,
+} from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Namespace, StoredImage, Task } from '../../api/kinds/resources.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { channel } from '../../api/meta/streams/stream-channels.ts';
 import type { Client } from '../../client/client.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
@@ -73,14 +78,29 @@ export async function collectGarbage({ client, openStream }: CollectionRequest):
   );
 }
 
+/**
+ * Frees the space of one namespace while the registry runs, and returns the number of bytes freed. Returns
+ * undefined if the namespace has no quota for images, or the user may not delete its images.
+ */
+export async function collectNamespaceGarbage(
+  client: Client,
+  namespace: string,
+): Promise<number | undefined> {
+  try {
+    const result = await client.raw(garbagePath(namespace), { method: 'DELETE' });
+    return (result as { freedBytes?: number }).freedBytes;
+  } catch (error) {
+    // A server of an earlier release does not have the route.
+    if (hasReason(error, 'Forbidden', 'NotFound')) return undefined;
+    throw error;
+  }
+}
+
 async function manifestsToKeep(client: Client): Promise<string[]> {
   const { items: images } = await client.list(StoredImage);
   const { items: namespaces } = await client.list(Namespace);
   const uids = new Map(namespaces.map(({ metadata }) => [metadata.name, metadata.uid]));
   return images.flatMap(({ metadata: { namespace = '', name }, versions }) =>
-    versions.map(
-      ({ digest }) =>
-        `./${storageName(uids.get(namespace) ?? '', name)}/_manifests/revisions/${digest.replace(':', '/')}`,
-    ),
+    versions.map(({ digest }) => revisionPath(uids.get(namespace) ?? '', name, digest)),
   );
 }

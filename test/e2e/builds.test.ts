@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -259,52 +259,112 @@ describe('built images', () => {
     await send('DELETE', 'team/tools/manifests/all');
   });
 
-  it("are refused beyond the namespace's quota, whatever size their manifest states", async () => {
+  describe('under a quota', () => {
     const [metadata, resource] = [{ namespace: 'team', name: 'images' }, 'gantry.dev/image-storage'];
+    const setQuota = (hard: string) =>
+      client.patch(ResourceQuota, metadata, {
+        type: 'merge',
+        body: { spec: { hard: { [resource]: hard } } },
+      });
     const put = async (method: string, url: string, body: Buffer | string) => {
       const headers = { 'content-type': 'application/vnd.oci.image.manifest.v1+json' };
       const sent = request(`${config.server}${url}`, { method, ca: config.ca, auth: `ci:${token}`, headers });
-      const [response] = await once(sent.end(body), 'response');
+      // The body is chunked, as that of registry clients is, so the server cannot know its size in advance.
+      sent.write(body);
+      const [response] = await once(sent.end(), 'response');
       return `${response.statusCode} ${await text(response)}`;
     };
-    const upload = async (name: string, content: Buffer) => {
+    const begin = async (name: string) =>
+      (await send('POST', `team/${name}/blobs/uploads/`)).headers.location!;
+    const upload = async (name: string, content: Buffer, started?: string) => {
       const digest = `sha256:${createHash('sha256').update(content).digest('hex')}`;
-      const { location } = (await send('POST', `team/${name}/blobs/uploads/`)).headers;
-      const result = await put('PUT', `${location}&digest=${digest}`, content);
+      const result = await put('PUT', `${started ?? (await begin(name))}&digest=${digest}`, content);
       return { result, blob: { digest, size: 1, mediaType: 'application/vnd.oci.image.layer.v1.tar' } };
     };
     const tag = (name: string, blob: object, ...layers: object[]) =>
       put('PUT', `/v2/team/${name}/manifests/1`, JSON.stringify({ schemaVersion: 2, config: blob, layers }));
-    await client.create(ResourceQuota, { metadata, spec: { hard: { [resource]: '3Mi' } } });
-    await succeed('delete', 'storedimages', '--all', '-n', 'team');
-    const names = ['one', 'two'];
-    const blobs = await Promise.all(
-      names.map(async (name) => (await upload(name, randomBytes(2 ** 21))).blob),
-    );
-    const results = await Promise.all(names.map((name, index) => tag(name, blobs[index]!)));
-    expect(results.toSorted()).toEqual(['201 ', expect.stringMatching(/^403 .*exceeded quota: images/)]);
-    const [name, blob] = results[0] === '201 ' ? ['one', blobs[0]!] : ['two', blobs[1]!];
-    expect(await tag(name, blob, blob)).toBe('201 ');
-    await eventually('the status shows the shared layer once', async () =>
-      /^2097\d{3}$/.test(String((await client.get(ResourceQuota, metadata)).status?.used?.[resource])),
-    );
-    const small = await Promise.all([1, 2].map(async () => (await upload(name, randomBytes(600_000))).blob));
-    expect(await tag(name, blob, ...small)).toMatch(/^403 .*exceeded quota/);
-    expect((await upload(name, randomBytes(2 ** 23))).result).toMatch(
-      /^403 .*image-storage=8Mi.*image delete/,
-    );
-    expect(await tag(name, blob, { ...blob, urls: ['https://layers.invalid/1'] })).toMatch(
-      /^400 .*foreign layer/,
-    );
-    expect(await put('PUT', `/v2/team/${name}/manifests/1`, '{')).toMatch(/^400 .*not JSON/);
-    await client.patch(ResourceQuota, metadata, {
-      type: 'merge',
-      body: { spec: { hard: { [resource]: '1Mi' } } },
+    const prune = async (): Promise<string> => {
+      const user = path('ci-kubeconfig');
+      writeFileSync(
+        user,
+        JSON.stringify({
+          'current-context': 'ci',
+          contexts: [{ name: 'ci', context: { cluster: 'c', user: 'ci', namespace: 'team' } }],
+          clusters: [
+            { name: 'c', cluster: { server: config.server, 'certificate-authority': path('ca/ca.crt') } },
+          ],
+          users: [{ name: 'ci', user: { token } }],
+        }),
+      );
+      const { exitCode, stdout, stderr } = await commandInProcess(['image', 'prune', '--stored'], {
+        env: { ...cluster.environment, KUBECONFIG: user },
+        timeoutMs: 120_000,
+      });
+      expect(exitCode, stderr).toBe(0);
+      return stdout + stderr;
+    };
+    const isOnDisk = async ({ digest }: { digest: string }): Promise<boolean> =>
+      existsSync(
+        join(await volumePath(), 'docker/registry/v2/blobs/sha256', digest.slice(7, 9), digest.slice(7)),
+      );
+    const refusal = /^403 .*exceeded quota: images.*image delete.*image prune --stored/;
+
+    it("are pruned by their namespace's users, who keep the layers that another namespace has too", async () => {
+      await succeed('delete', 'storedimages', '--all', '-n', 'team');
+      expect(await prune()).toContain('when a cluster administrator runs');
+      await client.create(ResourceQuota, { metadata, spec: { hard: { [resource]: '3Mi' } } });
+      const content = randomBytes(1000);
+      const digest = `sha256:${createHash('sha256').update(content).digest('hex')}`;
+      expect(await prune()).toMatch(/^[1-9]\d*Mi freed in namespace team/);
+      expect((await upload('one', content)).result).toBe('201 ');
+      const { location } = (await send('POST', 'default/tools/blobs/uploads/')).headers;
+      await client.raw(`${location}&digest=${digest}`, { method: 'PUT', body: content });
+      await prune();
+      expect((await send('HEAD', `team/one/blobs/${digest}`)).statusCode).toBe(404);
+      expect((await send('HEAD', `default/tools/blobs/${digest}`)).statusCode).toBe(200);
     });
-    expect((await push('team/tools:1')).stderr).toContain('exceeded quota');
-    await succeed('image', 'delete', `${name}:1`, '-n', 'team');
-    await client.delete(ResourceQuota, metadata);
-    await push('team/tools:1');
+
+    it('count while their push is unfinished, also if it uploads in parallel', async () => {
+      const locations = [await begin('one'), await begin('two')];
+      const uploads = await Promise.all(locations.map((at) => upload('', randomBytes(2 ** 21), at)));
+      expect(uploads.map(({ result }) => result)).toContainEqual(expect.stringMatching(refusal));
+      await prune();
+      expect(await put('PATCH', await begin('one'), randomBytes(2 ** 21))).toBe('202 ');
+      expect((await upload('two', randomBytes(2 ** 21))).result).toMatch(refusal);
+      // The refused layer has left nothing behind.
+      const { result, blob } = await upload('two', randomBytes(600_000));
+      expect(result).toBe('201 ');
+      expect((await upload('two', randomBytes(600_000))).result).toMatch(refusal);
+      expect(await tag('two', { ...blob, annotations: { filler: 'x'.repeat(600_000) } })).toMatch(refusal);
+      expect(await prune()).toContain('3Mi freed');
+      expect(await isOnDisk(blob)).toBe(false);
+    });
+
+    it('count by their stored size, and after their deletion until they are pruned', async () => {
+      const { blob } = await upload('one', randomBytes(2 ** 21));
+      expect(await tag('one', blob)).toBe('201 ');
+      expect(await tag('one', blob, blob)).toBe('201 ');
+      await eventually('the status shows the shared layer once', async () =>
+        /^2097\d{3}$/.test(String((await client.get(ResourceQuota, metadata)).status?.used?.[resource])),
+      );
+      expect(await prune()).toMatch(/^one@sha256:\w+ deleted/);
+      for (const url of ['manifests/1', `blobs/${blob.digest}`])
+        expect((await send('HEAD', `team/one/${url}`)).statusCode).toBe(200);
+      expect(await tag('one', blob, { ...blob, urls: ['https://layers.invalid/1'] })).toMatch(
+        /^400 .*foreign layer/,
+      );
+      expect(await put('PUT', '/v2/team/one/manifests/1', '{')).toMatch(/^400 .*not JSON/);
+      await succeed('image', 'delete', 'one:1', '-n', 'team');
+      expect((await upload('one', randomBytes(2 ** 23))).result).toMatch(/^403 .*requested: \S+=8Mi/);
+      expect((await upload('one', randomBytes(2 ** 21))).result).toMatch(refusal);
+      await setQuota('1Mi');
+      expect((await push('team/tools:1')).stderr).toContain('image prune --stored');
+      await prune();
+      expect(await isOnDisk(blob)).toBe(false);
+      await setQuota('100Mi');
+      expect(await push('team/tools:1')).toMatchObject({ exitCode: 0 });
+      await client.delete(ResourceQuota, metadata);
+    });
   });
 
   it('are not in a new namespace of the same name', async () => {

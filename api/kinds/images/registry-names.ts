@@ -36,6 +36,11 @@ export function imageNameOf(repository: string): string {
   return repository.replace(/^([^/_]+)__(\d+)\//, '$1:$2/');
 }
 
+/** A DELETE request frees the space of the namespace's deleted images and unfinished pushes. */
+export function garbagePath(namespace: string): string {
+  return `${registryRoot}/${namespace}/_garbage`;
+}
+
 export function repositoryPath(namespace: string, repository: string): string {
   return `${registryRoot}/${namespace}/${repository}`;
 }
@@ -46,4 +51,9 @@ export function repositoryPath(namespace: string, repository: string): string {
  */
 export function storageName(namespaceUid: string, storedImage: string): string {
   return `${namespaceUid}.${storedImage}`;
+}
+
+/** Returns the directory of a manifest, relative to docker-registry's directory of repositories. */
+export function revisionPath(namespaceUid: string, storedImage: string, digest: string): string {
+  return `./${storageName(namespaceUid, storedImage)}/_manifests/revisions/${digest.replace(':', '/')}`;
 }

@@ -52,6 +52,10 @@ export function countNames({ group, plural }: Kind): string[] {
 /** The quota resource for the bytes of a namespace's images in the cluster's registry. */
 export const imageStorageResource = 'gantry.dev/image-storage';
 
+/** Ends the message of a push that exceeds the quota. */
+export const imageStorageAdvice =
+  "to free space, remove images with 'gantry image delete', and then run 'gantry image prune --stored'";
+
 /** The quota resource for the bytes that a namespace's backups take in their targets. */
 export const backupStorageResource = 'gantry.dev/backup-storage';
 

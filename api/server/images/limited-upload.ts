@@ -1,36 +1,104 @@
-/** Stops the upload of a layer that cannot fit into the namespace's quota, before it fills the registry's volume. */
-import { imageStorageResource, shownAmount } from '../../kinds/quotas/quota-usage.ts';
+/**
+ * Stops a push that does not fit into the namespace's quota, before it fills the registry's volume. Each request
+ * measures what the namespace has on that volume, so deleted images and unfinished pushes count too.
+ *
+ * Invariant: the concurrent uploads of a namespace through one API server share the room that is left.
+ */
+import { names } from '../../kinds/names.ts';
+import { imageStorageAdvice, imageStorageResource, shownAmount } from '../../kinds/quotas/quota-usage.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { ApiRequest } from '../http/request.ts';
-import type { QuotaRoom } from '../writes/quota-guard.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
+import type { QuotaLimit } from '../writes/quota-guard.ts';
+import { measureSpace, type SpaceOwner } from './namespace-space.ts';
+
+/** The last measurement of a namespace's space, plus the bytes that this server has passed on since it began. */
+class Usage {
+  bytes = 0;
+  #measuring: Promise<void> | undefined;
+
+  refresh(owner: SpaceOwner): Promise<void> {
+    const before = this.bytes;
+    this.#measuring ??= measureSpace(owner)
+      .then((measured) => {
+        this.bytes += measured - before;
+      })
+      .finally(() => {
+        this.#measuring = undefined;
+      });
+    return this.#measuring;
+  }
+}
+
+/** The key is the cached Namespace, so that an entry ends with it. */
+const usages = new WeakMap<CachedObject, Usage>();
+
+function usageOf({ backend, namespace }: SpaceOwner): Usage {
+  const key = backend.cache.kind(names.Namespace).get(namespace);
+  const usage = (key && usages.get(key)) ?? new Usage();
+  if (key) usages.set(key, usage);
+  return usage;
+}
+
+function limitOf({ backend, namespace }: SpaceOwner): QuotaLimit | undefined {
+  return backend.quotas.limitOf(namespace, imageStorageResource);
+}
+
+export function hasImageQuota(owner: SpaceOwner): boolean {
+  return limitOf(owner) !== undefined;
+}
 
 export class LimitedUpload {
-  readonly #room: QuotaRoom | undefined;
-  readonly #request: ApiRequest;
+  readonly #owner: SpaceOwner;
+  readonly #limit: QuotaLimit | undefined;
+  readonly #usage: Usage;
   /** Set when the body exceeds the quota. */
   refusal: ApiError | undefined;
 
-  constructor(room: QuotaRoom | undefined, request: ApiRequest) {
-    this.#room = room;
-    this.#request = request;
+  constructor(owner: SpaceOwner) {
+    this.#owner = owner;
+    this.#limit = limitOf(owner);
+    this.#usage = usageOf(owner);
+  }
+
+  /** Throws ApiError Forbidden if the bytes that the request announces do not fit. */
+  async begin(bytes: number): Promise<void> {
+    if (!this.#limit) return;
+    await this.#usage.refresh(this.#owner);
+    if (!this.#fits(bytes)) this.#refuse(bytes, this.#usage.bytes);
+  }
+
+  /** Counts a body that is already in memory. Throws ApiError Forbidden. */
+  async reserve(bytes: number): Promise<void> {
+    await this.begin(bytes);
+    this.#usage.bytes += bytes;
   }
 
   /** Yields the body while it fits. Reads the rest too, because a client sees a refusal only after it has sent all. */
-  async *chunks(): AsyncGenerator<Buffer> {
-    const [room, request] = [this.#room, this.#request];
-    const freeBytes = room ? Math.max(0, room.hard - room.used) : Number.POSITIVE_INFINITY;
-    // A client that sends a layer in several requests states the offset of each.
-    let bytes = Number(/^\d+/.exec(request.headers['content-range'] ?? '')?.[0] ?? 0);
+  async *chunks(request: ApiRequest): AsyncGenerator<Buffer> {
+    let [passed, dropped] = [0, 0];
     for await (const chunk of request.bodyStream?.() ?? [request.body]) {
-      bytes += chunk.length;
-      if (bytes <= freeBytes) yield chunk;
+      if (dropped > 0 || !this.#fits(chunk.length)) dropped += chunk.length;
+      else {
+        passed += chunk.length;
+        this.#usage.bytes += chunk.length;
+        yield chunk;
+      }
     }
-    if (!room || bytes <= freeBytes) return;
+    if (dropped > 0) this.#refuse(passed + dropped, Math.max(0, this.#usage.bytes - passed));
+  }
+
+  #fits(bytes: number): boolean {
+    return !this.#limit || this.#usage.bytes + bytes <= this.#limit.hard;
+  }
+
+  #refuse(requested: number, used: number): never {
+    const { quota, hard } = this.#limit!;
     const shown = (amount: number): string =>
       `${imageStorageResource}=${shownAmount(imageStorageResource, amount)}`;
     this.refusal = new ApiError(
       'Forbidden',
-      `exceeded quota: ${room.quota}, requested: ${shown(bytes)}, used: ${shown(room.used)}, limited: ${shown(room.hard)}; free space with 'gantry image delete' or 'gantry image prune --stored'`,
+      `exceeded quota: ${quota}, requested: ${shown(requested)}, used: ${shown(used)}, limited: ${shown(hard)}; deleted images and unfinished pushes count until they are pruned; ${imageStorageAdvice}`,
     );
     throw this.refusal;
   }

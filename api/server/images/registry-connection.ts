@@ -22,6 +22,11 @@ import { WebSocketStream } from '../streams/web-socket-stream.ts';
 import { forwardRequest } from '../verbs/proxied-request.ts';
 import { ensureRegistry, registryKey, registryPort } from './registry-job.ts';
 
+/**
+ * How long a request waits for a registry that is starting, moving or collecting garbage. An agent retries the pull,
+ * and its other pulls queue behind this one.
+ */
+export const registryWaitMs = { user: 45_000, node: 3000 };
 const retryMs = 200;
 const inSystemNamespace = `${imageRegistry.name} -n ${imageRegistry.namespace}`;
 
@@ -37,11 +42,13 @@ export async function requestRegistry(
   // Without agents, no registry can ever start.
   agentClient(backend);
   await ensureRegistry(backend);
+  const { signal } = request;
   const response = await forwardRequest(request, {
     prefix: '',
     path: request.url,
     isSecure: false,
-    connect: () => connectWhenRunning(backend, request.signal, waitMs),
+    connect: () =>
+      whenRunning(backend, { signal, waitMs }, (task) => connectToRegistry(backend, task, signal)),
   });
   if (request.method === 'GET' && response.status < 300) return response;
   const body = await readAll(response.body as AsyncIterable<Buffer>);
@@ -62,12 +69,19 @@ export async function requestRegistry(
 
 async function* noBody(): AsyncGenerator<Buffer> {}
 
-async function connectWhenRunning(backend: Backend, signal: AbortSignal, waitMs: number): Promise<TLSSocket> {
-  const { clock } = backend;
+/** Calls `open` with the registry's task until it succeeds. Throws ApiError ServiceUnavailable after `waitMs`. */
+export async function whenRunning<T>(
+  { cache, clock }: Backend,
+  { signal, waitMs }: { signal: AbortSignal; waitMs: number },
+  open: (task: Task) => Promise<T>,
+): Promise<T> {
   const untilMs = clock.monotonicMs() + waitMs;
   for (;;) {
     try {
-      return await connectToRegistry(backend, signal);
+      const tasks = [...cache.kind(names.Task).list({ namespace: imageRegistry.namespace })];
+      const task = tasks.find((each) => each.fact(isRunningRegistry))?.parse<Task>();
+      if (!task) throw new Error('its task is not running');
+      return await open(task);
     } catch (error) {
       if (signal.aborted || clock.monotonicMs() >= untilMs)
         throw new ApiError(
@@ -79,11 +93,8 @@ async function connectWhenRunning(backend: Backend, signal: AbortSignal, waitMs:
   }
 }
 
-async function connectToRegistry(backend: Backend, signal: AbortSignal): Promise<TLSSocket> {
+async function connectToRegistry(backend: Backend, task: Task, signal: AbortSignal): Promise<TLSSocket> {
   const { cache } = backend;
-  const tasks = [...cache.kind(names.Task).list({ namespace: imageRegistry.namespace })];
-  const task = tasks.find((each) => each.fact(isRunningRegistry))?.parse<Task>();
-  if (!task) throw new Error('its task is not running');
   const secureContext = cache.kind(names.Secret).get(registryKey)?.fact(secureContextOf);
   if (!secureContext) throw new Error('its Secret does not exist');
   const port = new PortSocket(

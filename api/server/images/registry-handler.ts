@@ -24,7 +24,6 @@ import {
 } from '../../kinds/images/registry-names.ts';
 import type { ImageVersion } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
-import { imageStorageResource } from '../../kinds/quotas/quota-usage.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
@@ -36,22 +35,24 @@ import { methodNotAllowed } from '../http/routing-errors.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { nodeNameOf } from '../user.ts';
 import { changeVersions, pinWaitingTasks, versionsOf } from './image-records.ts';
-import { LimitedUpload } from './limited-upload.ts';
+import { hasImageQuota, LimitedUpload } from './limited-upload.ts';
+import { discardUpload, freeSpace, waitForCollection } from './namespace-space.ts';
 import { contentOf, type PushedManifest, parseManifest } from './pushed-manifest.ts';
-import { requestRegistry } from './registry-connection.ts';
+import { registryWaitMs, requestRegistry } from './registry-connection.ts';
 import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
-import { parseRegistryPath, parseRepository, type RegistryPath, versionHeader } from './registry-protocol.ts';
+import {
+  parseGarbagePath,
+  parseRegistryPath,
+  parseRepository,
+  type RegistryPath,
+  versionHeader,
+} from './registry-protocol.ts';
 
 interface RegistryCall extends RegistryRequest, RegistryPath {
   backend: Backend;
   namespaceUid: string;
 }
 
-/**
- * How long a request waits for a registry that is starting, moving or collecting garbage. An agent retries the pull,
- * and its other pulls queue behind this one.
- */
-const waitMs = { user: 45_000, node: 3000 };
 const noBody = Buffer.alloc(0);
 const acceptManifests = { accept: manifestMediaTypes.join(', ') };
 
@@ -61,6 +62,8 @@ export async function handleRegistry(backend: Backend, asked: RegistryRequest): 
     if (method !== 'GET' && method !== 'HEAD') throw methodNotAllowed(method);
     return jsonResponse(200, {}, versionHeader);
   }
+  const collected = parseGarbagePath(method, asked.path);
+  if (collected !== undefined) return collectGarbage(backend, collected);
   const target = parseRegistryPath(method, asked.path);
   // The previous request of the same push may have gone to another API server.
   await backend.cache.waitUntilCurrent();
@@ -81,6 +84,15 @@ export async function handleRegistry(backend: Backend, asked: RegistryRequest): 
   }
 }
 
+/** A collection makes the namespace's pushes in progress fail, so only a namespace that has a quota gets one. */
+async function collectGarbage(backend: Backend, namespace: string): Promise<ApiResponse> {
+  await backend.cache.waitUntilCurrent();
+  const namespaceUid = namespaceUidOf(backend.cache, namespace);
+  if (namespaceUid === undefined) throw notFound(names.Namespace, namespace);
+  const owner = { backend, namespace, namespaceUid };
+  return jsonResponse(200, hasImageQuota(owner) ? { freedBytes: await freeSpace(owner) } : {});
+}
+
 function listTags(call: RegistryCall): ApiResponse {
   const { backend, namespace, repository, query } = call;
   const versions = versionsOf(backend, call);
@@ -96,7 +108,7 @@ function listTags(call: RegistryCall): ApiResponse {
 }
 
 async function upload(call: RegistryCall): Promise<ApiResponse> {
-  const { backend, namespace, request, query, reference } = call;
+  const { request, query, reference } = call;
   const passed = new URLSearchParams([
     ...[...query].filter(([name]) => name === '_state' || name === 'digest'),
     ...Object.entries(mountParameters(call)),
@@ -110,13 +122,16 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     'content-type': 'application/octet-stream',
   };
   request.allowSlowBody?.();
-  const body = new LimitedUpload(backend.quotas.roomFor(namespace, imageStorageResource), request);
+  const limit = new LimitedUpload(call);
   try {
-    return await forward(call, path, { headers, bodyStream: () => body.chunks() });
+    await limit.begin(Number(request.headers['content-length'] ?? 0));
+    return await forward(call, path, { headers, bodyStream: () => limit.chunks(request) });
   } catch (error) {
     // A client that cannot send its whole layer reports a broken pipe, and never reads the cause.
     await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
-    throw body.refusal ?? error;
+    // The stored part of a refused layer would use up the rest of the quota.
+    if (limit.refusal && reference !== '') await discardUpload(call, reference).catch(() => {});
+    throw limit.refusal ?? error;
   }
 }
 
@@ -148,6 +163,8 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   if (isDigest(reference) && reference !== digest)
     throw new ApiError('BadRequest', `the manifest has the digest ${digest}, not ${reference}`);
   const manifest = parseManifest(body, type);
+  // A new tag for a stored version takes no space.
+  if (!findVersion(versionsOf(backend, call), digest)) await new LimitedUpload(call).reserve(body.length);
   const response = await forward(call, `manifests/${digest}`, { headers: { 'content-type': type }, body });
   if (response.status !== 201) return response;
   const sizes = await blobSizes(call, manifest);
@@ -161,12 +178,26 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   await changeVersions(backend, call, (versions) =>
     withVersion(versions, { ...pushed, ...contentOf(manifest, sizes, versions) }),
   );
-  // A garbage collection that began between the two writes did not know the version.
-  const check = await forward(call, `manifests/${digest}`, { method: 'HEAD', headers: acceptManifests });
-  if (check.status !== 200)
-    throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
+  await requireUncollected(call, digest, manifest);
   await pinWaitingTasks(call, digest);
   return response;
+}
+
+/** A garbage collection that began before the version was recorded did not know it. Throws ApiError Conflict. */
+async function requireUncollected(
+  call: RegistryCall,
+  digest: string,
+  { blobs }: PushedManifest,
+): Promise<void> {
+  const paths = [`manifests/${digest}`];
+  // The collection of one namespace does not stop the registry, and so can remove layers after their manifest arrived.
+  if (hasImageQuota(call)) {
+    await waitForCollection(call);
+    paths.push(...new Set(blobs.map((blob) => `blobs/${blob}`)));
+  }
+  for (const path of paths)
+    if ((await forward(call, path, { method: 'HEAD', headers: acceptManifests })).status !== 200)
+      throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
 }
 
 /** docker-registry accepts any size that a manifest states, so the quota relies only on the stored blobs. */
@@ -222,7 +253,7 @@ async function forward(
       body: noBody,
       ...fields,
     },
-    nodeNameOf(user) === undefined ? waitMs.user : waitMs.node,
+    nodeNameOf(user) === undefined ? registryWaitMs.user : registryWaitMs.node,
   );
   const { headers } = response;
   if (typeof headers['location'] === 'string')

@@ -11,7 +11,12 @@ import type { ResourceAttributes } from '../access/authorize.ts';
 import type { ApiRequest } from '../http/request.ts';
 import { anonymousUser, nodeNameOf, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
-import { hasRegistryHost, parseRegistryPath, type Repository } from './registry-protocol.ts';
+import {
+  hasRegistryHost,
+  parseGarbagePath,
+  parseRegistryPath,
+  type Repository,
+} from './registry-protocol.ts';
 
 export interface RegistryRequest {
   request: ApiRequest;
@@ -27,6 +32,11 @@ export function registryPermission(
   if (user.name === anonymousUser.name) throw new ApiError('Unauthorized', 'Unauthorized');
   // Clients check their credentials at the root.
   if (path === registryRoot) return 'granted';
+  const namespace = parseGarbagePath(method, path);
+  if (namespace !== undefined) {
+    const { group, plural: resource } = names.StoredImage;
+    return { user, verb: 'delete', group, resource, subresource: 'content', namespace };
+  }
   const target = parseRegistryPath(method, path);
   if (target.endpoint === 'blobs/uploads' || method === 'PUT') {
     const push = contentPermission(user, 'create', target);

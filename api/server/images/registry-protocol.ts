@@ -1,5 +1,5 @@
 /** The paths, credentials and errors of the OCI distribution API, which registry clients speak. Pure functions. */
-import { imageNameOf, registryRoot, repositoryOf } from '../../kinds/images/registry-names.ts';
+import { garbagePath, imageNameOf, registryRoot, repositoryOf } from '../../kinds/images/registry-names.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import { defaultRegistry, parseReference } from '../../kinds/tasks/image-reference.ts';
 import { ApiError, type Status } from '../../meta/api-error.ts';
@@ -52,6 +52,14 @@ export function parseRegistryPath(method: string, path: string): RegistryPath {
     );
   if (!endpoints[endpoint].methods.includes(method)) throw methodNotAllowed(method);
   return { ...repository, endpoint, reference };
+}
+
+/** Returns the namespace of a `garbagePath`, and undefined for any other path. Throws ApiError MethodNotAllowed. */
+export function parseGarbagePath(method: string, path: string): string | undefined {
+  const [, , namespace = ''] = path.split('/');
+  if (path !== garbagePath(namespace) || dnsLabelError(namespace) !== undefined) return undefined;
+  if (method !== 'DELETE') throw methodNotAllowed(method);
+  return namespace;
 }
 
 /** Parses `NAMESPACE/NAME`. Accepts only the spelling of the name under which tasks look it up. */

@@ -15,6 +15,8 @@ import { type KindNames, names } from '../../kinds/names.ts';
 import {
   chargedNamespaceOf,
   hardAmounts,
+  imageStorageAdvice,
+  imageStorageResource,
   isInScope,
   isTaskKind,
   missingAmounts,
@@ -61,10 +63,8 @@ interface Addition {
   old?: AnyObject | undefined;
 }
 
-/** The quota that leaves the least of a resource. */
-export interface QuotaRoom {
+export interface QuotaLimit {
   quota: string;
-  used: number;
   hard: number;
 }
 
@@ -129,17 +129,16 @@ export class QuotaGuard {
   }
 
   /**
-   * For a resource that is consumed before an object records it, such as the bytes of an upload. Returns
-   * undefined if no quota of the namespace limits the resource.
+   * Returns the namespace's lowest limit, if any, for a resource that is consumed before an object records it, such
+   * as the bytes of an upload.
    */
-  roomFor(namespace: string, resource: string): QuotaRoom | undefined {
-    const rooms = this.#quotasOf(namespace).flatMap((counted) => {
+  limitOf(namespace: string, resource: string): QuotaLimit | undefined {
+    const limits = this.#quotasOf(namespace).flatMap((counted) => {
       const quota = counted.parse<ResourceQuota>();
       const hard = hardAmounts(quota)[resource];
-      if (hard === undefined || scopesOf(quota).length > 0) return [];
-      return [{ quota: quota.metadata.name, used: this.#parts.usage.of(counted)[resource] ?? 0, hard }];
+      return hard === undefined || scopesOf(quota).length > 0 ? [] : [{ quota: quota.metadata.name, hard }];
     });
-    return rooms.sort((one, other) => one.hard - one.used - (other.hard - other.used))[0];
+    return limits.sort((one, other) => one.hard - other.hard)[0];
   }
 
   /** Returns the namespaces whose ResourceQuotas the new object counts against. */
@@ -189,9 +188,10 @@ export class QuotaGuard {
     if (exceeded.length === 0) return;
     const shown = (amounts: ResourceAmounts): string =>
       exceeded.map((name) => `${name}=${shownAmount(name, amounts[name] ?? 0)}`).join(',');
+    const advice = exceeded.includes(imageStorageResource) ? `; ${imageStorageAdvice}` : '';
     throw refused(
       addition,
-      `exceeded quota: ${quota.metadata.name}, requested: ${shown(wanted)}, used: ${shown(used)}, limited: ${shown(hard)}`,
+      `exceeded quota: ${quota.metadata.name}, requested: ${shown(wanted)}, used: ${shown(used)}, limited: ${shown(hard)}${advice}`,
     );
   }
 

@@ -1,0 +1,143 @@
+/**
+ * Measures and frees one namespace's space on the registry's volume, with scripts in the registry's task. The
+ * registry keeps running, so a tenant cannot disturb the others.
+ *
+ * docker-registry stores each blob once, in `blobs`. A repository has a directory for each blob that it may serve,
+ * in `_layers` or `_manifests`. A blob counts for every namespace that has such a link.
+ *
+ * Invariant: a collection reads the versions to keep while it holds the namespace's lock. A push waits for that lock
+ * after it has recorded its version, and then checks its data.
+ */
+import { registryFiles, revisionPath, storageName } from '../../kinds/images/registry-names.ts';
+import type { StoredImage } from '../../kinds/images/stored-image.ts';
+import { names } from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { Backend } from '../call.ts';
+import { type RegistryScript, runInRegistry } from './registry-script.ts';
+
+export interface SpaceOwner {
+  backend: Backend;
+  namespace: string;
+  namespaceUid: string;
+}
+
+/** `$1` is the prefix of the namespace's repositories. du fails if a file disappears, and still prints the total. */
+const prelude = `export LC_ALL=C
+shopt -s nullglob
+own=$1
+lock=${registryFiles.lock}.$own
+cd ${registryFiles.data}/docker/registry/v2/repositories 2>/dev/null || { echo "bytes 0"; exit; }
+lines() { [ $# = 0 ] || printf '%s\\n' "$@"; }
+links() { lines ./"$1"*/{_layers,_manifests/revisions}/sha256/*; }
+as_blobs() { sed -E 's|.*/(..)(.*)|../blobs/sha256/\\1/\\1\\2|' | sort -u; }
+size() {
+  { lines ./"$own"*; links "$own" | as_blobs; } | tr '\\n' '\\0' |
+    { du -sc -B 1 --files0-from=- 2>/dev/null || true; } | sed -n 's/[[:space:]]total$//p' | grep .
+}
+`;
+
+const measure = `${prelude}
+echo "bytes $(size)"`;
+
+/**
+ * Another namespace may link a blob at any moment. The script therefore moves a blob away before it looks for links
+ * a second time. A push that links the blob after that finds it missing, and fails before it is recorded.
+ */
+const collect = `${prelude}
+filter() { grep "$@" || [ $? = 1 ]; }
+remove_links() { tee -a $work/unlinked | { xargs -r rm -rf || true; }; }
+exec 9>$lock
+flock -w 60 9
+work=$lock.work
+trash=../trash.$own
+rm -rf $work
+mkdir -p $work $trash
+echo ready
+timeout 60 sed '/^end$/q' >$work/keep
+grep -qx end $work/keep
+before=$(size)
+rm -rf ./"$own"*/_uploads || true
+lines ./"$own"*/_manifests/revisions/sha256/* | filter -vxFf $work/keep | remove_links
+for repository in ./"$own"*; do
+  lines "$repository"/_layers/sha256/* >$work/layers
+  sed 's|.*/||' $work/layers >$work/digests
+  lines "$repository"/_manifests/revisions/sha256/* | as_blobs |
+    while read -r blob; do [ ! -f "$blob/data" ] || cat "$blob/data"; done |
+    filter -aoFf $work/digests | sort -u >$work/used
+  filter -vFf $work/used $work/layers | remove_links
+  find "$repository" -type d -empty -delete || true
+done
+links '' | as_blobs >$work/linked
+as_blobs <$work/unlinked | comm -23 - $work/linked | { xargs -r mv -t $trash || true; }
+links '' | as_blobs >$work/linked
+lines $trash/*/data | sed 's|/data$||' | as_blobs | comm -12 - $work/linked | while read -r blob; do
+  mkdir -p "$blob"
+  mv "$trash/\${blob##*/}/data" "$blob/data"
+done
+rm -rf $trash $work
+after=$(size)
+echo "bytes $((before > after ? before - after : 0))"`;
+
+/** docker-registry cancels an upload only for a request that knows how much of it has arrived. */
+const discard = `${prelude}
+rm -rf ./"$own"*/_uploads/"$2"
+echo "bytes 0"`;
+
+const wait = `${prelude}
+flock -w 60 $lock echo "bytes 0"`;
+
+/** Returns the disk space of all that the namespace has pushed, recorded or not. Throws ApiError ServiceUnavailable. */
+export function measureSpace(owner: SpaceOwner): Promise<number> {
+  return run(owner, { script: measure });
+}
+
+/** The UIDs of the namespaces that this server is collecting. A second script would only wait for the lock. */
+const collecting = new Set<string>();
+
+/** Removes what no StoredImage of the namespace lists, and returns the bytes freed. Throws ApiError. */
+export async function freeSpace(owner: SpaceOwner): Promise<number> {
+  const { backend, namespace, namespaceUid } = owner;
+  const input = async (): Promise<string[]> => {
+    await backend.cache.waitUntilCurrent();
+    const images = [...backend.cache.kind(names.StoredImage).list({ namespace })];
+    const kept = images
+      .map((image) => image.parse<StoredImage>())
+      .flatMap(({ metadata, versions }) =>
+        versions.map(({ digest }) => revisionPath(namespaceUid, metadata.name, digest)),
+      );
+    return [...kept, 'end'];
+  };
+  if (collecting.has(namespaceUid))
+    throw new ApiError(
+      'Conflict',
+      `the images of the namespace "${namespace}" are already being pruned; try again later`,
+    );
+  collecting.add(namespaceUid);
+  return run(owner, { script: collect, input }).finally(() => collecting.delete(namespaceUid));
+}
+
+/** Removes what has arrived of an upload. `id` must be one non-empty path segment. */
+export async function discardUpload(owner: SpaceOwner, id: string): Promise<void> {
+  await run(owner, { script: discard, args: [id] });
+}
+
+export async function waitForCollection(owner: SpaceOwner): Promise<void> {
+  await run(owner, { script: wait });
+}
+
+async function run(
+  { backend, namespace, namespaceUid }: SpaceOwner,
+  { args = [], ...script }: Omit<RegistryScript, 'args'> & { args?: string[] },
+): Promise<number> {
+  const { output, errors } = await runInRegistry(backend, {
+    ...script,
+    args: [storageName(namespaceUid, ''), ...args],
+  });
+  const [, bytes] = /^bytes (\d+)$/m.exec(output) ?? [];
+  if (bytes !== undefined) return Number(bytes);
+  backend.logger.warn({ namespace, errors }, "a script failed in the image registry's task");
+  throw new ApiError(
+    'ServiceUnavailable',
+    `cannot examine the images of the namespace "${namespace}" on the registry's volume; try again, or ask an administrator to read the API server's log`,
+  );
+}
