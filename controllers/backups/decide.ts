@@ -95,7 +95,11 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   if (!backup) return { remove: writer };
   const outcome = outcomeOf(writer, nowMs, volume?.spec.csi ? attachTimeoutMs : undefined);
   if (outcome.state === 'active') return undefined;
-  if (outcome.state === 'failed') return { ...fail(backup, outcome, facts), remove: writer };
+  const stored = repositoryBackups(backup.spec.targetName, facts);
+  if (outcome.state === 'failed') {
+    const ended = { backup, status: failed(backup.status, outcome, nowMs) };
+    return { changes: withRepositorySize([ended], stored, outcome.repositoryBytes), remove: writer };
+  }
   // restic cannot tell a volume whose files are being deleted from one that has few files.
   const isIntact =
     volume && writer.spec.volumes?.some((one) => one.persistentVolume?.name === volume.metadata.name);
@@ -107,7 +111,6 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   const lost = siblingsOf(backup, facts)
     .filter((one) => absent.includes(tagOf(one)))
     .map((one) => ({ backup: one, status: missing(one.status, nowMs) }));
-  const stored = repositoryBackups(backup.spec.targetName, facts);
   const changes = withRepositorySize(
     [{ backup, status }, ...lost],
     stored,

@@ -63,7 +63,7 @@ details() {
 report() {
   cat scratch/errors >&2
   details=$(details)
-  printf '%s: %s%s' "$1" "$2" "\${details:+; restic reported: $details}" >/dev/termination-log
+  printf '%s: %s%s%s' "$1" "$2" "\${details:+; restic reported: $details}" "\${stored:+ [repositoryBytes=$stored]}" >/dev/termination-log
   exit 1
 }
 fail() {
@@ -130,8 +130,12 @@ if ! open_repository; then
   VERIFY_PERCENT=100
 fi
 # restic can leave a snapshot although the backup fails. The tag keeps it from being imported.
+# Its data counts against the quota, so the error message ends with the size of the repository.
 abandon() {
-  timeout 20 restic $options tag --add ${failedTag} --tag "$TAGS" >/dev/null 2>&1 || true
+  if timeout 20 restic $options tag --add ${failedTag} --tag "$TAGS" >/dev/null 2>&1 &&
+    timeout 600 restic $options stats --json --mode raw-data >scratch/output 2>/dev/null; then
+    stored=$(total_size)
+  fi
   fail "$@"
 }
 holes=--apparent-size

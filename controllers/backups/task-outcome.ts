@@ -11,7 +11,7 @@ export interface Explanation {
 export type TaskOutcome =
   | { state: 'active' }
   | { state: 'succeeded'; output: Record<string, unknown> }
-  | ({ state: 'failed' } & Explanation);
+  | ({ state: 'failed'; repositoryBytes?: number } & Explanation);
 
 /** How long a task may fail to start. The agent retries, and some causes pass within seconds. */
 const startTimeoutMs = 15_000;
@@ -29,6 +29,9 @@ export function outcomeOf(
   if (status.phase === 'Unknown') return failed('NodeUnreachable', `node ${spec.nodeName} is unreachable`);
   if (status.phase === 'Failed') {
     const [, reason, message] = /^([A-Z][a-z]+[A-Z][A-Za-z]+): (.+)$/s.exec(terminated?.message ?? '') ?? [];
+    const [, text, bytes] = /^(.*) \[repositoryBytes=(\d+)\]$/s.exec(message ?? '') ?? [];
+    if (reason && text)
+      return { state: 'failed', reason, message: text.trim(), repositoryBytes: Number(bytes) };
     if (reason && message) return failed(reason, message.trim());
     const cause = status.message ?? terminated?.message ?? `exit code ${terminated?.exitCode}`;
     return failed('TaskFailed', `the data task on node ${spec.nodeName} failed: ${cause}`);

@@ -25,6 +25,7 @@ import { type Call, forbiddenToNode } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
+import { admitBackupFinalizer } from './backup-finalizer.ts';
 import { admitBackupUse } from './backup-use.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaimHold } from './claim-hold.ts';
@@ -125,6 +126,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (id === kindId(names.FleetDeployment)) admitFleetDeployment(call, object, old);
   admitSecretUse(call, object, old);
   admitBackupUse(call, object, old);
+  if (old && id === kindId(names.VolumeBackup)) admitBackupFinalizer(call, object, old);
   if (kindsWithNodeCommands.includes(id)) admitNodeCommands(call, object, old);
   admitHostClaims(call, object, old);
   warnOfIngressAnnotations(call, object);

@@ -4,7 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { lastBackupAnnotation } from '../../../api/kinds/backups/backup-names.ts';
-import { Namespace, Node, ResourceQuota, Secret, VolumeBackup } from '../../../api/kinds/resources.ts';
+import {
+  Namespace,
+  Node,
+  ResourceQuota,
+  RoleBinding,
+  Secret,
+  VolumeBackup,
+} from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
 import { BackupWorld, hooks, namespace, variableOf } from './world.ts';
@@ -119,6 +126,30 @@ describe('a backup', () => {
     await world.pass();
     expect(await used()).toBe('1Mi');
     expect(await backUp('four')).toMatchObject({ reason: 'Verified' });
+  });
+
+  it('that fails counts against the quota, and only an administrator can delete it without its data', async () => {
+    const hard = { 'gantry.dev/backup-storage': '2Mi' };
+    await world.client.create(ResourceQuota, { metadata: { namespace, name: 'storage' }, spec: { hard } });
+    world.faults.set('backup', `BackupFailed: a file is unreadable  [repositoryBytes=${2 ** 21}]`);
+    const { metadata } = await world.createBackup('one');
+    expect(await world.resultOf('one')).toMatchObject({ message: 'a file is unreadable' });
+    await world.createBackup('two');
+    expect(await world.resultOf('two')).toMatchObject({ reason: 'QuotaExceeded' });
+    world.faults.set('backup-deletion', 'hang');
+    await remove('one');
+    await world.client.create(RoleBinding, {
+      metadata: { namespace, name: 'editor' },
+      subjects: [{ kind: 'User', name: 'editor' }],
+      roleRef: { kind: 'ClusterRole', name: 'admin' },
+    });
+    const editor = world.line.cluster.clientAs({ name: 'editor', groups: ['system:authenticated'] });
+    const removal = { type: 'merge' as const, body: { metadata: { finalizers: null } } };
+    await expect(editor.patch(VolumeBackup, metadata, removal)).rejects.toThrow(
+      /metadata.finalizers: .*leave the backup's data/,
+    );
+    await world.client.patch(VolumeBackup, metadata, removal);
+    expect(await names()).toEqual(['two']);
   });
 
   it.each([
