@@ -11,7 +11,15 @@
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { ConfigMap, Job, Node, PersistentVolumeClaim, Secret, Task } from '../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  Job,
+  Namespace,
+  Node,
+  PersistentVolumeClaim,
+  Secret,
+  Task,
+} from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -46,6 +54,7 @@ import {
   settingIndex,
   settingKeysOf,
 } from './follow-settings.ts';
+import { joinQueue } from './join-queue.ts';
 import { kstatusTypes } from './kstatus.ts';
 import { affectsPlacement, jobsPerNode, typeIndex, typeOf } from './node-watch.ts';
 import type { JobDecision } from './plan.ts';
@@ -85,10 +94,12 @@ export function jobController(turns?: FairTurns): ControllerDefinition {
     .index(Job, awaitedIndex, awaitedKeysOf)
     .watches(Job, waitingJobsOf)
     .reads(PersistentVolumeClaim)
+    .reads(Namespace)
     .options({ name: 'job', concurrency: 16 })
     .reconcile(async (job, context) => {
       // Such a job runs in a member cluster (controllers/fleet/jobs).
       if (job.spec.placement) return undefined;
+      if (await joinQueue(job, context)) return undefined;
       const followed = await follow(job, context, recent);
       // If the job was just updated, stop here. The watch event for that update triggers another reconcile.
       if (followed === 'written' || (await syncRelease(job, context))) return undefined;

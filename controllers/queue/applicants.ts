@@ -5,7 +5,7 @@
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, gangOf, isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import { isStandalone, isUnqueued, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import {
@@ -204,20 +204,6 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
     if (queue === undefined || !isOfFramework(task) || isTerminal(task.status.phase)) return [];
     return [{ queue, requests: taskRequests(task.spec) }];
   });
-}
-
-/**
- * Returns whether a task or Pod bypasses queue admission, because it belongs to no job and has no queue
- * label. If its namespace is assigned to a queue, its resources must still be counted against that queue.
- *
- * Such a task may have been created before the namespace was assigned, or by an older Gantry version that did
- * not add the label.
- */
-export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
-  return (
-    spec.reservation === undefined &&
-    [queueLabel, jobNameLabel, frameworkLabel].every((name) => !(name in labels))
-  );
 }
 
 /**

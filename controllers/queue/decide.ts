@@ -42,7 +42,7 @@ export interface QueueView {
   priorityClasses: readonly PriorityClass[];
   /** The tasks that have a queue label. */
   tasks: readonly Task[];
-  /** Tasks that have no job and no queue label, but count against their namespace's queue. */
+  /** Tasks that have no queue label, but count against their namespace's queue. */
   preexisting?: readonly Leftover[];
   /** The current time. Past usage and the protection from starvation depend on it. */
   nowMs?: number;

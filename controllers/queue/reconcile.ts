@@ -12,7 +12,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { isStandalone, queueGate, standaloneLabel, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import {
+  isStandalone,
+  isUnqueued,
+  queueGate,
+  standaloneLabel,
+  waitsForQueue,
+} from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {
   Framework,
@@ -36,6 +42,7 @@ import type { Write } from '../../client/client.ts';
 import {
   controller,
   generationChanged,
+  type KeyMapping,
   type Predicate,
   type ReconcileContext,
   type Result,
@@ -43,7 +50,7 @@ import {
 import { byLabel } from '../../client/object-cache.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { statusWrite } from '../writes.ts';
-import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
+import { isOfFramework, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
 import { NodeCapacity } from './node-capacity.ts';
 import type { Placement } from './unschedulable.ts';
@@ -58,7 +65,7 @@ const gatherMs = 50;
 /** The name of a cache index that groups tasks by their queue label. */
 const queueIndex = 'queue';
 /**
- * The name of a cache index that finds a namespace's tasks that have no job and no queue label. These tasks
+ * The name of a cache index that finds a namespace's tasks that have no queue label. These tasks
  * bypassed queue admission, but the controller still counts their resources against the namespace's queue.
  */
 const unqueuedIndex = 'unqueued';
@@ -78,12 +85,17 @@ const whenTaskCounts: Predicate<Task> = (change) =>
       ? !isDeepStrictEqual(taskFactsOf(change.old), taskFactsOf(change.object))
       : isStandalone(change.object)));
 
+/** Most tasks of a cluster without queues are unqueued, so this must stay cheap. */
 const whenUnqueuedChanges: Predicate<Task> = (change) => {
   if (change.type !== 'updated') return isUnqueued(change.object);
+  // A resize raises the generation.
   const loadOf = (task: Task): unknown =>
-    isUnqueued(task) && !isTerminal(task.status.phase) && taskRequests(task.spec);
-  return !isDeepStrictEqual(loadOf(change.old), loadOf(change.object));
+    isUnqueued(task) && !isTerminal(task.status.phase) && task.metadata.generation;
+  return loadOf(change.old) !== loadOf(change.object);
 };
+
+const ifNamespaceHasQueue: KeyMapping<Task> = ({ metadata: { namespace: name = '' } }, caches) =>
+  caches.cache(Namespace).get({ name })?.metadata.labels?.[queueLabel] === undefined ? [] : all();
 
 /**
  * Returns the task properties that the queue controller watches. A change to any of them triggers a
@@ -115,7 +127,8 @@ export const queueController = controller(Queue)
   .when(() => false)
   .watches(Queue, all)
   .watches(Job, all, whenItCounts)
-  .watches(Task, all, (change) => whenTaskCounts(change) || whenUnqueuedChanges(change))
+  .watches(Task, all, whenTaskCounts)
+  .watches(Task, ifNamespaceHasQueue, whenUnqueuedChanges)
   .watches(Namespace, all)
   .watches(PriorityClass, all)
   .watches(Node, all, whenNodeCounts)

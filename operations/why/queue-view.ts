@@ -1,5 +1,5 @@
 /** Reads the queue controller's inputs (queues, jobs, tasks and priority classes) from a live cluster. */
-import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Namespace, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import { preexistingOf } from '../../controllers/queue/applicants.ts';
@@ -13,7 +13,7 @@ export async function readQueueView(client: Client, clock: Clock = systemClock):
     client.list(PriorityClass),
     client.list(Task, { labelSelector: queueLabel }),
     client.list(Namespace, { labelSelector: queueLabel }),
-    client.list(Task, { labelSelector: `!${queueLabel},!${jobNameLabel},!${frameworkLabel}` }),
+    client.list(Task, { labelSelector: `!${queueLabel}` }),
   ]);
   return {
     queues: queues.items,

@@ -1,11 +1,12 @@
 /**
  * Queueing of standalone tasks, which do not belong to a job. These include Pods and the tasks that only hold
  * capacity for a Reservation. The API server adds a scheduling gate when it creates such a task in a queue.
- * The queue controller removes the gate when the queue has capacity.
+ * The queue controller removes the gate when the queue has capacity. The new tasks of a job that has not yet joined
+ * its namespace's queue are standalone too.
  */
 
 import type { Task } from '../tasks/task.ts';
-import { queueLabel } from './job-labels.ts';
+import { frameworkLabel, queueLabel } from './job-labels.ts';
 
 /**
  * Marks a task that is in a queue but belongs to no job, such as a bare Pod. The API server sets this label
@@ -17,6 +18,14 @@ export const queueGate = 'gantry.dev/queue';
 
 export function isStandalone({ metadata }: { metadata: Pick<Task['metadata'], 'labels'> }): boolean {
   return metadata.labels?.[standaloneLabel] !== undefined;
+}
+
+/**
+ * Returns whether no queue has admitted a task, although it counts against the queue of its namespace, if there is
+ * one. Such a task is older than the namespace's label, or was created by a version that did not queue Pods.
+ */
+export function isUnqueued({ metadata: { labels = {} }, spec }: Pick<Task, 'metadata' | 'spec'>): boolean {
+  return spec.reservation === undefined && !(queueLabel in labels) && !(frameworkLabel in labels);
 }
 
 export function waitsForQueue({ spec }: { spec: Pick<Task['spec'], 'schedulingGates'> }): boolean {

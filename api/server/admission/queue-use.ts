@@ -8,7 +8,7 @@
  *
  * A task without a job gets its queue in one of two ways. If it belongs to a Mesos framework, the component
  * that launches it assigns the queue. Otherwise it waits until its namespace's queue admits it
- * (api/kinds/jobs/queued-task.ts).
+ * (api/kinds/jobs/queued-task.ts). So does a task of a job that is older than the namespace's label.
  */
 
 import { sameJson, sortedJson } from '../../../lib/json.ts';
@@ -17,6 +17,7 @@ import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-l
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import {
   isStandalone,
+  isUnqueued,
   outsideQueue,
   queueGate,
   standaloneLabel,
@@ -102,12 +103,13 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   if (queue === undefined) return;
   // The namespace has a default queue. Add the new task to that queue, unless the task is already accounted
   // for in another way:
-  // - A task that a job creates counts against the job's queue, which may well be the same queue.
+  // - A task of a job that has a queue counts against that queue, which may well be the same queue.
   // - A task that is launched for a Mesos framework counts against the queue of the framework's role.
-  if (
-    isController ? task.spec.reservation === undefined : isOfFramework(object) && mayUpdateQueueStatus(call)
-  )
-    return;
+  const isOfUnqueuedJob = task.spec.job !== undefined && task.metadata.labels?.[queueLabel] === undefined;
+  const isExempt = isController
+    ? task.spec.reservation === undefined && !isOfUnqueuedJob
+    : isOfFramework(object) && mayUpdateQueueStatus(call);
+  if (isExempt) return;
   warnIfMissing(call, queue, `namespace label ${queueLabel}`);
   task.metadata.labels = { ...task.metadata.labels, [queueLabel]: queue, [standaloneLabel]: 'true' };
   if (!waitsForQueue(task))
@@ -158,12 +160,14 @@ function mayUpdateQueueStatus({ user, backend }: Call): boolean {
  * Throws ApiError Invalid if a resize would raise a task's requests above the amount that its queue has
  * admitted.
  */
-export function admitResizeInQueue({ backend, served }: Call, next: Task, before: Task): void {
+export function admitResizeInQueue(call: Call, next: Task, before: Task): void {
+  const { backend, served } = call;
   const { name, namespace, labels = {} } = before.metadata;
-  if (labels[queueLabel] === undefined) return;
+  const queue = labels[queueLabel] ?? (isUnqueued(before) ? namespaceQueue(call, before) : undefined);
+  if (queue === undefined) return;
   const job = backend.cache.kind(names.Job).get(`${namespace}/${labels[jobNameLabel]}`);
   const had = taskRequests(before.spec);
-  const isAlone = isStandalone(before);
+  const isAlone = isStandalone(before) || isUnqueued(before);
   const counted = isAlone ? had : (job?.fact(countedOf) ?? {});
   const advice = isAlone
     ? 'for this task; to request more, delete the task and create a new one'
@@ -171,7 +175,7 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
   const causes = Object.entries(taskRequests(next.spec)).flatMap(([resource, amount]): Cause[] => {
     const most = counted[resource] ?? 0;
     if (amount <= Math.max(had[resource] ?? 0, most)) return [];
-    const message = `Forbidden: queue ${labels[queueLabel]} has admitted a ${resource} request of only ${formatAmount(resource, most)} ${advice}`;
+    const message = `Forbidden: queue ${queue} has admitted a ${resource} request of only ${formatAmount(resource, most)} ${advice}`;
     return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];
   });
   if (causes.length > 0) throw invalidError(served.kind, name, causes);
@@ -199,10 +203,10 @@ function queueOf({ metadata: { labels = {} } }: AnyObject): string | undefined {
 /**
  * Sets the default `spec.queue` of a job, and validates changes to it. A job may move to another queue only
  * while it is suspended, because a running job's resources are charged to its current queue. Moving a job
- * clears its `status.admission`.
+ * clears its `status.admission`. The job controller also puts a job without tasks into its first queue.
  */
 function chooseQueue(
-  { served }: Call,
+  { served, user }: Call,
   { object, old, own }: { object: AnyObject; old: AnyObject | undefined; own: string | undefined },
 ): void {
   const spec = (object.spec ??= {});
@@ -211,7 +215,8 @@ function chooseQueue(
   const queue = old ? old.spec?.['queue'] : own;
   if (spec['queue'] === undefined && queue !== undefined) spec['queue'] = queue;
   if (!old || spec['queue'] === queue) return;
-  if (old.spec?.['suspend']) {
+  const isJoining = queue === undefined && spec['queue'] === own && user.name === componentNames.controllers;
+  if (old.spec?.['suspend'] || isJoining) {
     const { admission: _admission, ...status } = (object.status ?? {}) as Partial<Job['status']>;
     object.status = status;
     return;

@@ -214,3 +214,50 @@ test('a task without the queue label counts until it ends, and is not deleted ab
   await end('a', 'old');
   expect(await placed('a')).toEqual(['new']);
 });
+
+/** Creates a job in a namespace without a queue, and labels the namespace once the job's tasks are placed. */
+async function olderJob(spec: object, limit: string): Promise<Job> {
+  await client.create(Queue, { metadata: { name: 'a' }, spec: { limit: { cpu: limit } } });
+  await client.create(Namespace, { metadata: { name: 'a' } });
+  const job = await client.create(Job, { metadata: { namespace: 'a', name: 'old' }, spec: spec as never });
+  await placed('a');
+  const body = { metadata: { labels: { 'gantry.dev/queue': 'a' } } };
+  await client.patch(Namespace, { name: 'a' }, { type: 'merge', body });
+  return job;
+}
+
+test("a job older than the namespace's label keeps its tasks, and its new ones wait for the queue", async () => {
+  const template = { spec: asking('1') };
+  const { metadata } = await olderJob({ type: 'Service', replicas: 3, template }, '2');
+  await client.patch(Job, metadata, { type: 'merge', body: { spec: { replicas: 4 } } });
+  expect(await placed('a')).toEqual(['old-0-0', 'old-1-0', 'old-2-0']);
+  expect(await statusOf('a')).toMatchObject({ used: { cpu: '3' }, waiting: 1 });
+  const larger = { type: 'merge' as const, body: { spec: asking('1500m') } };
+  await expect(
+    client.patch(Task, { namespace: 'a', name: 'old-0-0' }, larger, { subresource: 'resize' }),
+  ).rejects.toThrow('queue a has admitted a cpu request of only 1');
+  await end('a', 'old-0-0');
+  expect(await placed('a')).toEqual(['old-1-0', 'old-2-0']);
+  await end('a', 'old-1-0');
+  expect(await placed('a')).toEqual(['old-2-0', 'old-3-0']);
+  expect(await statusOf('a')).toMatchObject({ used: { cpu: '2' }, waiting: 2 });
+});
+
+test("a job older than the namespace's label joins the queue once it has no tasks, so its gang waits whole", async () => {
+  const spec = { completions: 3, parallelism: 3, gang: { minMember: 3 }, template: { spec: asking('1') } };
+  const { metadata } = await olderJob(spec, '2');
+  const tasks = await placed('a');
+  expect([tasks.length, (await client.get(Job, metadata)).spec.queue]).toEqual([3, undefined]);
+  await client.patch(Job, metadata, { type: 'merge', body: { spec: { suspend: true } } });
+  await placed('a');
+  for (const name of tasks) await end('a', name);
+  await client.patch(Job, metadata, { type: 'merge', body: { spec: { suspend: false } } });
+  expect(await placed('a')).toEqual([]);
+  expect(await client.get(Job, metadata)).toMatchObject({
+    spec: { queue: 'a' },
+    status: { phase: 'Queued' },
+  });
+  expect((await statusOf('a')).used).toEqual({});
+  await client.patch(Queue, { name: 'a' }, { type: 'merge', body: { spec: { limit: { cpu: '3' } } } });
+  expect(await placed('a')).toHaveLength(3);
+});
