@@ -68,6 +68,12 @@ export const addKeys: CommandFunction = async (context, [file = '']) => {
   const call = { method: 'POST', body, contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
   context.io.out(`Secrets encrypted with the added keys (${added.join(', ')}) can now be read\n`);
+  // After a recovery, the operator would otherwise take the file for the key of the new cluster's backups too.
+  const [current] = ((await client.raw(path)) as KeysResponse).keys;
+  if (current && !added.includes(current.id))
+    context.io.out(
+      `This cluster encrypts Secrets with key ${current.id}, which ${file} does not hold. Its backups need that key; export it with 'gantry key save <file>'\n`,
+    );
   return 0;
 };
 

@@ -72,7 +72,15 @@ it('backup encrypts Secrets, and restoring them in another cluster requires thei
     expect(without.out).toMatch(/put back +ConfigMap +default\/settings/);
     expect(without.out).not.toMatch('default/db');
 
-    expect(await other.gantry(['key', 'add', keys])).toMatchObject({ code: 0, err: '' });
+    // The newest key encrypts, and both clusters made their first key at the same virtual time.
+    await other.gantry('key rotate');
+    const notice = `which ${keys} does not hold. Its backups need that key`;
+    expect(await other.gantry(['key', 'add', keys])).toMatchObject({
+      code: 0,
+      out: expect.stringContaining(notice),
+      err: '',
+    });
+    expect((await line.gantry(['key', 'add', keys])).out).not.toContain(notice);
     expect(await other.gantry(['restore', file, '--yes'])).toMatchObject({ code: 0, err: '' });
     expect((await other.cluster.client.get(Secret, key)).data).toEqual({ password: btoa('tell nobody') });
     expect((await other.gantry('key list')).out).toContain(id);
