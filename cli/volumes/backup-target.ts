@@ -86,6 +86,10 @@ async function setUp(context: CommandContext, place: string, options: TargetOpti
     io.err(
       `backuptarget/${name} is not ready (${reason}): ${place} already is a backup target\nRun this command again with its password in --password-file.\n`,
     );
+  else if (reason === 'WrongPassword' && options.passwordFile !== undefined)
+    io.err(
+      `backuptarget/${name} is not ready (${reason}): the password in ${options.passwordFile} does not open ${place}\nRun this command again with the password that the target was created with.\n`,
+    );
   else
     io.err(
       `backuptarget/${name} is not ready (${reason}): ${message}\nCorrect the cause, and run this command again.\n`,

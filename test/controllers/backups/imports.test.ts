@@ -199,3 +199,12 @@ describe('an import', () => {
     });
   });
 });
+
+it('a wrong password is reported with the file that holds it', async () => {
+  world.faults.set('backup-target', 'WrongPassword: the password does not open the target');
+  const add = 'volume backup-target /mnt/old --target old --password-file package.json';
+  expect(await world.gantry(add)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('the password in package.json does not open /mnt/old'),
+  });
+});
