@@ -10,12 +10,20 @@ import { isDataTask } from '../../kinds/storage/volume-names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isAllocationKey, kindId, storeKey } from '../objects/keys.ts';
 import { type Entry, type Item, ownerUidOf } from './registry-state.ts';
-import { isFinished, isTerminating, type MarkForDeletion, type RestoreFacts } from './reset-state.ts';
+import {
+  comparableMetadata,
+  isFinished,
+  isTerminating,
+  type MarkForDeletion,
+  type RestoreFacts,
+} from './reset-state.ts';
 import type { RestorePlan } from './restore-plan.ts';
 
 const nodes = kindId(names.Node);
 const tasks = kindId(names.Task);
 const serviceRanges = kindId(names.ServiceCIDR);
+/** The kinds whose UID matters by itself: it identifies a cluster, a machine, running containers or tokens. */
+const identifiedKinds = new Set([names.Namespace, names.Node, names.Task, names.ServiceAccount].map(kindId));
 
 export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFacts): void {
   const { now } = plan;
@@ -27,6 +35,12 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
     const [old, item] = [saved.objects.get(key), now.objects.get(key)];
     return !!old && !!item && isTerminating(old) && kept.isInUse(item);
   };
+  const ownerUids = new Set([...now.objects.values()].map(ownerUidOf));
+  // Every cluster creates the same built-in objects. Listing them would bury the changes that matter.
+  const isEquivalent = (item: Item, object: AnyObject): boolean =>
+    !identifiedKinds.has(item.kindId) &&
+    !ownerUids.has(item.object.metadata.uid) &&
+    sameJson(contentOf(item.object), contentOf(object));
   for (const old of saved.objects.values()) {
     const item = now.objects.get(old.key);
     if ((item && isKept(item)) || isSpared(old.key)) continue;
@@ -35,8 +49,9 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
     if (isTerminating(old) && isKept(old) && isSpared(storeKey(names.Namespace, namespace))) continue;
     const object = item && old.kindId === nodes ? joinedAgain(old, item) : orEnded(old, end);
     if (item && sameJson(item.object, object)) continue;
+    const isReported = ownerUidOf(old) === undefined && !(item && isEquivalent(item, object));
     const effect = item ? 'change' : 'put back';
-    plan.put(old, object, ownerUidOf(old) === undefined ? effect : undefined);
+    plan.put(old, object, isReported ? effect : undefined);
   }
   for (const item of now.objects.values())
     if (!saved.objects.has(item.key) && item.kindId !== nodes && !isKept(item) && !kept.isInUse(item))
@@ -47,6 +62,12 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
     if (isAllocationKey(record.key))
       records.set(record.key, withPresentVolumes(record, saved.records.get(record.key)));
   plan.replaceRecords([...now.records.values()], records);
+}
+
+/** Returns the object without its status, and without the metadata that the API server generates. */
+function contentOf({ status: _status, metadata, ...content }: AnyObject): object {
+  const { uid: _uid, creationTimestamp: _created, ...chosen } = comparableMetadata(metadata);
+  return { ...content, metadata: chosen };
 }
 
 /** The agent has set up the machine's network for the task range that it has in this cluster. */

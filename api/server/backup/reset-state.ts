@@ -196,11 +196,11 @@ function withRestoredSpec(old: Item, item: Item): AnyObject | undefined {
  * Returns the metadata without `generation` and `managedFields`, which only track changes and are ignored in
  * comparisons.
  */
-function comparableMetadata({
+export function comparableMetadata({
   generation: _generation,
   managedFields: _fields,
   ...rest
-}: AnyObject['metadata']): object {
+}: AnyObject['metadata']): AnyObject['metadata'] {
   return rest;
 }
 

@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest';
 import { artifactsFinalizer, names } from '../../../../api/kinds/names.ts';
 import { localVolume } from '../../../../api/kinds/storage/local-volume.ts';
 import { isUnconfirmed } from '../../../../api/kinds/storage/volume-names.ts';
+import type { RestoreChange } from '../../../../api/meta/restore-report.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
@@ -243,6 +244,27 @@ it('a restore populates a new cluster, including the node bindings of tasks', as
   );
   expect((await fresh.get(`${core}/configmaps/own`)).status).toBe(404);
   expect((await fresh.post('/restore', backup)).body.changes).toEqual([]);
+});
+
+it('the preview for a new cluster omits objects with the same content, unless others depend on them', async () => {
+  const [old, fresh] = [await start(), await start(8)];
+  for (const [server, text] of [
+    [old, 'old'],
+    [fresh, 'new'],
+  ] as const) {
+    await addNode(server);
+    await server.post(`${core}/configmaps`, settings('same', ''));
+    await server.post(`${core}/configmaps`, settings('other', text));
+    await runTask(server, 'web-0-0', (await server.post(`${gantry}/jobs`, job('web'))).body.metadata);
+  }
+  const { changes } = (await fresh.post('/restore', await backupOf(old))).body;
+  const listed = changes.map(({ kind, name }: RestoreChange) => `${kind}/${name}`);
+  expect(listed).toEqual(expect.arrayContaining(['ConfigMap/other', 'Job/web', 'Namespace/kube-system']));
+  expect(listed.filter((one: string) => /^(ConfigMap\/same|ClusterRole|PriorityClass)/.test(one))).toEqual(
+    [],
+  );
+  const uidIn = async (server: TestServer) => (await server.get(`${core}/configmaps/same`)).body.metadata.uid;
+  expect(await uidIn(fresh)).toBe(await uidIn(old));
 });
 
 it('a restore copies object history to a new cluster in order, and does not duplicate it in the same cluster', async () => {
