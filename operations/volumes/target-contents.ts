@@ -82,10 +82,16 @@ export class TargetReader {
     this.#waiting = waiting;
   }
 
-  /** Throws ApiError Conflict if no node has opened the target yet, or none is ready. */
+  /** Throws ApiError Conflict if the target lacks its password, no node has opened it yet, or none is ready. */
   static async open(client: Client, name: string, waiting: Waiting): Promise<TargetReader> {
     const target = await client.get(BackupTarget, { name });
-    const { message = 'no node has opened it' } = conditionOf(target.status.conditions, 'Ready') ?? {};
+    const { reason, message = 'no node has opened it' } =
+      conditionOf(target.status.conditions, 'Ready') ?? {};
+    if (reason === 'SecretNotFound' || reason === 'InvalidSecret')
+      throw new ApiError(
+        'Conflict',
+        `backup target "${name}" is not ready: ${message}; run 'gantry volume backup-target' with its location and --password-file`,
+      );
     if (!target.status.repositoryId)
       throw new ApiError('Conflict', `backup target "${name}" is not ready: ${message}`);
     const [node] = nodesForTarget(target, dataNodes((await client.list(Node)).items));

@@ -70,7 +70,8 @@ it('backup encrypts Secrets, and restoring them in another cluster requires thei
     );
     const without = await other.gantry(['restore', file, '--without-secrets']);
     expect(without.out).toMatch(/put back +ConfigMap +default\/settings/);
-    expect(without.out).not.toMatch('default/db');
+    expect(without.out).not.toMatch(/put back +Secret/);
+    expect(without.out).toMatch(/skip +Secret +default\/db +its encryption key [0-9a-f]{8} is missing/);
 
     // The newest key encrypts, and both clusters made their first key at the same virtual time.
     await other.gantry('key rotate');

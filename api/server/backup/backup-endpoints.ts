@@ -7,7 +7,7 @@
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { PersistentVolumeClaim, VolumeBackup } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { type Backup, type BackupEntry, readBackup, writeBackup } from '../../meta/backup-file.ts';
+import { type BackupEntry, readBackup, writeBackup } from '../../meta/backup-file.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { flagOf } from '../../meta/query-values.ts';
 import type { RestoreReport } from '../../meta/restore-report.ts';
@@ -18,7 +18,7 @@ import { methodNotAllowed } from '../http/routing-errors.ts';
 import { kindId, storeKey, versionPrefix } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
 import type { User } from '../user.ts';
-import { decryptEntries } from './decrypt-entries.ts';
+import { type DecryptedBackup, decryptEntries } from './decrypt-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 import type { RestorePlan } from './restore-plan.ts';
 import { restoredVolumes } from './revived-volumes.ts';
@@ -94,7 +94,7 @@ async function fileOf(request: ApiRequest): Promise<Buffer> {
 
 /** Returns the response body of a restore: the backup's metadata and the list of user-visible changes. */
 function report(
-  { time, cluster, revision, entries }: Backup,
+  { time, cluster, revision, entries, skipped }: DecryptedBackup,
   plan: RestorePlan,
   namespace?: string,
 ): RestoreReport {
@@ -123,7 +123,7 @@ function report(
     revision,
     entries: entries.length,
     changes: plan.changes(),
-    exceptions,
+    exceptions: [...exceptions, ...skipped],
     warnings,
     volumeBackups,
     volumes: restoredVolumes(plan),

@@ -6,8 +6,10 @@
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
 import { encryptionKeyIdOf } from '../../meta/encryption-header.ts';
+import type { RestoreChange } from '../../meta/restore-report.ts';
 import type { Backend } from '../call.ts';
 import { registryPrefix } from '../objects/keys.ts';
+import { isMachineRecord } from './machine-records.ts';
 
 export interface DecryptOptions {
   /**
@@ -19,6 +21,11 @@ export interface DecryptOptions {
   namespace?: string | undefined;
 }
 
+export interface DecryptedBackup extends Backup {
+  /** The Secrets that were left out because their key is missing. */
+  skipped: RestoreChange[];
+}
+
 /**
  * Returns the backup with its Secrets decrypted. Throws ApiError Conflict with the IDs of any missing keys.
  * Historical versions of Secrets that cannot be decrypted are dropped.
@@ -27,7 +34,7 @@ export async function decryptEntries(
   { secretKeys, store }: Pick<Backend, 'secretKeys' | 'store'>,
   { entries: all, ...head }: Backup,
   { withoutSecrets, namespace }: DecryptOptions,
-): Promise<Backup> {
+): Promise<DecryptedBackup> {
   const isNeeded = ({ key, value }: BackupEntry): boolean =>
     namespace === undefined || encryptionKeyIdOf(value) === undefined || key.split('/').at(-2) === namespace;
   const entries = all.filter(isNeeded);
@@ -41,7 +48,14 @@ export async function decryptEntries(
   return {
     ...head,
     entries: [...opened.filter((entry): entry is BackupEntry => entry.value !== undefined), ...kept],
+    skipped: undecryptable.filter(({ key }) => !isMachineRecord(key, true)).map(skippedSecret),
   };
+}
+
+function skippedSecret({ key, value }: BackupEntry): RestoreChange {
+  const [namespace, name = ''] = key.split('/').slice(-2);
+  const detail = `its encryption key ${encryptionKeyIdOf(value)} is missing`;
+  return { effect: 'skip', kind: 'Secret', namespace, name, detail };
 }
 
 function openedBy(secretKeys: Backend['secretKeys'], entry: BackupEntry): Buffer | undefined {

@@ -7,6 +7,7 @@ import {
   Namespace,
   PersistentVolumeClaim,
   RoleBinding,
+  Secret,
   Task,
   VolumeBackup,
   VolumeBackupSchedule,
@@ -206,5 +207,14 @@ it('a wrong password is reported with the file that holds it', async () => {
   expect(await world.gantry(add)).toMatchObject({
     code: 1,
     err: expect.stringContaining('the password in package.json does not open /mnt/old'),
+  });
+});
+
+it('an import says how to give a target its password again, as after a restore without Secrets', async () => {
+  await world.client.delete(Secret, { namespace: 'kube-system', name: 'backup-target-default' });
+  await world.pass(5000);
+  expect(await world.line.gantry('volume backup-target --import -A')).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/Secret kube-system\/backup-target-default not found.*--password-file/),
   });
 });
