@@ -129,7 +129,7 @@ describe('a Prometheus gate', needs(program('prometheus')), () => {
     ['1 + 1 # & more', 'Passed', 'returned 2'],
     // Newer versions add a notice that `errors` is not named like a counter.
     ['rate(errors[1m])', 'Passed', 'returned 0'],
-    ['max_over_time(rate(errors[5m])[30m:1s]) or vector(0)', 'Passed', 'returned 0'],
+    ['max(max_over_time(rate(errors[5m])[30m:1s]) or vector(0))', 'Passed', 'returned 0'],
     ['rate(errors[1m]) / rate(errors[1m])', 'NoData', 'NaN'],
     [quoted('max\\(rate'), 'Passed', 'returned 0'],
     ['errors[1m]', 'NoData', 'must return a scalar or an instant vector'],
