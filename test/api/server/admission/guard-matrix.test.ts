@@ -27,8 +27,6 @@ interface Guard {
   labels?: object;
   /** Objects that an administrator creates to set the guard up, as paths and bodies. */
   objects?: (namespace: string) => [path: string, body: object][];
-  /** The paths that the manual lists as limitations of the guard. */
-  knownGaps?: string[];
   /** Whether the tenant got what it demanded. By default, any task that results from the request counts. */
   isBreach?: (task: Task, claims: PersistentVolumeClaim[]) => boolean;
 }
@@ -99,8 +97,6 @@ const guards: Guard[] = [
     demand: { container: oneCpu },
     labels: { 'gantry.dev/queue': 'tiny' },
     objects: () => [queue('tiny', '100m')],
-    // A job that is older than the namespace's label stays outside the queue.
-    knownGaps: ["edit an administrator's Job"],
     isBreach: ({ spec }) => !spec.schedulingGates?.length,
   },
   {
@@ -475,7 +471,7 @@ describe('a tenant who asks for something', () => {
   it.each(guards)('gets past the guard on $name on no path', async (guard) => {
     const tried = paths.filter(({ applies }) => applies?.(guard) ?? true);
     const { breaches, refusals } = await tryPaths(guard, tried);
-    expect(breaches).toEqual(guard.knownGaps ?? []);
+    expect(breaches).toEqual([]);
     // A demand that the API does not understand would prove nothing.
     expect(refusals['create a Job'] ?? 'forbidden').toMatch(/forbidden|too high|is reserved/i);
   });
