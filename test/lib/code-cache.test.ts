@@ -10,9 +10,11 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeEach, expect, it } from 'vitest';
+import zlib from 'node:zlib';
+import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { cacheDirectory, compileBundle } from '../../lib/code-cache.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'gantry-code-cache-'));
@@ -28,6 +30,18 @@ afterAll(() => rmSync(root, { recursive: true }));
 it('the second run uses the cache of the first, and does not write it again', () => {
   const { script, save } = compileBundle(bundle, cache);
   expect([script.cachedDataRejected, script.runInThisContext(), save]).toEqual([false, 2, undefined]);
+});
+
+it('runs without a cache on a Node.js that lacks crc32', () => {
+  const setCrc32 = (crc32: unknown) => {
+    Object.assign(zlib, { crc32 });
+    syncBuiltinESMExports();
+  };
+  const { crc32 } = zlib;
+  onTestFinished(() => setCrc32(crc32));
+  setCrc32(undefined);
+  const { script, save } = compileBundle(bundle, cache);
+  expect([script.cachedDataRejected, script.runInThisContext(), save]).toEqual([undefined, 2, undefined]);
 });
 
 const faults: Record<string, () => void> = {
