@@ -17,6 +17,7 @@
  */
 
 import { sleep } from '../../../lib/clock.ts';
+import { nextTurn } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -81,14 +82,18 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
+  // In a large cluster, each step takes seconds. The heartbeat and the restore's lease are renewed in between.
   const now = new RegistryState(current);
-  const saved = entries
+  await nextTurn();
+  const savedEntries = entries
     .filter((entry) => !isVersion(entry))
     .map((entry) => markIfUndispatched({ ...entry, modRevision: 0 }));
+  const saved = new RegistryState(keepRevocations(savedEntries, now));
+  await nextTurn();
   const kinds = new Map<string, AnyKind>();
   for (const { kind } of parts.kinds.all()) if (!kind.viewOf) kinds.set(kindId(kind), kind);
   const nowMs = parts.clock.now();
-  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, {
+  return decideRestore(saved, now, {
     end: deletionMarker(kinds, nowMs),
     hasKind: (id) => kinds.has(id),
     serviceRanges: parts.serviceRanges,
