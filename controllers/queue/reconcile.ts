@@ -10,7 +10,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
+import {
+  frameworkLabel,
+  queueLabel,
+  reservationLabel,
+  runtimeClassLabel,
+} from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import {
   isStandalone,
@@ -164,6 +169,7 @@ function placementOf({ cache }: Context): Placement {
   return {
     capacity: known.capacity,
     hasClaim: (namespace, name) => cache(PersistentVolumeClaim).get({ namespace, name }) !== undefined,
+    runtimeClassOf: (name = '') => cache(Namespace).get({ name })?.metadata.labels?.[runtimeClassLabel],
   };
 }
 

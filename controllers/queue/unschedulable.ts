@@ -26,7 +26,7 @@ export interface Placement {
   capacity: NodeCapacity;
   hasClaim: (namespace: string | undefined, name: string) => boolean;
   /** Returns the RuntimeClass that admission gives to the tasks of a namespace. */
-  runtimeClassOf?: (namespace: string | undefined) => string | undefined;
+  runtimeClassOf: (namespace: string | undefined) => string | undefined;
 }
 
 interface Observed {
@@ -110,7 +110,7 @@ function problemOf(demand: Demand, namespace: string | undefined, placement: Pla
   const claims = demand.spec.volumes?.flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []);
   const missing = claims?.find((name) => !placement.hasClaim(namespace, name));
   if (missing !== undefined) return `PersistentVolumeClaim ${JSON.stringify(missing)} not found`;
-  const runtimeClassName = demand.spec.runtimeClassName ?? placement.runtimeClassOf?.(namespace);
+  const runtimeClassName = demand.spec.runtimeClassName ?? placement.runtimeClassOf(namespace);
   return placement.capacity.problemOf(
     runtimeClassName ? { ...demand, spec: { ...demand.spec, runtimeClassName } } : demand,
   );
