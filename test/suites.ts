@@ -92,6 +92,7 @@ const slow = [
   'test/controllers/queue/tenants.test.ts',
   'test/controllers/queue/unplaceable-updates.test.ts',
   'test/controllers/shared-storage/shared-storage.test.ts',
+  'test/controllers/shared-storage/total-loss.test.ts',
   'test/controllers/vertical-autoscaler/properties.test.ts',
   'test/controllers/vertical-autoscaler/reconcile.test.ts',
   'test/controllers/volumes/claim-size.test.ts',
