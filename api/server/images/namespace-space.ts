@@ -43,7 +43,7 @@ echo "bytes $(size)"`;
  * Another namespace may link a blob at any moment. The script therefore moves a blob away before it looks for links
  * a second time. A push that links the blob after that finds it missing, and fails before it is recorded.
  */
-const collect = `${prelude}
+export const collectScript = `${prelude}
 filter() { grep "$@" || [ $? = 1 ]; }
 remove_links() { tee -a $work/unlinked | { xargs -r rm -rf || true; }; }
 exec 9>$lock
@@ -113,7 +113,7 @@ export async function freeSpace(owner: SpaceOwner): Promise<number> {
       `the images of the namespace "${namespace}" are already being pruned; try again later`,
     );
   collecting.add(namespaceUid);
-  return run(owner, { script: collect, input }).finally(() => collecting.delete(namespaceUid));
+  return run(owner, { script: collectScript, input }).finally(() => collecting.delete(namespaceUid));
 }
 
 /** Removes what has arrived of an upload. `id` must be one non-empty path segment. */
