@@ -8,14 +8,14 @@
 
 import { hasWorkingPassword, scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../api/kinds/backups/retention-changes.ts';
-import { loweredRunLimit } from '../../api/kinds/jobs/run-retention.ts';
+import { artifactOwnerUids, loweredRunLimit } from '../../api/kinds/jobs/run-retention.ts';
 import {
   autoscalerTargetOf,
   claimsScaledAway,
   deletesClaimsWhenScaled,
   retainWhenScaledAnnotation,
 } from '../../api/kinds/jobs/scaled-claims.ts';
-import { artifactsFinalizer, type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
+import { type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
 import {
   BackupTarget,
   ConfigMap,
@@ -165,11 +165,7 @@ async function whyArtifactsNeed(client: Client, rewind: Rewind): Promise<string 
   const field = loweredRunLimit(now, wanted);
   if (!now || !field || !(isOf(rewind, Workflow) || isOf(rewind, names.CronWorkflow))) return undefined;
   const { items } = await client.list(Workflow, { namespace: key.namespace });
-  const run = items.find(
-    ({ metadata }) =>
-      metadata.finalizers?.includes(artifactsFinalizer) &&
-      [metadata, ...(metadata.ownerReferences ?? [])].some(({ uid }) => uid === now.metadata.uid),
-  );
+  const run = items.find((one) => artifactOwnerUids(one).includes(now.metadata.uid));
   return (
     run &&
     `its earlier ${field} could delete workflow/${run.metadata.name} with its artifacts; if you want that, set the field yourself`

@@ -1,5 +1,6 @@
 /** Finds the earlier specs under which controllers delete finished jobs or workflows sooner. Pure functions. */
-import type { AnyObject } from '../../meta/object-meta.ts';
+import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import { artifactsFinalizer } from '../names.ts';
 
 const limits = ['ttlSecondsAfterFinished', 'successfulJobsHistoryLimit', 'failedJobsHistoryLimit'];
 
@@ -12,8 +13,11 @@ export function loweredRunLimit(present: AnyObject | undefined, next: AnyObject)
 
 export function loweredRunLimitNote(present: AnyObject | undefined, next: AnyObject): string | undefined {
   const field = loweredRunLimit(present, next);
-  return (
-    field &&
-    `the earlier ${field} deletes finished runs sooner, with their ephemeral volumes and any artifacts that have reclaimPolicy: Delete`
-  );
+  return field && `the earlier ${field} deletes finished runs sooner, with their ephemeral volumes`;
+}
+
+/** Returns the UIDs of the objects whose limits can delete a workflow's artifacts: the workflow and its owners. */
+export function artifactOwnerUids({ metadata }: KubeObject): (string | undefined)[] {
+  if (!metadata.finalizers?.includes(artifactsFinalizer)) return [];
+  return [metadata, ...(metadata.ownerReferences ?? [])].map(({ uid }) => uid);
 }

@@ -22,7 +22,7 @@ import { kindId, storeKey } from '../objects/keys.ts';
 import { reassignAddresses, settingsWarnings } from './cluster-settings.ts';
 import { isSharedStoragePart, KeptObjects } from './kept-objects.ts';
 import { isMachineRecord } from './machine-records.ts';
-import { protectData } from './protect-data.ts';
+import { keepRunLimits, protectData } from './protect-data.ts';
 import { clusterKey, type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
 import { replaceState } from './replace-state.ts';
 import { type MarkForDeletion, resetState } from './reset-state.ts';
@@ -62,6 +62,7 @@ export function decideRestore(
   for (const item of [...saved.objects.values()].filter(isOutOfScope)) saved.delete(item);
   const formerUids = keepNamespaceUids(saved, now, { kept, isNewCluster });
   dropUnrestorable(saved, plan, { ...options, isNewCluster, formerUids });
+  keepRunLimits(saved, plan);
   const addressChanges = reassignAddresses(saved, { plan, serviceRanges, isOutOfScope });
 
   (isNewCluster ? replaceState : resetState)(plan, { saved, kept, end, isOutOfScope });

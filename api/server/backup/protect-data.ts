@@ -6,6 +6,7 @@
  */
 import { scheduleLabel } from '../../kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../kinds/backups/retention-changes.ts';
+import { artifactOwnerUids, loweredRunLimit } from '../../kinds/jobs/run-retention.ts';
 import {
   autoscalerTargetOf,
   claimsScaledAway,
@@ -199,6 +200,28 @@ function exemptBackupsFromRetention(plan: RestorePlan): void {
         `kept until you delete it, because the restored retention of ${nameOf(next)} could expire it`,
       );
     }
+  }
+}
+
+/**
+ * Gives the backup's objects their present TTL and history limits where the earlier ones would expire a workflow with
+ * its artifacts. Changes `saved`, and so must run before the state is reset.
+ */
+export function keepRunLimits(saved: RegistryState, plan: RestorePlan): void {
+  const workflows = plan.now.ofKind(kindId(names.Workflow));
+  for (const uid of new Set(workflows.flatMap(({ object }) => artifactOwnerUids(object)))) {
+    const present = plan.now.withUid(uid ?? '')?.object;
+    const old = saved.withUid(uid ?? '');
+    if (!present || !old) continue;
+    let { object } = old;
+    for (let path = loweredRunLimit(present, object); path; path = loweredRunLimit(present, object)) {
+      const field = path.slice('spec.'.length);
+      const { [field]: _earlier, ...spec } = object.spec ?? {};
+      const limit = present.spec?.[field];
+      object = { ...object, spec: limit === undefined ? spec : { ...spec, [field]: limit } };
+      plan.except('keep', present, `its ${path} stays, because the earlier one could delete artifacts`);
+    }
+    if (object !== old.object) saved.replace(old, object);
   }
 }
 

@@ -526,6 +526,49 @@ it('a restore keeps stored images, the settings of shared storage and the artifa
   expect((await server.get(`${shared}/shared-storage`)).body.data).toEqual({ text: 'new' });
 });
 
+it('a restore keeps the present TTL and history limit where the earlier ones would delete artifacts', async () => {
+  const server = await start();
+  const steps = [{ name: 'one', job: { template: job('').spec.template } }];
+  const create = async (path: string, metadata: object, spec: object) => {
+    const { status, body } = await server.post(`${gantry}/${path}`, { metadata, spec });
+    expect(status, body.message).toBe(201);
+    return body.metadata;
+  };
+  const finalizers = [artifactsFinalizer];
+  const schedule = { schedule: '0 3 * * *', workflowSpec: { steps } };
+  const { uid } = await create(
+    'cronworkflows',
+    { name: 'nightly' },
+    { ...schedule, failedJobsHistoryLimit: 0 },
+  );
+  const owner = { apiVersion: 'gantry.dev/v1', kind: 'CronWorkflow', name: 'nightly', uid, controller: true };
+  const expiring = { steps, ttlSecondsAfterFinished: 60 };
+  await create('workflows', { name: 'files', finalizers, ownerReferences: [owner] }, expiring);
+  await create('workflows', { name: 'plain' }, expiring);
+  const backup = await backupOf(server);
+  const changed = { spec: { failedJobsHistoryLimit: 5, schedule: '0 4 * * *' } };
+  await server.mergePatch(`${gantry}/cronworkflows/nightly`, changed);
+  for (const name of ['files', 'plain'])
+    await server.mergePatch(`${gantry}/workflows/${name}`, { spec: { ttlSecondsAfterFinished: null } });
+
+  const { exceptions, changes } = (await server.post('/restore', backup)).body;
+  expect(exceptions).toMatchObject([
+    { name: 'files', detail: expect.stringContaining('spec.ttlSecondsAfterFinished stays') },
+    { name: 'nightly', detail: expect.stringContaining('spec.failedJobsHistoryLimit stays') },
+  ]);
+  expect(changes).toMatchObject([
+    { name: 'nightly' },
+    { name: 'plain', detail: expect.stringContaining('sooner') },
+  ]);
+  const specOf = async (path: string) => (await server.get(`${gantry}/${path}`)).body.spec;
+  expect(await specOf('cronworkflows/nightly')).toMatchObject({
+    schedule: '0 3 * * *',
+    failedJobsHistoryLimit: 5,
+  });
+  expect(await specOf('workflows/files')).not.toHaveProperty('ttlSecondsAfterFinished');
+  expect(await specOf('workflows/plain')).toHaveProperty('ttlSecondsAfterFinished', 60);
+});
+
 it('a restore that is interrupted after any write protects the claims when it is repeated', async () => {
   for (let allowed = 1; allowed <= 3; allowed++) {
     const server = await start();
