@@ -44,7 +44,8 @@ try() {
   : >scratch/errors
   timeout 120 restic $options "$@" >scratch/output 2>scratch/errors &
   command=$!
-  (until said "retrying.*($refused|bucket does not exist)"; do sleep 1; done; kill $command) >/dev/null 2>&1 &
+  # timeout does not pass on a signal that arrives just as it starts restic, so the first look comes after a pause.
+  (until sleep 1; said "retrying.*($refused|bucket does not exist)"; do :; done; kill $command) >/dev/null 2>&1 &
   watcher=$!
   wait $command && status=0 || status=$?
   kill $watcher 2>/dev/null || true

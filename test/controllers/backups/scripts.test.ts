@@ -15,7 +15,7 @@ const cause = 'The Access Key Id you provided does not exist in our records.';
 const retryingRestic = `#!/bin/sh
 trap 'printf "Fatal: unable to open config file: context canceled\\nIs there a repository?\\ns3:bucket\\n" >&2; exit 130' TERM
 echo 'Stat(<config/>) returned error, retrying after 1.3s: Stat: ${cause}' >&2
-while :; do sleep 0.1; done
+while [ -e "$0" ]; do sleep 0.1; done
 `;
 
 /** Runs a check that must fail, and returns its result. `files` are in the task's directory, which leads the PATH. */
