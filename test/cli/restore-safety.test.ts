@@ -203,13 +203,13 @@ it('an undo of a ConfigMap or an autoscaler names the ephemeral volumes of the w
   expect(await notesOf('hpa/w')).toEqual([expect.stringContaining('"tmp"')]);
 });
 
-it('a lower limit on finished runs is named by a restore, and refused by an undo that would delete artifacts', async () => {
+it('neither a restore nor an undo lowers a limit on finished runs that would delete artifacts', async () => {
   const workflow = (ttl: number): string =>
     `{apiVersion: gantry.dev/v1, kind: Workflow, metadata: {name: run, finalizers: [gantry.dev/delete-artifacts]}, spec: {ttlSecondsAfterFinished: ${ttl}, steps: [{name: one, job: {template: {spec: {containers: [{name: main, image: db}]}}}}]}}`;
   await succeed('apply -f -', workflow(60));
   await succeed(`backup ${file}`);
   await succeed('apply -f -', workflow(6000));
-  expect(await succeed(`restore ${file}`)).toMatch(/run +the earlier spec.ttlSecondsAfterFinished deletes/);
+  expect(await succeed(`restore ${file}`)).toMatch(/run +its spec.ttlSecondsAfterFinished stays/);
   expect(await line.gantry('undo workflow/run')).toMatchObject({
     code: 1,
     err: expect.stringContaining('could delete workflow/run with its artifacts'),
