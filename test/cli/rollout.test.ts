@@ -249,11 +249,13 @@ test.each([
       metadata: { ...key, name, finalizers: ['example.com/hold'] },
       spec: { type: 'Service', template: { spec: { containers: [{ name: 'main', command: ['true'] }] } } },
     });
+  // Virtual time also passes while a command loads its modules, so an earlier run loads them.
+  await line.gantry(`${command} job/${names[0]} --timeout 1s`);
   const startMs = clock.monotonicMs();
   const { code, err } = await line.gantry(
-    `${command} ${names.map((name) => `job/${name}`).join(' ')} --timeout 10s`,
+    `${command} ${names.map((name) => `job/${name}`).join(' ')} --timeout 30s`,
   );
   expect([code, err.match(/^error: .*(timed out|after \d+ s)/gm)?.length]).toEqual([1, count]);
-  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(10_000);
-  expect(clock.monotonicMs() - startMs).toBeLessThan(20_000);
+  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(30_000);
+  expect(clock.monotonicMs() - startMs).toBeLessThan(60_000);
 });
