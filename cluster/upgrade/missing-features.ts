@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { KindNames } from '../../api/kinds/names.ts';
 import { builtinResources, CustomResourceDefinition, Job, type Resource } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
@@ -87,13 +87,7 @@ async function newerResources(client: Client): Promise<Resource<KubeObject>[]> {
 }
 
 async function isCustomResource(client: Client, name: string): Promise<boolean> {
-  try {
-    await client.get(CustomResourceDefinition, { name });
-    return true;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return false;
-    throw error;
-  }
+  return (await client.get(CustomResourceDefinition, { name }).catch(undefinedIfNotFound)) !== undefined;
 }
 
 /** Leaves out the status, which the other build's controllers write again. */
