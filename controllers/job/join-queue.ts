@@ -1,6 +1,6 @@
 /**
  * Puts a job that is older than its namespace's queue label into that queue, at a moment when it has no active task.
- * Joining earlier could preempt running tasks. Until then, the API server queues each new task of the job by itself.
+ * Joining earlier could preempt running tasks. Until then, the API server queues each new task of the job separately.
  */
 import { jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';

@@ -25,7 +25,7 @@ export function wasMountedSinceRestore(volume: PersistentVolume, { cache }: Pick
   const { namespace = '', name = '', uid } = volume.spec.claimRef ?? {};
   const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
   if (!claim || claim.metadata.uid !== uid || claim.spec.volumeName !== volumeName) return false;
-  // An undo creates the volume anew, and so does not record its time in the annotation.
+  // An undo writes no time into the annotation. It recreates the volume, so the creation time serves instead.
   const sinceMs = Date.parse(annotations[unconfirmedAnnotation] ?? '') || Date.parse(creationTimestamp);
   return cache(Task)
     .list(namespace)

@@ -22,7 +22,7 @@ import type { RestorePlan } from './restore-plan.ts';
 const nodes = kindId(names.Node);
 const tasks = kindId(names.Task);
 const serviceRanges = kindId(names.ServiceCIDR);
-/** The kinds whose UID matters by itself: it identifies a cluster, a machine, running containers or tokens. */
+/** The kinds for which a new UID is a change, because the UID identifies a cluster, a machine, running containers or tokens. */
 const identifiedKinds = new Set([names.Namespace, names.Node, names.Task, names.ServiceAccount].map(kindId));
 
 export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFacts): void {
