@@ -1,6 +1,6 @@
 /** The command line of the controllers process. */
 import { Command } from 'commander';
-import { defaultClusterRange } from './node-ipam/cluster-range.ts';
+import { defaultClusterRange } from './networking/node-ipam/cluster-range.ts';
 import { controllerNames } from './run-controllers.ts';
 
 export interface ControllersFlags {

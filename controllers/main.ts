@@ -23,11 +23,11 @@ import { FairTurns } from '../lib/fair-turns.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { startHeartbeat } from '../lib/work-tracer.ts';
-import type { CaFiles, SignerConfig } from './certificate-signer/signing.ts';
+import type { CaFiles, SignerConfig } from './access/certificate-signer/signing.ts';
 import { parseControllersFlag } from './enabled-controllers.ts';
 import { type ControllersFlags, controllersCommand } from './flags.ts';
-import { poolOfFlag } from './load-balancer/address-pool.ts';
-import { readClusterRanges } from './node-ipam/cluster-range.ts';
+import { poolOfFlag } from './networking/load-balancer/address-pool.ts';
+import { readClusterRanges } from './networking/node-ipam/cluster-range.ts';
 import { controllerNames, runControllers } from './run-controllers.ts';
 
 const component = 'gantry-controllers';

@@ -6,7 +6,7 @@
 import { execa } from 'execa';
 import type { PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
-import { peerAddresses } from '../../controllers/network-policy/decide.ts';
+import { peerAddresses } from '../../controllers/networking/network-policy/decide.ts';
 import { decideTable, type PolicyTable } from '../../nodeagent/network/policies/decide-table.ts';
 import { policyTableName, tableChanges, wholeTable } from '../../nodeagent/network/policies/table-text.ts';
 import { interNodeTable } from '../../nodeagent/network/routes/inter-node-table.ts';

@@ -9,7 +9,7 @@ import { NodeMaintenance } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { testCluster } from '../../cluster/testing/test-cluster.ts';
 import { type Random, seededRandom, shuffled } from '../../lib/random.ts';
-import { Fleet } from '../../test/controllers/node-maintenance/fleet.ts';
+import { Fleet } from '../../test/controllers/nodes/node-maintenance/fleet.ts';
 import type { Table } from '../kit/table.ts';
 
 interface Service {

@@ -4,14 +4,14 @@
  */
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { decideQueues } from '../../controllers/queue/decide.ts';
-import { allocateShares } from '../../controllers/queue/fair-share.ts';
-import { decideForecasts } from '../../controllers/queue/forecast/decide.ts';
-import type { QueueTerms } from '../../controllers/queue/ledger.ts';
-import type { Applicant } from '../../controllers/queue/shares.ts';
+import { decideQueues } from '../../controllers/scheduling/queue/decide.ts';
+import { allocateShares } from '../../controllers/scheduling/queue/fair-share.ts';
+import { decideForecasts } from '../../controllers/scheduling/queue/forecast/decide.ts';
+import type { QueueTerms } from '../../controllers/scheduling/queue/ledger.ts';
+import type { Applicant } from '../../controllers/scheduling/queue/shares.ts';
 import { seededRandom } from '../../lib/random.ts';
-import { queueOf } from '../../test/controllers/queue/objects.ts';
-import { QueueModel, type Run } from '../../test/controllers/queue/queue-model.ts';
+import { queueOf } from '../../test/controllers/scheduling/queue/objects.ts';
+import { QueueModel, type Run } from '../../test/controllers/scheduling/queue/queue-model.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const sizes = [
@@ -27,7 +27,7 @@ type Decide = typeof decideQueues;
 export async function run(args: string[]): Promise<Table[]> {
   const { against } = parseArgs({ args, options: { against: { type: 'string' } } }).values;
   const other: { decideQueues: Decide } | undefined =
-    against === undefined ? undefined : await import(resolve(against, 'controllers/queue/decide.ts'));
+    against === undefined ? undefined : await import(resolve(against, 'controllers/scheduling/queue/decide.ts'));
   return [decisionTable(), backlogTable(other?.decideQueues), accuracyTable()];
 }
 

@@ -27,7 +27,7 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
 import { createCertificateAuthority } from '../../api/server/access/pki.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
-import { parseRequest, sign } from '../../controllers/certificate-signer/signing.ts';
+import { parseRequest, sign } from '../../controllers/access/certificate-signer/signing.ts';
 import { Steps } from '../steps.ts';
 import {
   awaitReports,

@@ -28,7 +28,7 @@ import { replaceFile } from '../../client/access/shared-file.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import { crossSign } from '../../controllers/certificate-signer/signing.ts';
+import { crossSign } from '../../controllers/access/certificate-signer/signing.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';

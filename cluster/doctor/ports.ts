@@ -1,5 +1,5 @@
 /** Checks that no other program holds the ports of the machine's components, now or after the next boot. */
-import { proxyPorts } from '../../controllers/ingress/proxy-job.ts';
+import { proxyPorts } from '../../controllers/networking/ingress/proxy-job.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
 import { isPortTaken, type Listener, listenerOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';

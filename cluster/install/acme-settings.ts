@@ -7,7 +7,7 @@ import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { parseAcmeSettings } from '../../controllers/certificates/settings.ts';
+import { parseAcmeSettings } from '../../controllers/networking/certificates/settings.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { ServerFlags } from './machine-flags.ts';
 

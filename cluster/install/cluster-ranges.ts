@@ -5,7 +5,7 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
-import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
+import { defaultClusterRange } from '../../controllers/networking/node-ipam/cluster-range.ts';
 import { messageOf } from '../../lib/errors.ts';
 import {
   type AddressRange,

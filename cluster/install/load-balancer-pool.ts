@@ -5,7 +5,7 @@
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { poolRecord } from '../../api/kinds/services/load-balancer.ts';
 import type { Client } from '../../client/client.ts';
-import { poolOfFlag } from '../../controllers/load-balancer/address-pool.ts';
+import { poolOfFlag } from '../../controllers/networking/load-balancer/address-pool.ts';
 
 /**
  * Validates the address pool flag, and throws ApiError BadRequest if it is invalid. An omitted flag is valid

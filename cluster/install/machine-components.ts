@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
-import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
+import { defaultClusterRange } from '../../controllers/networking/node-ipam/cluster-range.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { type Component, type Installation, type Program, processOf } from '../component.ts';

@@ -4,7 +4,7 @@
  */
 import { Metrics } from '../../api/server/metrics.ts';
 import { kindMetrics, objectLabels } from '../../api/server/state-metrics/state-metrics.ts';
-import { routeCounters, routeLabels } from '../../controllers/ingress/proxy/metrics.ts';
+import { routeCounters, routeLabels } from '../../controllers/networking/ingress/proxy/metrics.ts';
 import { agentMetrics } from '../../nodeagent/stats/agent-metrics.ts';
 import { type ClaimStats, claimMetrics } from '../../nodeagent/stats/claim-usage.ts';
 import { containerMetrics, type Machine } from '../../nodeagent/stats/container-metrics.ts';

@@ -1,7 +1,7 @@
 /** Generates metrics.md. */
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import { statePath } from '../../api/server/state-metrics/state-metrics.ts';
-import { proxyPorts } from '../../controllers/ingress/proxy-job.ts';
+import { proxyPorts } from '../../controllers/networking/ingress/proxy-job.ts';
 import { anchor, code, codeList, page, paragraph, sentence, table } from './markdown.ts';
 import {
   agentFamilies,

@@ -7,7 +7,7 @@ import { firstNodePort, lastNodePort } from '../../api/kinds/services/node-ports
 import { dynamicHostPorts } from '../../api/kinds/tasks/task-request.ts';
 import { agentPort, etcdClientPort, etcdPeerPort, localPorts } from '../../cluster/default-ports.ts';
 import { lockPort } from '../../cluster/local/machine-lock.ts';
-import { proxyPorts } from '../../controllers/ingress/proxy-job.ts';
+import { proxyPorts } from '../../controllers/networking/ingress/proxy-job.ts';
 import { mesosCommand } from '../../mesos/flags.ts';
 import { offeredPorts } from '../../mesos/node-resources.ts';
 import { firstExecutorPort } from '../../nodeagent/executors/endpoint.ts';

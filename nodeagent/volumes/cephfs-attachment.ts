@@ -1,6 +1,6 @@
 /**
  * Makes a task wait until its ReadWriteOnce shared volume is attached to this node, which happens only after Ceph
- * has fenced the previous node (controllers/shared-storage/operator/attacher.ts).
+ * has fenced the previous node (controllers/storage/shared-storage/operator/attacher.ts).
  *
  * Invariant: a task writes only to a mount that existed while the volume was attached. The next detachment
  * therefore finds that mount in Ceph. An empty directory beside the mount point records this for a restarted agent.

@@ -13,7 +13,7 @@ import { NodeMaintenance } from '../../api/kinds/resources.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { found } from '../../controllers/found.ts';
-import { quorumProblem, readQuorums } from '../../controllers/node-maintenance/quorum.ts';
+import { quorumProblem, readQuorums } from '../../controllers/nodes/node-maintenance/quorum.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type DrainChoice, DrainPlanner } from '../../scheduler/maintenance/drain-planner.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';

@@ -5,10 +5,10 @@ import { BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
-import { newJobSpec } from '../../controllers/batch-job/desired-job.ts';
-import { identityOf } from '../../controllers/stateful-set/decide-job.ts';
-import { jobNamesOf, jobSpecOf, podHashLabel, revisionLabel } from '../../controllers/workloads/job-of.ts';
-import { supportsNetworks } from '../../controllers/workloads/related-objects.ts';
+import { newJobSpec } from '../../controllers/workloads/batch-job/desired-job.ts';
+import { identityOf } from '../../controllers/workloads/stateful-set/decide-job.ts';
+import { jobNamesOf, jobSpecOf, podHashLabel, revisionLabel } from '../../controllers/workloads/kubernetes/job-of.ts';
+import { supportsNetworks } from '../../controllers/workloads/kubernetes/related-objects.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /** A workload with a pod template. A DaemonSet has no `replicas`. */

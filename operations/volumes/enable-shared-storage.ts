@@ -29,14 +29,14 @@ import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
 import { found } from '../../controllers/found.ts';
-import { configData, newKeyrings } from '../../controllers/shared-storage/ceph-config.ts';
-import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
-import { exclusionReason, firstMonitors } from '../../controllers/shared-storage/members.ts';
+import { configData, newKeyrings } from '../../controllers/storage/shared-storage/ceph-config.ts';
+import { joinSecret } from '../../controllers/storage/shared-storage/jobs.ts';
+import { exclusionReason, firstMonitors } from '../../controllers/storage/shared-storage/members.ts';
 import {
   clusterRules,
   namespaceRules,
   roleName,
-} from '../../controllers/shared-storage/operator/permissions.ts';
+} from '../../controllers/storage/shared-storage/operator/permissions.ts';
 
 const defaultNodeSize = '20Gi';
 const smallestNodeSize = '2Gi';

@@ -12,9 +12,9 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { directoryOf, tagOf } from '../../controllers/backups/restic-tasks.ts';
+import { directoryOf, tagOf } from '../../controllers/storage/backups/restic-tasks.ts';
 import { found } from '../../controllers/found.ts';
-import { ignoringChanges, isApiRejection } from '../../controllers/ignoring-changes.ts';
+import { ignoringChanges, isApiRejection } from '../../controllers/toolkit/ignoring-changes.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { untilConfirmed, type Waiting } from './backup-waits.ts';
 import {

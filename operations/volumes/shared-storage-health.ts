@@ -5,12 +5,12 @@ import { isSharedVolume, roleLabel, sharedStorage } from '../../api/kinds/storag
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
-import { exclusionReason } from '../../controllers/shared-storage/members.ts';
+import { exclusionReason } from '../../controllers/storage/shared-storage/members.ts';
 import {
   readSharedHealth,
   reasonToKeep,
   type SharedHealth,
-} from '../../controllers/shared-storage/spare-nodes.ts';
+} from '../../controllers/storage/shared-storage/spare-nodes.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
 export { readSharedHealth, type SharedHealth };

@@ -2,8 +2,8 @@
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Namespace, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
-import { preexistingOf } from '../../controllers/queue/applicants.ts';
-import type { QueueView } from '../../controllers/queue/decide.ts';
+import { preexistingOf } from '../../controllers/scheduling/queue/applicants.ts';
+import type { QueueView } from '../../controllers/scheduling/queue/decide.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 
 export async function readQueueView(client: Client, clock: Clock = systemClock): Promise<QueueView> {

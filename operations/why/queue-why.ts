@@ -7,7 +7,7 @@ import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { type WhyWaiting, whyWaiting } from '../../controllers/queue/why-waiting.ts';
+import { type WhyWaiting, whyWaiting } from '../../controllers/scheduling/queue/why-waiting.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { ifReadable } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';

@@ -11,8 +11,8 @@ import {
 import { someNames } from '../../api/kinds/workflows/step-summaries.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
-import { backfillCounts } from '../../controllers/backfill/decide.ts';
-import { decideCronWorkflow } from '../../controllers/cron-workflow/decide.ts';
+import { backfillCounts } from '../../controllers/workflows/backfill/decide.ts';
+import { decideCronWorkflow } from '../../controllers/workflows/cron-workflow/decide.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';

@@ -16,14 +16,14 @@ import {
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
-import { alertDeliveryController } from '../../controllers/alerts/delivery/reconcile.ts';
-import { jobAlertController } from '../../controllers/alerts/reconcile.ts';
-import { deploymentController } from '../../controllers/deployment/reconcile.ts';
-import { endpointsController } from '../../controllers/endpoints/reconcile.ts';
-import { ingressController } from '../../controllers/ingress/reconcile.ts';
-import { jobController } from '../../controllers/job/reconcile.ts';
-import { replicaSetController } from '../../controllers/replica-set/reconcile.ts';
-import { statefulSetController } from '../../controllers/stateful-set/reconcile.ts';
+import { alertDeliveryController } from '../../controllers/monitoring/alerts/delivery/reconcile.ts';
+import { jobAlertController } from '../../controllers/monitoring/alerts/reconcile.ts';
+import { deploymentController } from '../../controllers/workloads/deployment/reconcile.ts';
+import { endpointsController } from '../../controllers/networking/endpoints/reconcile.ts';
+import { ingressController } from '../../controllers/networking/ingress/reconcile.ts';
+import { jobController } from '../../controllers/workloads/job/reconcile.ts';
+import { replicaSetController } from '../../controllers/workloads/replica-set/reconcile.ts';
+import { statefulSetController } from '../../controllers/workloads/stateful-set/reconcile.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 

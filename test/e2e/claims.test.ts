@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Node } from '../../api/kinds/resources.ts';
 import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
-import { dataTask } from '../../controllers/volumes/data-task.ts';
+import { dataTask } from '../../controllers/storage/volumes/data-task.ts';
 import { readAll } from '../../lib/read-all.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';

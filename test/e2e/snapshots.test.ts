@@ -20,7 +20,7 @@ import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
-import { dataTask } from '../../controllers/volumes/data-task.ts';
+import { dataTask } from '../../controllers/storage/volumes/data-task.ts';
 import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import { runConfined } from '../../nodeagent/volumes/point-in-time/confined-script.ts';
 import { storedViews } from '../../nodeagent/volumes/point-in-time/view-places.ts';

@@ -1,6 +1,6 @@
 /**
  * HorizontalPodAutoscaler (autoscaling/v2) adjusts the replica count of a workload based on metrics such as
- * the resource usage of its pods. Its controller (controllers/horizontal-autoscaler) can scale any resource
+ * the resource usage of its pods. Its controller (controllers/autoscaling/horizontal-autoscaler) can scale any resource
  * that has a `scale` subresource.
  */
 import type { Cause } from '../../meta/api-error.ts';

@@ -4,7 +4,7 @@
  * for both operations.
  *
  * The scheduler decides the pool's size, and writes that decision to `status.wanted`, `status.leaving` and
- * `status.reason`. controllers/node-pool carries out the decision and writes the rest of the status. When a
+ * `status.reason`. controllers/autoscaling/node-pool carries out the decision and writes the rest of the status. When a
  * pool is deleted, its machines are deprovisioned before the object is removed.
  */
 import { dnsLabelError } from '../../meta/names.ts';

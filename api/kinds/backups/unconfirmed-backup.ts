@@ -1,4 +1,4 @@
-/** Marks a VolumeBackup whose data its target has yet to confirm (controllers/backups/confirmation). Pure functions. */
+/** Marks a VolumeBackup whose data its target has yet to confirm (controllers/storage/backups/confirmation). Pure functions. */
 import { withCondition } from '../../meta/conditions.ts';
 import { repositoryDirectory } from './backup-names.ts';
 import type { VolumeBackup } from './volume-backup.ts';

@@ -7,7 +7,7 @@ import { systemNamespace } from '../names.ts';
 
 /**
  * Annotation on an object with TLS settings, such as an Ingress. If the value is `auto`, the cluster creates
- * and renews the TLS Secrets that the object references (controllers/certificates).
+ * and renews the TLS Secrets that the object references (controllers/networking/certificates).
  */
 export const certificateAnnotation = 'gantry.dev/certificate';
 export const automatic = 'auto';

@@ -1,7 +1,7 @@
 /**
  * CertificateSigningRequest (certificates.k8s.io/v1): a request for a certificate, and its approval state.
  * The signer writes the certificate into the status. The built-in signers are implemented in
- * controllers/certificate-signer. All other signers are external programs.
+ * controllers/access/certificate-signer. All other signers are external programs.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Condition } from '../../meta/conditions.ts';

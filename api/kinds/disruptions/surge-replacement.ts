@@ -3,7 +3,7 @@
  * replacement is ready on another node. The replacement is a new task with the same job and index.
  *
  * First, the API server marks the old task as leaving (verbs/eviction.ts). The job controller then creates
- * the replacement, and later terminates the old task (controllers/job/plan-service.ts). If the replacement is
+ * the replacement, and later terminates the old task (controllers/workloads/job/plan-service.ts). If the replacement is
  * not ready in time, the move is abandoned and the old task stays.
  */
 

@@ -4,7 +4,7 @@
  * succeeded.
  *
  * The gantry.dev Job and the batch/v1 Job share these fields. batch-policy-rules.ts validates them, and
- * controllers/job/batch/failure-rules.ts applies them.
+ * controllers/workloads/job/batch/failure-rules.ts applies them.
  */
 import Type, { type Static, type TSchema } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';

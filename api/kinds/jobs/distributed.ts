@@ -1,6 +1,6 @@
 /**
  * Schema and validation for distributed jobs: Batch jobs whose tasks, the members, start together, know each
- * other's addresses and restart together. controllers/job/distributed implements them.
+ * other's addresses and restart together. controllers/workloads/job/distributed implements them.
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

@@ -31,7 +31,7 @@ export function missingClassMessage(className: string): string {
 
 /**
  * The ConfigMap that tells the proxies which addresses they may connect to for `ExternalName` Services and
- * authentication URLs (see controllers/ingress/destinations).
+ * authentication URLs (see controllers/networking/ingress/destinations).
  */
 export const ingressDestinations = {
   namespace: systemNamespace,

@@ -1,6 +1,6 @@
 /**
  * The ConfigMap that holds the routes to each node's tasks. An entry lists the CIDRs of a node's tasks, each
- * with the node address to use as the next hop. controllers/node-ipam writes the ConfigMap. All node agents
+ * with the node address to use as the next hop. controllers/networking/node-ipam writes the ConfigMap. All node agents
  * watch it, because an agent may not read other Node objects. For example:
  *
  *   n1: 10.64.0.0/24 via 10.0.0.11

@@ -1,6 +1,6 @@
 /**
  * Reads and writes the status of a LoadBalancer Service that gets its address from the cluster's own address
- * pool. controllers/load-balancer chooses the address and a node. The agent on that node then announces the
+ * pool. controllers/networking/load-balancer chooses the address and a node. The agent on that node then announces the
  * address on the local network.
  *
  * Invariant: if a Service has an address but no AddressAllotted condition, another load balancer

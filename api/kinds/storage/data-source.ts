@@ -1,6 +1,6 @@
 /**
  * The data source of a PersistentVolumeClaim, and the marks that keep tasks away from its volume until a data
- * task has filled it. The API server, the scheduler and controllers/volumes/populate share these. Pure functions.
+ * task has filled it. The API server, the scheduler and controllers/storage/volumes/populate share these. Pure functions.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { type Condition, conditionOf } from '../../meta/conditions.ts';

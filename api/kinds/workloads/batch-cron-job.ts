@@ -1,6 +1,6 @@
 /**
  * CronJob (batch/v1): creates batch/v1 Jobs on a schedule. It shares its schedule syntax and its controller
- * (controllers/cron-job) with Gantry's own CronJob.
+ * (controllers/workloads/cron-job) with Gantry's own CronJob.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject, ObjectMeta } from '../../meta/object-meta.ts';

@@ -1,5 +1,5 @@
 /**
- * Job (batch/v1): runs pods to completion. For each such Job, controllers/batch-job maintains a Gantry Job of
+ * Job (batch/v1): runs pods to completion. For each such Job, controllers/workloads/batch-job maintains a Gantry Job of
  * type Batch. The labels and selector of the batch/v1 Job are generated from its UID, as Kubernetes clients
  * expect.
  */

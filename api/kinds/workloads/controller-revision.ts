@@ -1,6 +1,6 @@
 /**
  * ControllerRevision (apps/v1): a revision of a StatefulSet or DaemonSet, retained for rollback. `data` is a
- * patch that rolls the workload back to this revision (controllers/workloads/revisions.ts).
+ * patch that rolls the workload back to this revision (controllers/workloads/kubernetes/revisions.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';

@@ -1,5 +1,5 @@
 /**
- * DaemonSet (apps/v1): runs a pod on every eligible node. Its controller (controllers/daemon-set) maintains a
+ * DaemonSet (apps/v1): runs a pod on every eligible node. Its controller (controllers/workloads/daemon-set) maintains a
  * Gantry Job of type PerNode for it.
  */
 import type { Cause } from '../../meta/api-error.ts';

@@ -1,5 +1,5 @@
 /**
- * Deployment (apps/v1): replicated pods with rolling updates. For each Deployment, controllers/deployment
+ * Deployment (apps/v1): replicated pods with rolling updates. For each Deployment, controllers/workloads/deployment
  * maintains a Gantry Job of type Service, which runs the pods. It also maintains one ReplicaSet for each
  * revision.
  */

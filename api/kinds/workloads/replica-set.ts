@@ -3,7 +3,7 @@
  * that revision, and is retained so that the Deployment can be rolled back.
  *
  * A ReplicaSet without an owner is an independent workload. Its pods run as a Gantry Job with `spec.type:
- * Service` (see controllers/deployment).
+ * Service` (see controllers/workloads/deployment).
  */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

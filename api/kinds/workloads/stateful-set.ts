@@ -1,6 +1,6 @@
 /**
  * StatefulSet (apps/v1): pods with stable names (`db-0`, `db-1`, …) and their own volumes. For each
- * StatefulSet, controllers/stateful-set maintains a Gantry Job that runs the pods. The Job's `spec.identity`
+ * StatefulSet, controllers/workloads/stateful-set maintains a Gantry Job that runs the pods. The Job's `spec.identity`
  * provides the stable names and volumes. The controller also maintains one ControllerRevision for each
  * revision.
  */

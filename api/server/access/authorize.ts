@@ -108,7 +108,7 @@ const controllerRules: readonly Rule[] = [
   { verbs: [...read, 'update', 'patch', 'delete', 'deletecollection'], group: '*', resources: ['*'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction', 'volumemoves'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['workflows'] },
-  // Data tasks are created on the node that holds their volume (controllers/volumes/data-task.ts).
+  // Data tasks are created on the node that holds their volume (controllers/storage/volumes/data-task.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding'], namespace: systemNamespace },
   // Schedules create backups, whose hooks run in tasks. Admission checks that a hook's author may exec there.
   { verbs: ['create'], group: 'gantry.dev', resources: ['volumebackups', 'tasks/exec'] },

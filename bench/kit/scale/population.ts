@@ -9,7 +9,7 @@ import { kindPrefix, registryPrefix } from '../../../api/server/objects/keys.ts'
 import { openStore } from '../../../api/store/open-store.ts';
 import type { KeyValue, Operation } from '../../../api/store/store.ts';
 import type { Client, Draft, ObjectKey } from '../../../client/client.ts';
-import { templateHash } from '../../../controllers/job/task-template.ts';
+import { templateHash } from '../../../controllers/workloads/job/task-template.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { type BenchCluster, parallel } from '../control-plane.ts';

@@ -11,7 +11,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../../api/meta/quantity.ts';
-import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
+import type { MachineRequest } from '../../../controllers/autoscaling/node-pool/provider/request.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';

@@ -5,7 +5,7 @@
 import { text } from 'node:stream/consumers';
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
-import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
+import type { MachineRequest } from '../../../controllers/autoscaling/node-pool/provider/request.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { runProcess } from '../../../lib/process-lifecycle.ts';
 import { createSimulatedMachine } from '../../../nodeagent/simulated/simulated-nodes.ts';

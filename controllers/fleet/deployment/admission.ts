@@ -4,7 +4,7 @@ import type { PodTemplate } from '../../../api/kinds/workloads/pod-template.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { isApiRejection } from '../../ignoring-changes.ts';
+import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { admittedTemplate } from '../admitted-template.ts';
 import { deploymentSpecOf, serviceSpecOf } from './member-objects.ts';
 

@@ -1,7 +1,7 @@
 /** Describes the state of a FleetDeployment in one cluster. Pure functions. */
 import type { ClusterStatus } from '../../../api/kinds/workloads/fleet-deployment.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { isComplete } from '../../deployment/status.ts';
+import { isComplete } from '../../workloads/deployment/status.ts';
 import type { ClusterPlan } from './decide.ts';
 import { appliedHashOf } from './member-objects.ts';
 

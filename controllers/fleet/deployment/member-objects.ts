@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { fleetDeploymentLabel } from '../../../api/kinds/fleet/deployment-state.ts';
 import type { Deployment, FleetDeployment, Service } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
-import { withSortedKeys } from '../../sort-keys.ts';
+import { withSortedKeys } from '../../toolkit/sort-keys.ts';
 import type { Member } from '../members/member.ts';
 
 const hashAnnotation = 'gantry.dev/fleet-template-hash';

@@ -19,8 +19,8 @@ import {
 import { messageOf } from '../../../lib/errors.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
-import { ignoringChanges, isApiRejection, isWritten } from '../../ignoring-changes.ts';
-import { statusBody } from '../../writes.ts';
+import { ignoringChanges, isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { actOnCluster } from './act.ts';
 import type { Outcome } from './cluster-status.ts';

@@ -12,7 +12,7 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { found } from '../../found.ts';
-import { deleteJob } from '../../job/act.ts';
+import { deleteJob } from '../../workloads/job/act.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Copy, copyResources, isAbandoned, preparedFor } from './copy.ts';

@@ -13,10 +13,10 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { byAge } from '../../by-age.ts';
-import { ignoringChanges } from '../../ignoring-changes.ts';
-import { applicantOf, prioritiesOf } from '../../queue/applicants.ts';
-import { statusBody, statusWrite } from '../../writes.ts';
+import { byAge } from '../../toolkit/by-age.ts';
+import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { applicantOf, prioritiesOf } from '../../scheduling/queue/applicants.ts';
+import { statusBody, statusWrite } from '../../toolkit/writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Choice, decidePlacements } from './decide.ts';

@@ -18,7 +18,7 @@ import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts'
 import type { Client, Draft } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { found } from '../../found.ts';
-import { isApiRejection } from '../../ignoring-changes.ts';
+import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { admittedTemplate } from '../admitted-template.ts';
 import type { Member } from '../members/member.ts';
 import { attemptId, type Copy, copyResource, draftCopy, isOfBatchJob, preparedFor } from './copy.ts';

@@ -9,7 +9,7 @@ import {
   withCondition,
 } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { kstatusConditions } from '../../job/kstatus.ts';
+import { kstatusConditions } from '../../workloads/job/kstatus.ts';
 import type { Copy } from './copy.ts';
 
 type Status = Job['status'];

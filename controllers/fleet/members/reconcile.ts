@@ -16,7 +16,7 @@ import {
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { sameJson } from '../../../lib/json.ts';
-import { statusBody } from '../../writes.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import type { Member } from './member.ts';
 import type { MemberPool } from './pool.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Announces load balancer IPs on the local network. A controller (controllers/load-balancer) assigns each IP
+ * Announces load balancer IPs on the local network. A controller (controllers/networking/load-balancer) assigns each IP
  * to a node. That node's agent adds the IP to a network interface with a lifetime of a few seconds, and keeps
  * renewing it. The kernel responds to ARP and NDP requests for the IP, and the node's nftables rules for
  * Services forward the packets.

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, PersistentVolume, VolumeMove } from '../../../api/kinds/resources.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
-import { MoveCluster } from '../../controllers/volumes/move/move-cluster.ts';
+import { MoveCluster } from '../../controllers/storage/volumes/move/move-cluster.ts';
 
 let world: MoveCluster;
 beforeEach(async () => {

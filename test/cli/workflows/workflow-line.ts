@@ -4,11 +4,11 @@ import { CronWorkflow, Job, Workflow, WorkflowTemplate } from '../../../api/kind
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { cronWorkflowAlertController } from '../../../controllers/alerts/reconcile.ts';
-import { backfillController } from '../../../controllers/backfill/reconcile.ts';
-import { longestWaitMs } from '../../../controllers/cron-job/act.ts';
-import { cronWorkflowController } from '../../../controllers/cron-workflow/reconcile.ts';
-import { workflowController } from '../../../controllers/workflow/reconcile.ts';
+import { cronWorkflowAlertController } from '../../../controllers/monitoring/alerts/reconcile.ts';
+import { backfillController } from '../../../controllers/workflows/backfill/reconcile.ts';
+import { longestWaitMs } from '../../../controllers/workloads/cron-job/act.ts';
+import { cronWorkflowController } from '../../../controllers/workflows/cron-workflow/reconcile.ts';
+import { workflowController } from '../../../controllers/workflows/workflow/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { commandLine } from '../command-line.ts';
 

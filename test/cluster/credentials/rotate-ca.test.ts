@@ -29,7 +29,7 @@ import { signingCaPath } from '../../../cluster/install/machine-components.ts';
 import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
 import { writeIdentity } from '../../../cluster/install/node-identity.ts';
 import { publishMember } from '../../../cluster/install/store-directory.ts';
-import { issue, parseRequest } from '../../../controllers/certificate-signer/signing.ts';
+import { issue, parseRequest } from '../../../controllers/access/certificate-signer/signing.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';

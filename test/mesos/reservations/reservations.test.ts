@@ -4,7 +4,7 @@ import { Node, PersistentVolumeClaim, Reservation, Task } from '../../../api/kin
 import type { Offer, Operation, Resource } from '../../../client/mesos/messages.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { reservationController } from '../../../controllers/reservation/reconcile.ts';
+import { reservationController } from '../../../controllers/scheduling/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 import { MesosCluster, type TestScheduler, taskInfo } from '../mesos-cluster.ts';

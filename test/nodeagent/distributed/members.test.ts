@@ -1,7 +1,7 @@
 /** Tests that a member starts only when the endpoints that the controller publishes describe its attempt. */
 import { expect, test } from 'vitest';
 import type { EndpointSlice, Task } from '../../../api/kinds/resources.ts';
-import { memberEndpointGroups } from '../../../controllers/endpoints/desired-endpoints.ts';
+import { memberEndpointGroups } from '../../../controllers/networking/endpoints/desired-endpoints.ts';
 import { findMembers, memberVariables, otherMemberHosts } from '../../../nodeagent/distributed/members.ts';
 
 const ownedBy = (uid: string) => ({ ownerReferences: [{ uid, controller: true }] });

@@ -9,7 +9,7 @@ import {
   type Heartbeat,
   heartbeatStateOf,
   observeHeartbeat,
-} from '../../../controllers/node-lifecycle/heartbeats.ts';
+} from '../../../controllers/nodes/node-lifecycle/heartbeats.ts';
 import {
   type Deadline,
   deadlineSeconds,

@@ -146,7 +146,7 @@ spec:
   expect(spec.template.spec.nodeSelector).toEqual({ disk: 'ssd' });
   const { tasks } = await planned(manifest);
   expect(tasks).toHaveLength(1);
-  const { taskDraft } = await import('../../../controllers/job/task-template.ts');
+  const { taskDraft } = await import('../../../controllers/workloads/job/task-template.ts');
   const job = await line.cluster.client.get(Job, { namespace: 'default', name: 'web' });
   await line.cluster.client.create(
     Task,

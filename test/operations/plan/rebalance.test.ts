@@ -8,7 +8,7 @@ import { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { rebalanceAndReport } from '../../../cli/plan/rebalance.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
-import { jobController } from '../../../controllers/job/reconcile.ts';
+import { jobController } from '../../../controllers/workloads/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 

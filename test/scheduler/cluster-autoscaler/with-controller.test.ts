@@ -10,7 +10,7 @@ import { type PoolDecision, poolOf } from '../../../scheduler/cluster-autoscaler
 import { PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
 import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
-import { newPool, PoolWorld, taskOn } from '../../controllers/node-pool/world.ts';
+import { newPool, PoolWorld, taskOn } from '../../controllers/autoscaling/node-pool/world.ts';
 import { batchTaskOf, serviceOf } from './pools.ts';
 
 let world: PoolWorld;

@@ -3,9 +3,9 @@
  * gives them.
  */
 
-import { allocateShares } from '../../../controllers/queue/fair-share.ts';
-import type { QueueTerms } from '../../../controllers/queue/ledger.ts';
-import type { Applicant } from '../../../controllers/queue/shares.ts';
+import { allocateShares } from '../../../controllers/scheduling/queue/fair-share.ts';
+import type { QueueTerms } from '../../../controllers/scheduling/queue/ledger.ts';
+import type { Applicant } from '../../../controllers/scheduling/queue/shares.ts';
 
 export interface PeerQueue {
   name: string;

@@ -3,7 +3,7 @@
  * same group ID.
  *
  * Node agents cannot compute the groups themselves, because they may not read the labels of tasks on other
- * nodes. A controller (controllers/network-policy) therefore publishes each group's addresses in
+ * nodes. A controller (controllers/networking/network-policy) therefore publishes each group's addresses in
  * EndpointSlices. All node agents watch those EndpointSlices.
  */
 import { createHash } from 'node:crypto';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { unsupportedAnnotations } from '../../../../api/kinds/networking/ingress-annotations.ts';
 import { interpretIngress } from '../../../../api/kinds/networking/ingress-settings.ts';
 import { pathPatternsOf } from '../../../../api/kinds/networking/nginx/path-pattern.ts';
-import { ingress, withNginx } from '../../../controllers/ingress/objects.ts';
+import { ingress, withNginx } from '../../../controllers/networking/ingress/objects.ts';
 
 type Values = Record<string, string>;
 

@@ -9,8 +9,8 @@ import { asTaskSpec, unsupportedPodVolumeTypes } from '../../../../api/kinds/pod
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { taskSpecShape } from '../../../../api/kinds/tasks/task-schema.ts';
 import { valueAt } from '../../../../api/meta/field-path.ts';
-import { taskDraft, templateHash } from '../../../../controllers/job/task-template.ts';
-import { taskTemplateOf } from '../../../../controllers/workloads/job-of.ts';
+import { taskDraft, templateHash } from '../../../../controllers/workloads/job/task-template.ts';
+import { taskTemplateOf } from '../../../../controllers/workloads/kubernetes/job-of.ts';
 import { bareTasks, kubernetesKinds, pathOf, type TaskMaker } from '../../server/admission/task-makers.ts';
 import { TestServer } from '../../server/test-server.ts';
 

@@ -10,7 +10,7 @@ import {
   type KeyPair,
 } from '../../../../api/server/access/pki.ts';
 import { createRequest, serverCaSpec } from '../../../../client/access/certificate-request.ts';
-import { crossSign, parseRequest, sign } from '../../../../controllers/certificate-signer/signing.ts';
+import { crossSign, parseRequest, sign } from '../../../../controllers/access/certificate-signer/signing.ts';
 
 const authorityOf = ({ certPem, keyPem }: KeyPair) => ({ certificate: certPem, key: keyPem });
 

@@ -1,8 +1,8 @@
 /** Tests the warnings about a Kubernetes workload's pods, and what admission adds to those pods. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Job } from '../../../../api/kinds/resources.ts';
-import { taskDraft } from '../../../../controllers/job/task-template.ts';
-import { belongingTo, taskTemplateOf } from '../../../../controllers/workloads/job-of.ts';
+import { taskDraft } from '../../../../controllers/workloads/job/task-template.ts';
+import { belongingTo, taskTemplateOf } from '../../../../controllers/workloads/kubernetes/job-of.ts';
 import { TestServer } from '../test-server.ts';
 import { controllers, editor, kubernetesKinds, pathOf, Team } from './task-makers.ts';
 

@@ -11,7 +11,7 @@ import { definitionWarnings } from '../../../../api/kinds/workflows/definition-r
 import { asApiError } from '../../../../api/meta/api-error.ts';
 import { componentNames } from '../../../../api/server/user.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
-import { writeStatus } from '../../../../controllers/workflow/write-status.ts';
+import { writeStatus } from '../../../../controllers/workflows/workflow/write-status.ts';
 
 const namespace = 'default';
 const jobWith = (container: object) => ({

@@ -7,7 +7,7 @@ import type { RestoreChange } from '../../../../api/meta/restore-report.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
-import { isReplacement, replacementVolume } from '../../../../controllers/volumes/claim-switch.ts';
+import { isReplacement, replacementVolume } from '../../../../controllers/storage/volumes/claim-switch.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { seededRandom } from '../../../../lib/random.ts';

@@ -1,6 +1,6 @@
 /** Binding tasks whose volumes several nodes can mount, and what those nodes may then read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dataTask } from '../../../../controllers/volumes/data-task.ts';
+import { dataTask } from '../../../../controllers/storage/volumes/data-task.ts';
 import { stores } from '../../../kit/stores.ts';
 import { addNode, nodeUser, TestServer, tasks } from '../test-server.ts';
 

@@ -9,9 +9,9 @@ import { scheduleProblem } from '../../../../api/kinds/jobs/cron-schedule.ts';
 import { didYouMean } from '../../../../api/meta/field-path.ts';
 import { fieldTerms } from '../../../../api/meta/field-selector.ts';
 import { hasValue } from '../../../../api/meta/label-selector.ts';
-import { parseSmtpUrl } from '../../../../controllers/alerts/delivery/smtp-url.ts';
-import { parseExposition } from '../../../../controllers/horizontal-autoscaler/exposition.ts';
-import { serviceTarget } from '../../../../controllers/outgoing/service-target.ts';
+import { parseSmtpUrl } from '../../../../controllers/monitoring/alerts/delivery/smtp-url.ts';
+import { parseExposition } from '../../../../controllers/autoscaling/horizontal-autoscaler/exposition.ts';
+import { serviceTarget } from '../../../../controllers/toolkit/outgoing/service-target.ts';
 import { durationMs } from '../../../../lib/duration.ts';
 import { shortKey } from '../../../../lib/short-key.ts';
 import {

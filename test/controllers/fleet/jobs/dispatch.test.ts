@@ -12,7 +12,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
-import { evaluateJobAlerts } from '../../../../controllers/alerts/job-alerts.ts';
+import { evaluateJobAlerts } from '../../../../controllers/monitoring/alerts/job-alerts.ts';
 import { removeMember } from '../../../../operations/fleet/membership.ts';
 import { TestFleet, template } from './test-fleet.ts';
 

@@ -1,0 +1,76 @@
+/**
+ * Computes a node pool's conditions: Provisioned (the pool has its desired nodes) and Released (surplus
+ * machines are being deprovisioned successfully). Pure functions.
+ */
+import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
+import { type Condition, type NewCondition, withCondition } from '../../../api/meta/conditions.ts';
+
+export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arriving' | 'failure' | 'failures'> {
+  machines: readonly Machine[];
+  /** The number of desired nodes that neither exist nor have been requested from the provider yet. */
+  lacking: number;
+  /**
+   * The machines that would be deprovisioned if they did not hold volume data. Maps each machine id to a
+   * message that explains why the machine is retained.
+   */
+  retainedForData: ReadonlyMap<string, string>;
+  problem: string | undefined;
+  nowMs: number;
+}
+
+export function poolConditions({ spec, status }: NodePool, summary: PoolSummary): Condition[] {
+  const next = [provisioned(spec.max, summary), released(summary)];
+  return next.reduce<Condition[]>(
+    (conditions, condition) => withCondition(conditions, condition, summary.nowMs),
+    status.conditions ?? [],
+  );
+}
+
+function provisioned(max: number, summary: PoolSummary): NewCondition {
+  const { machines, arriving, lacking, problem, failure } = summary;
+  const isNot = (reason: string, message: string): NewCondition => ({
+    type: 'Provisioned',
+    status: 'False',
+    reason,
+    message,
+  });
+  if (problem !== undefined) return isNot('NoProvider', problem);
+  if (failure !== undefined) return isNot('ProviderFails', failure);
+  if (arriving > 0)
+    return isNot(
+      'Arriving',
+      `${arriving} ${arriving === 1 ? 'machine is' : 'machines are'} being provisioned`,
+    );
+  if (lacking > 0 && machines.length >= max)
+    return isNot(
+      'AtMost',
+      `cannot add ${lacking} more ${lacking === 1 ? 'machine' : 'machines'}: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
+    );
+  return {
+    type: 'Provisioned',
+    status: 'True',
+    reason: 'AsWanted',
+    message: 'the pool has its desired number of nodes',
+  };
+}
+
+function released({ machines, retainedForData }: PoolSummary): NewCondition {
+  const failing = machines.find(({ phase, failures = 0 }) => phase === 'Returning' && failures > 0);
+  const leaving = machines.find(({ phase, message }) => phase === 'Leaving' && message !== undefined);
+  const isNot = (reason: string, { id, message }: Machine): NewCondition => ({
+    type: 'Released',
+    status: 'False',
+    reason,
+    message: `machine ${id} ${message}`,
+  });
+  if (failing) return isNot('NotReturned', failing);
+  if (leaving) return isNot('TasksStay', leaving);
+  const kept = machines.find(({ id, phase }) => phase === 'Joined' && retainedForData.has(id));
+  if (kept) return isNot('HoldsVolumes', kept);
+  return {
+    type: 'Released',
+    status: 'True',
+    reason: 'NoneLeft',
+    message: 'no machine is blocked from being deprovisioned',
+  };
+}

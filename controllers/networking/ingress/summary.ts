@@ -1,0 +1,72 @@
+/** Summarizes an Ingress or Gateway in the annotations that `gantry get` shows as columns. Pure functions. */
+import type { X509Certificate } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { Ingress } from '../../../api/kinds/resources.ts';
+import {
+  certificateExpiryAnnotation,
+  problemsAnnotation,
+  readyBackendsAnnotation,
+} from '../../../api/kinds/services/ingress-columns.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Change } from '../../../client/informer.ts';
+import type { Problem } from './routes.ts';
+
+export interface Summary {
+  /**
+   * For each backend, whether it has at least one ready endpoint. Endpoint counts are omitted on purpose.
+   * With counts, every change to a job would cause a write to each Ingress and Gateway that routes to the
+   * job.
+   */
+  backends: Map<string, boolean>;
+  certificates: X509Certificate[];
+  /**
+   * The problems found in an Ingress, to be reported in an annotation. Not used for Gateways and their
+   * routes, which report problems in status conditions.
+   */
+  problems?: readonly Problem[] | undefined;
+}
+
+export const emptySummary = (): Summary => ({ backends: new Map(), certificates: [] });
+
+const maxProblems = 10;
+const lineOf = ({ reason, message }: Problem): string =>
+  `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
+
+/**
+ * Returns a merge patch that updates the object's summary annotations: ready backends, certificate expiry and
+ * problems. The patch contains only the annotations that need to change.
+ */
+export function changedAnnotations(
+  { metadata: { annotations = {} } }: KubeObject,
+  { backends, certificates, problems = [] }: Summary,
+): Record<string, string | null> {
+  const days = certificates.map(({ validTo }) => new Date(validTo).toJSON()?.slice(0, 10));
+  const wanted = {
+    [readyBackendsAnnotation]: `${[...backends.values()].filter(Boolean).length}/${backends.size}`,
+    [certificateExpiryAnnotation]: days.sort()[0] ?? null,
+    [problemsAnnotation]: problems.slice(0, maxProblems).map(lineOf).join('\n') || null,
+  };
+  return Object.fromEntries(
+    Object.entries(wanted).filter(([name, text]) => (annotations[name] ?? null) !== text),
+  );
+}
+
+/**
+ * Returns whether an Ingress update changed only what the ingress controller itself writes: the status and
+ * the controller's own annotations.
+ */
+export function isStatusOnlyChange(change: Change<KubeObject>): boolean {
+  if (change.type !== 'updated' || change.object.kind !== Ingress.kind) return false;
+  return isDeepStrictEqual(desiredStateOf(change.old as Ingress), desiredStateOf(change.object as Ingress));
+}
+
+const reports = [readyBackendsAnnotation, certificateExpiryAnnotation, problemsAnnotation];
+
+function desiredStateOf({ metadata: { uid, deletionTimestamp, annotations = {} }, spec }: Ingress): unknown {
+  return [
+    uid,
+    deletionTimestamp,
+    spec,
+    Object.entries(annotations).filter(([name]) => !reports.includes(name)),
+  ];
+}

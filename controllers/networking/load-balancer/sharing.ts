@@ -1,0 +1,64 @@
+/**
+ * Decides whether Services may share their load balancer addresses. Pure functions.
+ *
+ * Invariant: Services of different namespaces never share an address, because one could take a port that the
+ * other is about to use.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Service } from '../../../api/kinds/resources.ts';
+import { canonicalAddress } from '../../../lib/ip-address.ts';
+
+/** MetalLB's annotation, in its current and its older spelling. */
+const sharingAnnotations = ['metallb.io/allow-shared-ip', 'metallb.universe.tf/allow-shared-ip'];
+
+/** Each Service on an address is compared with all others. */
+const maxSharing = 100;
+
+/** Returns the value that Services have in common if they ask to share an address. */
+export function sharingKey({ metadata: { annotations = {} } }: Service): string | undefined {
+  return sharingAnnotations.map((name) => annotations[name]).find(Boolean);
+}
+
+export function requestedAddress({ spec: { loadBalancerIP } }: Service): string | undefined {
+  return loadBalancerIP ? canonicalAddress(loadBalancerIP) : undefined;
+}
+
+/**
+ * Returns why `service` may not share an address with these Services, as the end of a sentence that starts
+ * with the address. Returns undefined if it may. The text names no Service of another namespace.
+ */
+export function sharingProblem(service: Service, others: readonly Service[]): string | undefined {
+  if (others.length >= maxSharing && others[0]?.metadata.namespace === service.metadata.namespace)
+    return `is already shared by ${maxSharing} Services, which is the limit`;
+  const ports = new Set(portsOf(service));
+  for (const other of others) {
+    if (other.metadata.namespace !== service.metadata.namespace) return 'is already in use';
+    const conflict = conflictOf(service, other, ports);
+    if (conflict) return `is already in use by Service ${JSON.stringify(other.metadata.name)}, ${conflict}`;
+  }
+  return undefined;
+}
+
+function conflictOf(service: Service, other: Service, ports: ReadonlySet<string>): string | undefined {
+  if (!agreeToShare(service, other))
+    return `and to share it both need the same value of the annotation ${sharingAnnotations[0]}`;
+  const port = portsOf(other).find((each) => ports.has(each));
+  if (port) return `which also has the port ${port}`;
+  if (!isDeepStrictEqual(familiesOf(service), familiesOf(other))) return 'which has different ipFamilies';
+  // One node announces the address, and with the policy Local it must have endpoints of both Services.
+  const hasLocal = [service, other].some(({ spec }) => spec.externalTrafficPolicy === 'Local');
+  return hasLocal && !isDeepStrictEqual(service.spec.selector, other.spec.selector)
+    ? 'and to share it both need the same selector or externalTrafficPolicy: Cluster'
+    : undefined;
+}
+
+function agreeToShare(service: Service, other: Service): boolean {
+  const [key, otherKey] = [sharingKey(service), sharingKey(other)];
+  if (key !== undefined && otherKey !== undefined) return key === otherKey;
+  return requestedAddress(service) !== undefined && requestedAddress(service) === requestedAddress(other);
+}
+
+const portsOf = ({ spec: { ports = [] } }: Service): string[] =>
+  ports.map(({ port, protocol }) => `${port}/${protocol}`);
+
+const familiesOf = ({ spec: { ipFamilies = ['IPv4'] } }: Service): string[] => [...ipFamilies].sort();

@@ -1,0 +1,37 @@
+/** Builds the writes that cordon and uncordon a node for an object. They conflict if the node has changed. */
+import { cordonedByAnnotation, cordonFinalizer } from '../../../api/kinds/nodes/cordon-owner.ts';
+import { Node } from '../../../api/kinds/resources.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Write } from '../../../client/client.ts';
+import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
+
+const nameOf = ({ kind, metadata }: KubeObject): string => `${kind.toLowerCase()}/${metadata.name}`;
+
+/** An agent can annotate its own Node, so callers must also find the cordon in the owner's status. */
+export function isCordonedBy({ metadata, spec }: Node, owner: KubeObject): boolean {
+  return spec.unschedulable === true && metadata.annotations?.[cordonedByAnnotation] === nameOf(owner);
+}
+
+export const cordon = (node: Node, owner: KubeObject): Write => cordonWrite(node, nameOf(owner), true);
+export const uncordon = (node: Node): Write => cordonWrite(node, null, false);
+
+/** Turns the owner's cordon into an operator's, so that `gantry why` says how to lift it. */
+export function disownCordon(node: Node, owner: KubeObject): Write[] {
+  return isCordonedBy(node, owner) ? [cordonWrite(node, null, true)] : [];
+}
+
+function cordonWrite(
+  { metadata: { name, resourceVersion } }: Node,
+  owner: string | null,
+  isCordoned: boolean,
+): Write {
+  const body = {
+    metadata: { resourceVersion, annotations: { [cordonedByAnnotation]: owner } },
+    spec: { unschedulable: isCordoned || null },
+  };
+  return { verb: 'patch', resource: Node, key: { name }, patch: { type: 'merge', body } };
+}
+
+export function withoutCordonFinalizer<T extends KubeObject>(owner: T): T {
+  return withoutFinalizer(owner, cordonFinalizer);
+}

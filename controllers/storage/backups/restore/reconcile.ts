@@ -1,0 +1,192 @@
+/**
+ * The VolumeRestore controller. A restore needs no finalizer: the garbage collector deletes its staging claim, and
+ * this controller ends every hold whose restore is no longer active.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+  Task,
+  VolumeBackup,
+  VolumeRestore,
+} from '../../../../api/kinds/resources.ts';
+import { holderOf } from '../../../../api/kinds/storage/claim-hold.ts';
+import { nodeOfVolume, selectedNodeOf } from '../../../../api/kinds/storage/volume-names.ts';
+import { claimKeysOf } from '../../../../api/kinds/tasks/task-references.ts';
+import { isConditionTrue, withCondition } from '../../../../api/meta/conditions.ts';
+import { type KubeObject, keyOf, splitKey, timestamp } from '../../../../api/meta/object-meta.ts';
+import type { Write } from '../../../../client/client.ts';
+import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { found } from '../../../found.ts';
+import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-changes.ts';
+import { holdClaim, releaseClaim, switchClaims, tasksThatMount } from '../../volumes/claim-switch.ts';
+import { deletionOf, statusWrite } from '../../../toolkit/writes.ts';
+import {
+  decideRestore,
+  holderFor,
+  holderPrefix,
+  isActive,
+  type RestoreFacts,
+  type RestoreState,
+  type RestoreStep,
+  stagingName,
+} from './decide.ts';
+import { restoreNode } from './placement.ts';
+
+/** Room on a node appears without an event that this controller watches. */
+const noNodeRetryMs = 10_000;
+
+/** One restore is placed at a time, so that it sees where the restores of its task's other claims went. */
+export const restoreController = controller(VolumeRestore)
+  .watches(PersistentVolumeClaim, (claim, caches) => [
+    ...holdingRestore(claim),
+    ...activeBeside(claim, caches),
+  ])
+  .watches(Task, activeBeside, ({ object }) => claimKeysOf(object).length > 0)
+  .watches(VolumeBackup, activeBeside)
+  .reads(PersistentVolume)
+  .reads(StorageClass)
+  .reads(Node)
+  .options({ name: 'volume-restores', concurrency: 1, backoff: { baseMs: 20, maxMs: 10_000 } })
+  .reconcileKey(reconcileRestore);
+
+function holdingRestore(claim: PersistentVolumeClaim): string[] {
+  const holder = holderOf(claim);
+  return holder?.startsWith(holderPrefix)
+    ? [`${claim.metadata.namespace}/${holder.slice(holderPrefix.length)}`]
+    : [];
+}
+
+function activeBeside({ metadata }: KubeObject, { cache }: Caches): string[] {
+  return cache(VolumeRestore).list(metadata.namespace).filter(isActive).map(keyOf);
+}
+
+async function reconcileRestore(key: string, context: ReconcileContext): Promise<Result | undefined> {
+  const restore = await found(() => context.client.get(VolumeRestore, splitKey(key)));
+  const active = restore && isActive(restore) ? restore : undefined;
+  await cleanUp(key, active, context);
+  if (!active) return undefined;
+  const step = decideRestore(active, await readFacts(active, context));
+  try {
+    await act(step, active, context);
+  } catch (error) {
+    if (step.do !== 'stage' || !isApiRejection(error)) throw error;
+    const message = `the staging claim, which holds the second copy, was refused: ${messageOf(error)}`;
+    await act(
+      { do: 'report', state: { phase: 'Failed', reason: 'RestoreFailed', message } },
+      active,
+      context,
+    );
+  }
+  return step.state.reason === 'NoNode' ? { requeueAfterMs: noNodeRetryMs } : undefined;
+}
+
+/** Frees the claims that an ended restore, or an earlier restore of the same name, still holds. */
+async function cleanUp(
+  key: string,
+  active: VolumeRestore | undefined,
+  context: ReconcileContext,
+): Promise<void> {
+  const { cache, client } = context;
+  const { namespace, name } = splitKey(key);
+  const needed = active ? [active.spec.claimName, stagingName(active)] : [];
+  for (const claim of cache(PersistentVolumeClaim).list(namespace)) {
+    const { ownerReferences = [], resourceVersion } = claim.metadata;
+    if (holdingRestore(claim)[0] !== key || needed.includes(claim.metadata.name)) continue;
+    const isStaging = ownerReferences.some(({ uid }) => claim.metadata.name === `restore-${uid}`);
+    await ignoringChanges(() =>
+      isStaging
+        ? client.delete(PersistentVolumeClaim, claim.metadata, { preconditions: { resourceVersion } })
+        : releaseClaim(client, claim, `${holderPrefix}${name}`),
+    );
+  }
+}
+
+async function readFacts(restore: VolumeRestore, context: ReconcileContext): Promise<RestoreFacts> {
+  const { cache, client } = context;
+  const { namespace } = restore.metadata;
+  const { items: claims } = await client.list(PersistentVolumeClaim, { namespace });
+  const named = (name: string) => claims.find(({ metadata }) => metadata.name === name);
+  const [claim, staging] = [named(restore.spec.claimName), named(stagingName(restore))];
+  const tasks = cache(Task).list(namespace);
+  return {
+    backup: await found(() => client.get(VolumeBackup, { namespace, name: restore.spec.backupName })),
+    claim,
+    volume: await volumeOf(claim, context),
+    staging,
+    stagedVolume: await volumeOf(staging, context),
+    storageClass: cache(StorageClass).get(claim?.spec.storageClassName ?? ''),
+    users: claim ? tasksThatMount(claim, tasks) : [],
+    isReady: (node) => isConditionTrue(cache(Node).get(node)?.status.conditions, 'Ready'),
+    chooseNode: (one) =>
+      restoreNode(one, {
+        nodes: cache(Node).list(),
+        volumes: cache(PersistentVolume).list(),
+        tasks,
+        claimNodes: nodesOfClaims(claims, context),
+      }),
+  };
+}
+
+/** A tenant can write any name into spec.volumeName. Only the volume's claimRef proves whose it is. */
+async function volumeOf(
+  claim: PersistentVolumeClaim | undefined,
+  { client }: ReconcileContext,
+): Promise<PersistentVolume | undefined> {
+  const { volumeName: name } = claim?.spec ?? {};
+  const volume = name ? await found(() => client.get(PersistentVolume, { name })) : undefined;
+  return volume?.spec.claimRef?.uid === claim?.metadata.uid ? volume : undefined;
+}
+
+function nodesOfClaims(claims: readonly PersistentVolumeClaim[], { cache }: Caches): Map<string, string> {
+  const [present, staged] = [new Map<string, string>(), new Map<string, string>()];
+  for (const claim of claims) {
+    const volume = cache(PersistentVolume).get(claim.spec.volumeName ?? '');
+    const node = volume ? nodeOfVolume(volume) : selectedNodeOf(claim);
+    const restore = cache(VolumeRestore).get(holdingRestore(claim)[0] ?? '');
+    if (node === undefined) continue;
+    if (restore && stagingName(restore) === claim.metadata.name)
+      staged.set(`${claim.metadata.namespace}/${restore.spec.claimName}`, node);
+    else present.set(keyOf(claim), node);
+  }
+  return new Map([...present, ...staged]);
+}
+
+async function act(step: RestoreStep, restore: VolumeRestore, context: ReconcileContext): Promise<void> {
+  const { client, clock, events } = context;
+  const status = statusOf(restore, step.state, clock.now());
+  const writes: Write[] = isDeepStrictEqual(status, restore.status)
+    ? []
+    : [statusWrite(VolumeRestore, restore, status)];
+  const holder = holderFor(restore);
+  if (step.do === 'charge') {
+    const { claim, capacity: allocatedResources } = step;
+    writes.push(statusWrite(PersistentVolumeClaim, claim, { ...claim.status, allocatedResources }));
+  }
+  if (step.do === 'hold') await holdClaim(client, step.claim, holder);
+  if (step.do === 'stop')
+    for (const task of step.tasks) await ignoringChanges(() => client.transact([deletionOf(task)]));
+  if (step.do === 'stage')
+    writes.push({ verb: 'create', resource: PersistentVolumeClaim, draft: step.staging });
+  if (step.do === 'switch') {
+    const also = [...writes, deletionOf(step.staging, PersistentVolumeClaim)];
+    await switchClaims(client, [step.change], { holder, also });
+  } else if (writes.length > 0) await client.transact(writes);
+  if (writes.length === 0) return;
+  const { phase, reason, message } = step.state;
+  const isWarning = phase === 'Failed' || ['NoNode', 'NodeUnreachable', 'CopyWaiting'].includes(reason);
+  events.record(restore, { type: isWarning ? 'Warning' : 'Normal', reason, message });
+}
+
+function statusOf(
+  { status }: VolumeRestore,
+  { phase, ...why }: RestoreState,
+  nowMs: number,
+): VolumeRestore['status'] {
+  const complete = { type: 'Complete', status: phase === 'Completed' ? 'True' : 'False', ...why } as const;
+  const end = phase === 'Completed' || phase === 'Failed' ? { completionTime: timestamp(nowMs) } : {};
+  return { ...status, ...end, phase, conditions: withCondition(status.conditions, complete, nowMs) };
+}

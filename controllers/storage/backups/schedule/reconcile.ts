@@ -1,0 +1,50 @@
+/** The VolumeBackupSchedule controller. It records a scheduled time only after it has created all its backups. */
+import { isDeepStrictEqual } from 'node:util';
+import { VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
+import { hasReason } from '../../../../api/meta/api-error.ts';
+import { conditionOf } from '../../../../api/meta/conditions.ts';
+import type { ReconcileContext, Result } from '../../../../client/controller.ts';
+import { messageOf } from '../../../../lib/errors.ts';
+import { ignoringChanges, isApiRejection, isWritten } from '../../../toolkit/ignoring-changes.ts';
+import { decideSchedule } from './decide.ts';
+import { scheduleControllerBuilder, scheduledClaims } from './scheduled-claims.ts';
+
+/** Bounds each wait, so that the controller notices a jump of the clock. */
+const longestWaitMs = 600_000;
+
+export const backupScheduleController = scheduleControllerBuilder()
+  .options({ name: 'backup-schedules' })
+  .reconcile(reconcileSchedule);
+
+async function reconcileSchedule(
+  schedule: VolumeBackupSchedule,
+  context: ReconcileContext,
+): Promise<Result | undefined> {
+  if (schedule.metadata.deletionTimestamp !== undefined) return undefined;
+  const { client, clock, events } = context;
+  const nowMs = clock.now();
+  const { create, expired, status, nextMs } = decideSchedule(
+    schedule,
+    scheduledClaims(schedule, context),
+    nowMs,
+  );
+  for (const draft of create)
+    await client.create(VolumeBackup, draft).catch((error: unknown) => {
+      if (hasReason(error, 'AlreadyExists')) return;
+      if (!isApiRejection(error)) throw error;
+      events.record(schedule, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
+    });
+  for (const { metadata } of expired) {
+    const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
+    await ignoringChanges(() => client.delete(VolumeBackup, metadata, { preconditions }));
+  }
+  const isChanged = !isDeepStrictEqual(status, schedule.status);
+  if (
+    isChanged &&
+    (await isWritten(() => client.updateStatus(VolumeBackupSchedule, { ...schedule, status })))
+  ) {
+    const { status: healthy, reason = '', message = '' } = conditionOf(status.conditions, 'Healthy') ?? {};
+    if (healthy === 'False') events.record(schedule, { type: 'Warning', reason, message });
+  }
+  return { requeueAfterMs: Math.min(nextMs - nowMs, longestWaitMs) };
+}

@@ -1,0 +1,52 @@
+/** Interprets the status of a data task that runs one of the restic scripts. Pure functions. */
+import type { Task } from '../../../api/kinds/resources.ts';
+import { isJsonObject } from '../../../lib/json.ts';
+
+/** The reason and the message of a condition. */
+export interface Explanation {
+  reason: string;
+  message: string;
+}
+
+export type TaskOutcome =
+  | { state: 'active' }
+  | { state: 'succeeded'; output: Record<string, unknown> }
+  | ({ state: 'failed'; repositoryBytes?: number } & Explanation);
+
+/** How long a task may fail to start. The agent retries, and some causes pass within seconds. */
+const startTimeoutMs = 15_000;
+/** How often a controller looks at a task that has not started, because a timeout causes no event. */
+export const pendingTaskPollMs = 5_000;
+
+export function outcomeOf(
+  { metadata, spec, status }: Task,
+  nowMs: number,
+  timeoutMs = startTimeoutMs,
+): TaskOutcome {
+  const { waiting, terminated } = status.containerStatuses?.[0]?.state ?? {};
+  const failed = (reason: string, message: string): TaskOutcome => ({ state: 'failed', reason, message });
+  if (status.phase === 'Succeeded') return { state: 'succeeded', output: parsed(terminated?.message) };
+  if (status.phase === 'Unknown') return failed('NodeUnreachable', `node ${spec.nodeName} is unreachable`);
+  if (status.phase === 'Failed') {
+    const [, reason, message] = /^([A-Z][a-z]+[A-Z][A-Za-z]+): (.+)$/s.exec(terminated?.message ?? '') ?? [];
+    const [, text, bytes] = /^(.*) \[repositoryBytes=(\d+)\]$/s.exec(message ?? '') ?? [];
+    if (reason && text)
+      return { state: 'failed', reason, message: text.trim(), repositoryBytes: Number(bytes) };
+    if (reason && message) return failed(reason, message.trim());
+    const cause = status.message ?? terminated?.message ?? `exit code ${terminated?.exitCode}`;
+    return failed('TaskFailed', `the data task on node ${spec.nodeName} failed: ${cause}`);
+  }
+  const isOverdue = nowMs - Date.parse(metadata.creationTimestamp ?? '') >= timeoutMs;
+  return isOverdue && waiting?.message && /Failed|Error/.test(waiting.reason ?? '')
+    ? failed('TaskNotStarted', `the data task cannot start on node ${spec.nodeName}: ${waiting.message}`)
+    : { state: 'active' };
+}
+
+function parsed(message = ''): Record<string, unknown> {
+  try {
+    const value: unknown = JSON.parse(message);
+    return isJsonObject(value) ? value : {};
+  } catch {
+    return {};
+  }
+}

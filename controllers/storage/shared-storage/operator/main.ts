@@ -1,0 +1,26 @@
+/**
+ * The `gantry-storage` program, the operator of shared storage. It runs beside each Ceph monitor (see
+ * ../jobs.ts), where Ceph's programs and the administrator's key are. One of the three is the leader.
+ */
+import { randomUUID } from 'node:crypto';
+import { sharedStorage } from '../../../../api/kinds/storage/shared-storage.ts';
+import { loadClusterConfig } from '../../../../client/access/kubeconfig.ts';
+import { connect } from '../../../../client/http-client.ts';
+import { LeaderElection } from '../../../../client/leader-election.ts';
+import { runProcess, terminated } from '../../../../lib/process-lifecycle.ts';
+import { runCeph } from './ceph.ts';
+import { operatorRuntime } from './runtime.ts';
+
+runProcess(async () => {
+  const client = connect(await loadClusterConfig([]));
+  const election: LeaderElection = new LeaderElection({
+    client,
+    lease: sharedStorage,
+    identity: `${process.env['ADDRESS']}_${randomUUID()}`,
+    onStarted: (signal) => operatorRuntime(runCeph, { client: election.fence(client) }).run(signal),
+  });
+  election.start();
+  await terminated();
+  await election.stop();
+  client.close();
+});

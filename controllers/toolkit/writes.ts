@@ -1,0 +1,33 @@
+/** Builds the writes of controllers, such as those that they combine in transactions. Pure functions. */
+import { type Resource, Task } from '../../api/kinds/resources.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Write } from '../../client/client.ts';
+
+/**
+ * Returns the body of a status update, without the parts that the API server would ignore. Annotations stay,
+ * because a status update of a Kubernetes kind writes them too.
+ */
+export function statusBody<T extends KubeObject & { status: object }>(object: T, status: T['status']): T {
+  const { apiVersion, kind } = object;
+  const { namespace, name, uid, resourceVersion, annotations } = object.metadata;
+  return {
+    apiVersion,
+    kind,
+    metadata: { namespace, name, uid, resourceVersion, annotations },
+    status,
+  } as unknown as T;
+}
+
+/** The write fails with Conflict if the object has changed. */
+export function statusWrite<T extends KubeObject & { status: object }>(
+  resource: Resource<T>,
+  object: T,
+  status: T['status'],
+): Write {
+  return { verb: 'update', resource, object: statusBody(object, status), subresource: 'status' };
+}
+
+export function deletionOf({ metadata }: KubeObject, resource: Resource<KubeObject> = Task): Write {
+  const { namespace, name, uid } = metadata;
+  return { verb: 'delete', resource, key: { namespace, name }, options: { preconditions: { uid } } };
+}

@@ -1,0 +1,120 @@
+/**
+ * Builds the containers and jobs that run the scripts of artifact-scripts.ts. Pure functions.
+ *
+ * Invariant: they run in the workflow's namespace with the identity of a step, so they can reach only what that step
+ * can. The controller itself never reads the store or its Secret.
+ */
+
+import type { Container } from '../../../../api/kinds/tasks/task-spec.ts';
+import type { VolumeMount } from '../../../../api/kinds/tasks/task-volume-mounts.ts';
+import type { Volume } from '../../../../api/kinds/tasks/task-volumes.ts';
+import type { StepJobSpec } from '../../../../api/kinds/workflows/definition.ts';
+import type { ArtifactStore } from '../../../../api/kinds/workflows/step-data.ts';
+import { escapeVariables } from '../../../toolkit/escape-variables.ts';
+import { bucketScripts, paths, type Scripts, volumeScripts } from './artifact-scripts.ts';
+
+/** The claim, or the Secret of the bucket. */
+export const storeVolume = 'gantry-artifacts';
+/** A temporary directory with a subdirectory for each input. The scripts also keep their own files there. */
+export const inputsVolume = 'gantry-inputs';
+const listsVolume = 'gantry-input-lists';
+
+export interface StoreAccess {
+  store: ArtifactStore;
+  /** The ConfigMaps with further lines for the scripts. */
+  lists?: readonly string[];
+}
+
+export interface ScriptRun {
+  name: string;
+  script: keyof Scripts;
+  args: readonly string[];
+  env?: Record<string, string>;
+  mounts?: readonly VolumeMount[];
+}
+
+export function storeVolumes({ store, lists = [] }: StoreAccess): Volume[] {
+  const sources = lists.map((name) => ({ configMap: { name } }));
+  return [
+    { name: storeVolume, ...storeSource(store) },
+    { name: inputsVolume, emptyDir: {} },
+    ...(lists.length > 0 ? [{ name: listsVolume, projected: { sources } }] : []),
+  ] as Volume[];
+}
+
+function storeSource({ s3, claimName }: ArtifactStore): Omit<Volume, 'name'> {
+  if (!s3) return { persistentVolumeClaim: { claimName } } as Volume;
+  return (
+    s3.secretName === undefined ? { emptyDir: {} } : { secret: { secretName: s3.secretName } }
+  ) as Volume;
+}
+
+const nobody = 65534;
+
+/** The container runs as the step's first container does, so that admission accepts it and it can read the files. */
+export function scriptContainer(
+  { name, script, args, env, mounts = [] }: ScriptRun,
+  { store: { s3, image }, lists = [] }: StoreAccess,
+  { containers, securityContext }: StepJobSpec['template']['spec'],
+): Container {
+  const own = containers[0]?.securityContext;
+  const { runAsNonRoot, runAsUser } = { ...securityContext, ...own };
+  const variables = s3 ? { ...bucketVariables(s3), ...env } : {};
+  return {
+    name,
+    ...(image === undefined ? {} : { image }),
+    command: ['sh', '-euc', escapeVariables((s3 ? bucketScripts : volumeScripts)[script]), 'sh', ...args],
+    env: Object.entries(variables).map(([variable, value]) => ({
+      name: variable,
+      value: escapeVariables(value),
+    })),
+    volumeMounts: [
+      { name: storeVolume, mountPath: s3 ? paths.secret : paths.store, readOnly: script !== 'delete' },
+      { name: inputsVolume, mountPath: paths.inputs, readOnly: false },
+      ...(lists.length > 0 ? [{ name: listsVolume, mountPath: paths.lists, readOnly: true }] : []),
+      ...mounts,
+    ],
+    resources: { requests: { cpu: '10m', memory: '32Mi' }, limits: { cpu: '1', memory: '512Mi' } },
+    securityContext: { ...own, ...(runAsNonRoot && runAsUser === undefined ? { runAsUser: nobody } : {}) },
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+  };
+}
+
+function bucketVariables(s3: NonNullable<ArtifactStore['s3']>): Record<string, string> {
+  const { url, region = '', instanceRole, serverSideEncryption, kmsKeyId } = s3;
+  return {
+    RCLONE_S3_PROVIDER: 'Other',
+    RCLONE_S3_ENDPOINT: new URL(url).origin,
+    RCLONE_S3_REGION: region,
+    ...(instanceRole ? { RCLONE_S3_ENV_AUTH: 'true' } : {}),
+    ...(serverSideEncryption ? { RCLONE_S3_SERVER_SIDE_ENCRYPTION: serverSideEncryption } : {}),
+    ...(kmsKeyId ? { RCLONE_S3_SSE_KMS_KEY_ID: kmsKeyId } : {}),
+    BUCKET: url.replace(/^https?:\/\/[^/]+\//, '').replace(/\/$/, ''),
+  };
+}
+
+/** Returns a job that only runs a script. It has the identity, the labels and the nodes of the job `like`. */
+export function scriptJob(run: ScriptRun, access: StoreAccess, like: StepJobSpec): StepJobSpec {
+  const { metadata, spec } = like.template;
+  const affinity = spec.affinity && pick(spec.affinity, ['nodeAffinity']);
+  return {
+    type: 'Batch',
+    ...pick(like, ['queue', 'priorityClassName']),
+    template: {
+      metadata: pick(metadata, ['labels']),
+      spec: {
+        ...pick(spec, ['securityContext', 'serviceAccountName', 'imagePullSecrets', 'priorityClassName']),
+        ...pick(spec, ['nodeSelector', 'tolerations', 'hostAliases']),
+        ...(affinity ? { affinity } : {}),
+        volumes: storeVolumes(access),
+        containers: [scriptContainer(run, access, spec)],
+      },
+    },
+  } as StepJobSpec;
+}
+
+function pick<T extends object>(object: T, fields: readonly (keyof T)[]): Partial<T> {
+  return Object.fromEntries(
+    fields.flatMap((field) => (object[field] === undefined ? [] : [[field, object[field]]])),
+  ) as Partial<T>;
+}

@@ -1,0 +1,212 @@
+/** The data that flows into and out of the job of a step. Each function may be called again after a crash. */
+import { formatRanges } from '../../../api/kinds/jobs/index-ranges.ts';
+import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { Job, Task } from '../../../api/kinds/resources.ts';
+import { invalidOutputReason } from '../../../api/kinds/tasks/output-values.ts';
+import type { StepJobSpec, WorkflowStep } from '../../../api/kinds/workflows/definition.ts';
+import { jsonBytes } from '../../../api/kinds/workflows/run-size.ts';
+import { conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
+import type { ObjectMeta } from '../../../api/meta/object-meta.ts';
+import { mapInSlices } from '../../../lib/in-turns.ts';
+import type { Entries } from '../../toolkit/config-map-chunks.ts';
+import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { stepDirectory, withArtifacts } from './data/artifact-volumes.ts';
+import { type CachedResult, deleteEntry, readCache, writeCache } from './data/step-cache.ts';
+import { inputsOf, listFiles, type StepInputs, type Variables } from './data/step-inputs.ts';
+import { gatherResults, type ItemResult, succeededItems } from './data/step-results.ts';
+import { scriptJob } from './data/store-access.ts';
+import { digestOf, digestOfEntries, loadEntries, storeEntries } from './data/stored-entries.ts';
+import type { StepChange } from './decide.ts';
+import { requireRoomInContainers, withVariables } from './job-variables.ts';
+import type { StartContext, StepContext } from './step-context.ts';
+import { StepError } from './step-error.ts';
+
+export interface JobDraft {
+  metadata: ObjectMeta;
+  /** Shared with the definition, so it must not be modified. */
+  spec: StepJobSpec;
+}
+
+/** Annotation on the job of a step with `cache`: the digest of everything that determines the step's result. */
+const inputsAnnotation = 'gantry.dev/step-inputs';
+/** Annotation on a job that only checks the artifacts of a cache entry: the UID of the entry. */
+const checkAnnotation = 'gantry.dev/checks-cache-entry';
+
+/**
+ * Returns the job to create, or no job if the step is complete without one. The caller must store the change to the
+ * step's status before it creates the job. Throws StepError.
+ */
+export async function prepareJob(
+  { metadata, spec }: JobDraft,
+  context: StartContext,
+): Promise<{ job?: JobDraft; status?: StepChange }> {
+  const { step, status } = context;
+  const inputs = await inputsOf(context);
+  if (inputs.variables.length === 0) return {};
+  if (step.forEach !== undefined) requireRoomForTasks(spec, inputs.variables.length);
+  if (!step.cache) return { job: { metadata, spec: await specWith(inputs, spec, context) } };
+  const digest = await cacheKey(spec, inputs, context);
+  const annotated = (more = {}): ObjectMeta => ({
+    ...metadata,
+    annotations: { ...metadata.annotations, [inputsAnnotation]: digest, ...more },
+  });
+  // A user who retries a step wants it to run.
+  const cached = status.attempt ? undefined : await readCache(digest, context);
+  if (!cached) return { job: { metadata: annotated(), spec: await specWith(inputs, spec, context) } };
+  if (cached.directory === undefined) return { status: await reuse(cached, context) };
+  return {
+    job: {
+      metadata: annotated({ [checkAnnotation]: cached.entry.metadata.uid }),
+      spec: await checkJobSpec(cached, spec, context),
+    },
+    status: { reusedArtifacts: cached.directory },
+  };
+}
+
+/** Every component keeps all tasks in memory, and each task has a copy of the template. */
+const maxTaskBytes = 512 * 1024 ** 2;
+
+function requireRoomForTasks({ template }: StepJobSpec, items: number): void {
+  const mib = Math.ceil((items * jsonBytes(template)) / 1024 ** 2);
+  if (mib * 1024 ** 2 > maxTaskBytes)
+    throw new StepError(
+      'InvalidJob',
+      `the tasks of ${items} items would have ${mib} MiB, but the limit is ${maxTaskBytes / 1024 ** 2} MiB; move large scripts and data into a ConfigMap or an image`,
+    );
+}
+
+async function cacheKey(
+  spec: StepJobSpec,
+  { variables, artifacts, lines }: StepInputs,
+  { definition, step }: StepContext,
+): Promise<string> {
+  return digestOf({
+    spec,
+    inputs: {
+      variables:
+        step.forEach === undefined ? [firstOf(variables)] : await digestOfEntries(byIndex(variables)),
+      artifacts,
+      lines: lines.length === 0 ? [] : await digestOfEntries(listFiles(lines)),
+    },
+    isFanOut: step.forEach !== undefined,
+    outputs: step.outputs,
+    artifacts: step.artifacts?.outputs,
+    store: step.artifacts && definition.artifactStore,
+  });
+}
+
+const firstOf = ([first = '{}']: readonly string[]): Variables => JSON.parse(first);
+const byIndex = (texts: readonly string[]): Entries => texts.map((text, index) => [String(index), text]);
+
+async function reuse({ results }: CachedResult, context: StepContext): Promise<StepChange> {
+  return { cached: true, ...(await storeResults(results, context)) };
+}
+
+/** Only a task can look into the store, so a job takes the step's place and checks that the files still exist. */
+async function checkJobSpec(
+  { results }: CachedResult,
+  like: StepJobSpec,
+  context: StepContext,
+): Promise<StepJobSpec> {
+  const { definition, step } = context;
+  const lines = await mapInSlices(results, ([, text]) => {
+    const { artifacts }: ItemResult = JSON.parse(text);
+    return (step.artifacts?.outputs ?? []).map(({ name }) => `- ${artifacts}/${name}\n`).join('');
+  });
+  const lists = await storeEntries(listFiles(lines), 'inputs', context);
+  const run = { name: 'check-cache', script: 'check', args: [] } as const;
+  return { ...scriptJob(run, { store: definition.artifactStore!, lists }, like), backoffLimit: 0 };
+}
+
+/** On a miss, deletes the job. The controller then starts the step again, as it does for any job that is gone. */
+async function finishCheck(job: Job, context: StepContext): Promise<StepChange | undefined> {
+  const { client, events, workflow, step } = context;
+  const { annotations = {}, uid, deletionTimestamp } = job.metadata;
+  if (deletionTimestamp !== undefined) return undefined;
+  const hasFailed = isConditionTrue(job.status.conditions, 'Failed');
+  if (!hasFailed && !isConditionTrue(job.status.conditions, 'Complete')) return {};
+  const cached = await readCache(annotations[inputsAnnotation] ?? '', context);
+  if (cached && cached.entry.metadata.uid === annotations[checkAnnotation]) {
+    if (!hasFailed) return reuse(cached, context);
+    await deleteEntry(cached.entry, client);
+    const message = `step ${step.name} runs again, because its cached artifacts are missing or unreadable`;
+    events.record(workflow, { type: 'Normal', reason: 'CachedArtifactsLost', message });
+  }
+  const options = { propagationPolicy: 'Foreground', preconditions: { uid } } as const;
+  return ignoringChanges(() => client.delete(Job, job.metadata, options));
+}
+
+async function specWith(
+  inputs: StepInputs,
+  written: StepJobSpec,
+  context: StepContext,
+): Promise<StepJobSpec> {
+  const { definition, step } = context;
+  const spec = { ...written, ...(hasResult(step) ? { outputs: step.outputs ?? [] } : {}) };
+  // The job controller adds the variables of a fan-out to each container of each task.
+  requireRoomInContainers(spec, [step.artifacts, Object.keys(step.env ?? {})]);
+  if (step.artifacts && definition.artifactStore)
+    spec.template = withArtifacts(spec.template, {
+      store: definition.artifactStore,
+      inputs: inputs.artifacts,
+      lists: await storeEntries(listFiles(inputs.lines), 'inputs', context),
+      isCacheable: step.cache !== undefined,
+      outputs: step.artifacts.outputs ?? [],
+      directory: stepDirectory(context.workflow, step.name),
+    });
+  if (step.forEach === undefined) return withVariables(spec, firstOf(inputs.variables));
+  return { ...spec, ...(await fanOutFields(inputs, context)) };
+}
+
+/** The status of a step that is resumed still has the results of the items that succeeded. */
+async function fanOutFields({ variables }: StepInputs, context: StepContext): Promise<Partial<StepJobSpec>> {
+  const done = await loadEntries(context.status.results ?? [], context);
+  return {
+    completions: variables.length,
+    completionMode: 'Indexed',
+    indexEnv: { configMapNames: await storeEntries(byIndex(variables), 'items', context) },
+    ...(done.length > 0 ? { skipIndexes: formatRanges(new Set(done.map(([index]) => Number(index)))) } : {}),
+  };
+}
+
+/**
+ * Returns additions to the status of a step whose batch job has ended, or undefined if the step has not ended with
+ * that job. Throws StepError.
+ */
+export async function finishJob(job: Job, context: StepContext): Promise<StepChange | undefined> {
+  const { step } = context;
+  if (job.metadata.annotations?.[checkAnnotation] !== undefined) return finishCheck(job, context);
+  if (!isConditionTrue(job.status.conditions, 'Complete')) {
+    const done = step.forEach === undefined ? [] : [...(await succeededItems(job, context))];
+    return { ...(await storeResults(done, context)), ...(await failureDetails(job, context)) };
+  }
+  const results = hasResult(step) ? await gatherResults(job, context) : [];
+  const change = await storeResults(results, context);
+  const digest = job.metadata.annotations?.[inputsAnnotation];
+  if (digest !== undefined) await writeCache(digest, results, context);
+  return change;
+}
+
+function hasResult({ outputs, artifacts }: WorkflowStep): boolean {
+  return Boolean(outputs?.length || artifacts?.outputs?.length);
+}
+
+async function storeResults(results: Entries, context: StepContext): Promise<StepChange> {
+  return results.length === 0 ? {} : { results: await storeEntries(results, 'result', context) };
+}
+
+/** A job only counts its failed tasks. Among many items and added containers, the user needs to know which failed. */
+async function failureDetails({ metadata, status }: Job, { step, client }: StepContext): Promise<StepChange> {
+  const failed = conditionOf(status.conditions, 'Failed');
+  if (!failed || (step.forEach === undefined && !step.artifacts)) return {};
+  const { items } = await client.list(Task, {
+    namespace: metadata.namespace,
+    labelSelector: `${jobNameLabel}=${metadata.name}`,
+    fieldSelector: 'status.phase=Failed',
+  });
+  const task = items.findLast((each) => each.status.message && each.status.reason !== invalidOutputReason);
+  if (!task || failed.reason === invalidOutputReason) return {};
+  // The message may be the end of a log, whose last lines say the most.
+  const reason = task.status.message?.trim().replace(/\s+/g, ' ').slice(-300);
+  return { message: `${failed.message} Task ${task.metadata.name}: ${reason}` };
+}

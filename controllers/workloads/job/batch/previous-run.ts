@@ -1,0 +1,20 @@
+/** Keeps two runs of a job with the `gantry.dev/rerun` annotation from overlapping, however it was replaced. */
+import { rerunAnnotation } from '../../../../api/kinds/jobs/job-labels.ts';
+import type { Job, Task } from '../../../../api/kinds/resources.ts';
+import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
+import { ApiError } from '../../../../api/meta/api-error.ts';
+import { controllerOf } from '../../../../api/meta/object-meta.ts';
+import type { Action } from '../plan.ts';
+
+/** Throws ApiError Conflict if the actions create a task while one of an earlier job with this name may run. */
+export function requirePreviousRunEnded(
+  { job: { metadata }, tasks }: { job: Job; tasks: readonly Task[] },
+  actions: readonly Action[],
+): void {
+  if (!metadata.annotations?.[rerunAnnotation] || !actions.some(({ type }) => type === 'create')) return;
+  const left = tasks.find(
+    (task) => controllerOf(task)?.uid !== metadata.uid && !isTerminal(task.status.phase),
+  );
+  if (left)
+    throw new ApiError('Conflict', `waiting for task ${left.metadata.name} of the previous run to terminate`);
+}

@@ -1,0 +1,29 @@
+/** Translates the job controller's reason for deleting a task into the cause that usage reports show. */
+import { admittedTasks, concurrencyIgnoringQueue } from '../../../api/kinds/jobs/job-state.ts';
+import type { Job } from '../../../api/kinds/resources.ts';
+import type { TerminationCause } from '../../../api/kinds/tasks/termination-cause.ts';
+import type { DeleteReason, DeleteTask } from './plan.ts';
+import { workloadNameOf } from './replica-sets.ts';
+
+const causes: Partial<Record<DeleteReason, TerminationCause>> = {
+  Lost: 'NodeLost',
+  ScaledDown: 'ScaledDown',
+  NodeUnfit: 'Evicted',
+  Outdated: 'Updated',
+  Moved: 'Evicted',
+  Restarted: 'GroupRestarted',
+  Suspended: 'Suspended',
+  JobFinished: 'JobFinished',
+};
+
+export function deletionCause(job: Job, { task, reason }: DeleteTask): TerminationCause | undefined {
+  const isSurplus = reason === 'ScaledDown' || reason === 'Suspended' || reason === 'Restarted';
+  if (!isSurplus) return causes[reason];
+  if (job.spec.suspend) return 'Suspended';
+  if (admittedTasks(job) < concurrencyIgnoringQueue(job)) return 'Preempted';
+  // A Deployment updates its pods by scaling down their ReplicaSet. Only an old one has its own template.
+  const { replicaSets } = job.spec.update;
+  const isCurrent =
+    replicaSets?.some(({ name, template }) => name === workloadNameOf(task) && !template) ?? true;
+  return isCurrent ? causes[reason] : 'Updated';
+}

@@ -1,0 +1,92 @@
+/**
+ * Determines how much traffic the new version of a job may get during a staged release or a canary update, and
+ * which tasks the job needs so that the stable version can take the rest. Pure functions.
+ */
+import { desiredTaskCount, firstIndex } from '../../../api/kinds/jobs/job-state.ts';
+import { isUnderway } from '../../../api/kinds/jobs/release-state.ts';
+import type { ReleasePlan } from '../../../api/kinds/jobs/staged-release.ts';
+import type { Job, Task } from '../../../api/kinds/resources.ts';
+import type { TrafficShare } from '../../../api/kinds/services/traffic-share.ts';
+import { awaitsPromotion } from './canary.ts';
+import {
+  activeRelease,
+  canSurge,
+  isStaged,
+  percentOf,
+  stableVersionOf,
+  stepOf,
+  versionOf,
+  versionOfTask,
+} from './release-step.ts';
+import { isBackToStable } from './revert.ts';
+
+/** Applies to all tasks that do not have the stable version. */
+export interface TrafficLimit extends Omit<TrafficShare, 'job'> {
+  stableVersion: string;
+  /** The version that is being tried, or was last. Only its tasks get a strict share. */
+  newVersion: string;
+  /** Whether the job wants tasks of the new version, as opposed to waiting for its start or rolling back. */
+  isTrying: boolean;
+  /** If set, only the tasks with a lower index are limited. */
+  belowIndex?: number;
+}
+
+export function trafficLimitOf(job: Job): TrafficLimit | undefined {
+  const { release, canaryTraffic } = job.spec.update;
+  if (release) return releaseLimitOf(job, release);
+  return canaryTraffic === undefined ? undefined : canaryLimitOf(job, Number.parseInt(canaryTraffic, 10));
+}
+
+/** Returns the share that a task of the job counts toward, or undefined if its traffic is not limited. */
+export function shareOfTask(job: Job, task: Task, limit: TrafficLimit): TrafficShare | undefined {
+  const { stableVersion, newVersion, percent, isExact, belowIndex = Number.POSITIVE_INFINITY } = limit;
+  const version = versionOfTask(job, task);
+  if (version === stableVersion || (task.spec.index ?? 0) >= belowIndex) return undefined;
+  // A superseded version may have replaced every stable task, and must serve until some are back.
+  return { job: job.metadata.name, percent, isExact, isStrict: limit.isStrict && version === newVersion };
+}
+
+/** Returns whether the job's only replica needs a second task, so that both versions run. */
+export function needsExtraTask(job: Job): boolean {
+  if (desiredTaskCount(job) !== 1 || !canSurge(job)) return false;
+  const limit = trafficLimitOf(job);
+  return limit?.isTrying === true && limit.percent < 100;
+}
+
+function releaseLimitOf(job: Job, plan: ReleasePlan): TrafficLimit | undefined {
+  const stableVersion = stableVersionOf(job);
+  const last = job.status.release;
+  const isUndone = last?.phase !== 'Promoted' && last?.previousVersion === stableVersion;
+  if (!isStaged(job) && !isUndone) return undefined;
+  // Without its ReplicaSet, the stable version gets no task that could take the rest.
+  if (job.spec.update.replicaSets?.every(({ name }) => name !== stableVersion)) return undefined;
+  const release = isStaged(job) ? activeRelease(job) : last;
+  const step = stepOf(plan, release?.step ?? 1);
+  const percent = percentOf(step);
+  if (step.traffic === undefined && percent === 100) return undefined;
+  const isTrying =
+    isStaged(job) && release !== undefined && isUnderway(release) && release.phase !== 'Scheduled';
+  return {
+    stableVersion,
+    newVersion: release?.version ?? versionOf(job),
+    percent,
+    // Until all tasks of the step are available, the first ones must not get the traffic that is meant for all.
+    isExact: step.traffic !== undefined && isTrying && release.pauseStartTime !== undefined,
+    isStrict: step.traffic !== undefined && percent < 100,
+    isTrying,
+  };
+}
+
+function canaryLimitOf(job: Job, percent: number): TrafficLimit | undefined {
+  const isTrying = awaitsPromotion(job);
+  if (job.spec.update.keep || (!isTrying && !isBackToStable(job))) return undefined;
+  return {
+    stableVersion: stableVersionOf(job),
+    newVersion: versionOf(job),
+    percent,
+    isExact: isTrying,
+    isStrict: percent < 100 && job.spec.type === 'Service',
+    isTrying,
+    belowIndex: firstIndex(job) + (job.spec.update.canary ?? 0),
+  };
+}
