@@ -27,7 +27,9 @@ type Decide = typeof decideQueues;
 export async function run(args: string[]): Promise<Table[]> {
   const { against } = parseArgs({ args, options: { against: { type: 'string' } } }).values;
   const other: { decideQueues: Decide } | undefined =
-    against === undefined ? undefined : await import(resolve(against, 'controllers/scheduling/queue/decide.ts'));
+    against === undefined
+      ? undefined
+      : await import(resolve(against, 'controllers/scheduling/queue/decide.ts'));
   return [decisionTable(), backlogTable(other?.decideQueues), accuracyTable()];
 }
 

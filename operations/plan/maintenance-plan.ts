@@ -2,6 +2,7 @@
  * Predicts the order and duration of a maintenance round with the scheduler's own selection. It assumes that all
  * nodes take equally long, and evaluates every batch against the current placement of tasks.
  */
+
 import type { WaitingNode } from '../../api/kinds/maintenance/node-maintenance.ts';
 import {
   concurrencyOf,
@@ -10,9 +11,9 @@ import {
   pendingNodes,
 } from '../../api/kinds/maintenance/round.ts';
 import { NodeMaintenance } from '../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
-import { found } from '../../controllers/found.ts';
 import { quorumProblem, readQuorums } from '../../controllers/nodes/node-maintenance/quorum.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type DrainChoice, DrainPlanner } from '../../scheduler/maintenance/drain-planner.ts';
@@ -44,7 +45,8 @@ export async function dryRunMaintenance(
   draft: Draft<NodeMaintenance>,
 ): Promise<NodeMaintenance> {
   const name = draft.metadata?.name;
-  const live = name === undefined ? undefined : await found(() => client.get(NodeMaintenance, { name }));
+  const live =
+    name === undefined ? undefined : await client.get(NodeMaintenance, { name }).catch(undefinedIfNotFound);
   if (!live) return client.create(NodeMaintenance, draft, { dryRun: true });
   const spec = { round: live.spec.round, ...draft.spec } as NodeMaintenance['spec'];
   return client.update(NodeMaintenance, { ...live, spec }, { dryRun: true });

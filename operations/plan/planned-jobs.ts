@@ -17,14 +17,14 @@ import { type Job, Namespace, type Node, NodePool, type Queue, Task } from '../.
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { decideQueues, settledQueues } from '../../controllers/scheduling/queue/decide.ts';
+import { NodeCapacity } from '../../controllers/scheduling/queue/node-capacity.ts';
 import { assignNodes } from '../../controllers/workloads/job/node-assignments.ts';
 import { pinnedToNode } from '../../controllers/workloads/job/node-fit.ts';
 import { taskName } from '../../controllers/workloads/job/plan.ts';
 import { indexesOf } from '../../controllers/workloads/job/plan-replica-sets.ts';
 import { factsOf } from '../../controllers/workloads/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/workloads/job/task-template.ts';
-import { decideQueues, settledQueues } from '../../controllers/scheduling/queue/decide.ts';
-import { NodeCapacity } from '../../controllers/scheduling/queue/node-capacity.ts';
 import { ifReadable } from '../cluster-snapshot.ts';
 import { readQueueView } from '../why/queue-view.ts';
 import type { DryRuns } from './dry-runs.ts';

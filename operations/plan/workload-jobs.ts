@@ -6,9 +6,14 @@ import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { newJobSpec } from '../../controllers/workloads/batch-job/desired-job.ts';
-import { identityOf } from '../../controllers/workloads/stateful-set/decide-job.ts';
-import { jobNamesOf, jobSpecOf, podHashLabel, revisionLabel } from '../../controllers/workloads/kubernetes/job-of.ts';
+import {
+  jobNamesOf,
+  jobSpecOf,
+  podHashLabel,
+  revisionLabel,
+} from '../../controllers/workloads/kubernetes/job-of.ts';
 import { supportsNetworks } from '../../controllers/workloads/kubernetes/related-objects.ts';
+import { identityOf } from '../../controllers/workloads/stateful-set/decide-job.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /** A workload with a pod template. A DaemonSet has no `replicas`. */

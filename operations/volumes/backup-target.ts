@@ -1,13 +1,14 @@
 /** Creates a BackupTarget with its Secret, or updates the Secret, and waits until nodes have opened the target. */
+
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { hasWorkingPassword, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import { BackupTarget, Secret } from '../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { microTimestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { found } from '../../controllers/found.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { untilEnded, type Waiting } from './backup-waits.ts';
 
@@ -41,7 +42,7 @@ export async function saveTarget(
   nowMs: number,
 ): Promise<SavedTarget> {
   const { name, location, values } = request;
-  const target = await found(() => client.get(BackupTarget, { name }));
+  const target = await client.get(BackupTarget, { name }).catch(undefinedIfNotFound);
   const spec = { ...location, secretName: target?.spec.secretName ?? `backup-target-${name}` };
   if (!target) await client.create(BackupTarget, { metadata: { name }, spec }, { dryRun: true });
   else if (!isDeepStrictEqual(target.spec, spec))
@@ -49,7 +50,7 @@ export async function saveTarget(
       `backup target "${name}" is at ${locationOf(target)}; add another one with --target NAME, or first run 'gantry delete backuptarget ${name}', which keeps its data and its password`,
     );
   const key = { namespace: systemNamespace, name: spec.secretName };
-  const old = await found(() => client.get(Secret, key));
+  const old = await client.get(Secret, key).catch(undefinedIfNotFound);
   const data = withValues(old?.data, values);
   const oldPassword = old?.data?.[targetSecretKeys.password];
   const isInUse = oldPassword && target && hasWorkingPassword(target);

@@ -7,12 +7,11 @@ import {
 } from '../../api/kinds/backups/backup-names.ts';
 import { isOfClaim, lastBeforeShrinking } from '../../api/kinds/backups/claim-history.ts';
 import { PersistentVolumeClaim, VolumeBackup } from '../../api/kinds/resources.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
-import { found } from '../../controllers/found.ts';
 import { untilConfirmed, type Waiting } from './backup-waits.ts';
 
 /**
@@ -46,7 +45,7 @@ export async function backupAt(
     );
   }
   requireRestorable(backup);
-  const claim = await found(() => client.get(PersistentVolumeClaim, key));
+  const claim = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
   const doubt = doubtAbout(backup, older.filter(isRestorable), claim);
   if (doubt?.isSerious)
     throw new ApiError('Conflict', `${which} ${doubt.message}; choose one with --backup NAME`);

@@ -31,11 +31,11 @@ import { nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
-import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
 import { joinSecret } from '../../controllers/storage/shared-storage/jobs.ts';
 import { roleName } from '../../controllers/storage/shared-storage/operator/permissions.ts';
 import { secretOf } from '../../controllers/storage/shared-storage/operator/volume-objects.ts';
 import { readSharedHealth } from '../../controllers/storage/shared-storage/spare-nodes.ts';
+import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface DisableOptions {

@@ -24,11 +24,10 @@ import {
   sharedProvisioner,
   sharedStorage,
 } from '../../api/kinds/storage/shared-storage.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
-import { found } from '../../controllers/found.ts';
 import { configData, newKeyrings } from '../../controllers/storage/shared-storage/ceph-config.ts';
 import { joinSecret } from '../../controllers/storage/shared-storage/jobs.ts';
 import { exclusionReason, firstMonitors } from '../../controllers/storage/shared-storage/members.ts';
@@ -71,13 +70,13 @@ export async function enableSharedStorage(
   { nodeSize }: { nodeSize?: string | undefined },
 ): Promise<void> {
   if (nodeSize !== undefined) checkNodeSize(nodeSize);
-  const storageClass = await found(() => client.get(StorageClass, { name: sharedClassName }));
+  const storageClass = await client.get(StorageClass, { name: sharedClassName }).catch(undefinedIfNotFound);
   if (storageClass && storageClass.provisioner !== sharedProvisioner)
     throw new ApiError(
       'Conflict',
       `StorageClass ${sharedClassName} already exists with the provisioner ${storageClass.provisioner}; delete it first`,
     );
-  const config = await found(() => client.get(ConfigMap, sharedStorage));
+  const config = await client.get(ConfigMap, sharedStorage).catch(undefinedIfNotFound);
   const settings = config && settingsOf(config);
   if (!settings) await createCluster(client, nodeSize ?? defaultNodeSize);
   else if (nodeSize !== undefined)
@@ -91,7 +90,7 @@ export async function enableSharedStorage(
 }
 
 async function createCluster(client: Client, nodeSize: string): Promise<void> {
-  if (await found(() => client.get(Secret, sharedStorage)))
+  if (await client.get(Secret, sharedStorage).catch(undefinedIfNotFound))
     throw new ApiError(
       'Conflict',
       `Secret ${sharedStorage.namespace}/${sharedStorage.name} exists, but the ConfigMap of that name is missing; restore the ConfigMap, because it identifies the existing data`,

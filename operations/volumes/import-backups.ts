@@ -8,12 +8,11 @@
 import { isUnconfirmed, repositoryDirectory } from '../../api/kinds/backups/backup-names.ts';
 import { unconfirmedStatus } from '../../api/kinds/backups/unconfirmed-backup.ts';
 import { Namespace, RoleBinding, VolumeBackup } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { directoryOf, tagOf } from '../../controllers/storage/backups/restic-tasks.ts';
-import { found } from '../../controllers/found.ts';
 import { ignoringChanges, isApiRejection } from '../../controllers/toolkit/ignoring-changes.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { untilConfirmed, type Waiting } from './backup-waits.ts';
@@ -85,7 +84,7 @@ async function refusalOf(
   { selection, namesakes }: { selection: TargetSelection; namesakes: readonly StoredNamespace[] },
 ): Promise<string | undefined> {
   if (selection.directory !== undefined) return undefined;
-  const namespace = await found(() => client.get(Namespace, { name }));
+  const namespace = await client.get(Namespace, { name }).catch(undefinedIfNotFound);
   const own = namespace && repositoryDirectory(namespace.metadata);
   const { items } = await client.list(VolumeBackup, { namespace: name });
   if (directory === own || items.some(({ spec }) => spec.source?.directory === directory)) return undefined;
@@ -113,7 +112,7 @@ async function importDirectory(
   result: ImportResult,
 ): Promise<{ created: VolumeBackup[]; rechecked: VolumeBackup[] }> {
   const [created, rechecked]: [VolumeBackup[], VolumeBackup[]] = [[], []];
-  const existing = await found(() => client.get(Namespace, { name }));
+  const existing = await client.get(Namespace, { name }).catch(undefinedIfNotFound);
   if (!existing && held.length === 0) return { created, rechecked };
   const namespace = existing ?? (await client.create(Namespace, { metadata: { name } }));
   const present = (await client.list(VolumeBackup, { namespace: name })).items.filter(

@@ -14,11 +14,10 @@ import {
   waitsForConsumerReason,
 } from '../../api/kinds/storage/data-source.ts';
 import { isBuiltInProvisioner, selectedNodeAnnotation } from '../../api/kinds/storage/volume-names.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { formatBytes, wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import { found } from '../../controllers/found.ts';
 import { untilEnded, type Waiting } from './backup-waits.ts';
 
 export interface RestoreRequest extends Waiting {
@@ -40,7 +39,7 @@ export async function restoreUnderOwnName(
   request: RestoreRequest,
 ): Promise<void> {
   const key = { namespace: backup.metadata.namespace, name: request.claimName };
-  const claim = await found(() => client.get(PersistentVolumeClaim, key));
+  const claim = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
   if (claim && request.storageClass !== undefined)
     throw new ApiError(
       'BadRequest',

@@ -14,7 +14,11 @@ import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { dataNodes, nodesForTarget } from '../../controllers/storage/backups/data-nodes.ts';
 import { listingBounds } from '../../controllers/storage/backups/restic-scripts.ts';
 import { listingTask } from '../../controllers/storage/backups/restic-tasks.ts';
-import { type BackupDescription, failedTag, parseTags } from '../../controllers/storage/backups/snapshot-tags.ts';
+import {
+  type BackupDescription,
+  failedTag,
+  parseTags,
+} from '../../controllers/storage/backups/snapshot-tags.ts';
 import { outcomeOf } from '../../controllers/storage/backups/task-outcome.ts';
 import { saveTaskSecret } from '../../controllers/storage/backups/task-secret.ts';
 import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';

@@ -7,7 +7,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { CustomResourceDefinition, Job, Service, Task } from '../../../api/kinds/resources.ts';
-import type { ControllerDefinition, Predicate, ReconcileContext, Result } from '../../../client/controller.ts';
+import type {
+  ControllerDefinition,
+  Predicate,
+  ReconcileContext,
+  Result,
+} from '../../../client/controller.ts';
 import { controller, generationChanged } from '../../../client/controller.ts';
 import { labelIndex, labelKeysOf } from '../../toolkit/label-index.ts';
 import { withConditions } from './autoscaler-status.ts';

@@ -6,7 +6,12 @@
  * - It is terminating, and one of its dependents changes.
  */
 import type { Resource } from '../../../api/kinds/resources.ts';
-import { type KubeObject, keyOf, type OwnerReference, ownerReference } from '../../../api/meta/object-meta.ts';
+import {
+  type KubeObject,
+  keyOf,
+  type OwnerReference,
+  ownerReference,
+} from '../../../api/meta/object-meta.ts';
 import type { ObjectKey } from '../../../client/client.ts';
 import type { Change, Informer } from '../../../client/informer.ts';
 import { sameJson } from '../../../lib/json.ts';

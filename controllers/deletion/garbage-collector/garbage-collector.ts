@@ -6,7 +6,12 @@ import type { Resource } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
-import { type ControllerDefinition, controller, type Result, type Source } from '../../../client/controller.ts';
+import {
+  type ControllerDefinition,
+  controller,
+  type Result,
+  type Source,
+} from '../../../client/controller.ts';
 import { markPodsOrphaned } from '../../workloads/kubernetes/orphaning.ts';
 import { CollectedKinds } from './collected-kinds.ts';
 import {

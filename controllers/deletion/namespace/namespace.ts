@@ -4,6 +4,7 @@
  *
  * Invariant: the finalizer is removed only after a live list of every kind has returned no objects.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { namespaceFinalizer } from '../../../api/kinds/names.ts';
 import {
@@ -12,15 +13,15 @@ import {
   Namespace,
   type Resource,
 } from '../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
 import { listPages } from '../../../client/list-pages.ts';
 import { collectionPath } from '../../../client/resource-path.ts';
-import { customResources } from '../custom-resources.ts';
-import { found } from '../../found.ts';
-import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { customResources } from '../custom-resources.ts';
+import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { type RemainingObjects, remainingContentConditions } from './remaining-content.ts';
 
 export const namespaceController = controller(Namespace)
@@ -42,7 +43,7 @@ export async function reconcileNamespace(
   if (namespace.status.phase !== 'Terminating')
     return writeStatus(namespace, { ...namespace.status, phase: 'Terminating' }, client);
   // A restore can cancel the deletion, and the cache may not show that yet.
-  const live = await found(() => client.get(Namespace, { name }));
+  const live = await client.get(Namespace, { name }).catch(undefinedIfNotFound);
   if (live?.metadata.deletionTimestamp === undefined) return undefined;
   const remains: RemainingObjects[] = [];
   for (const resource of await contentKinds(client)) {

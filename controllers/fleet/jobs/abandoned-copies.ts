@@ -2,7 +2,9 @@
  * Deletes the suspended copies that an interrupted dispatch left in a member cluster. It never deletes a copy that
  * was started, so members keep their work even if the hub loses its data.
  */
+
 import { Job } from '../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -11,7 +13,6 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../../client/controller.ts';
-import { found } from '../../found.ts';
 import { deleteJob } from '../../workloads/job/act.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
@@ -45,7 +46,7 @@ async function collect(
     // The cache can be stale, so the API server must confirm before the copy is deleted.
     if (
       isAbandoned(copy, cache(Job).get({ namespace, name })) &&
-      isAbandoned(copy, await found(() => client.get(Job, { namespace, name })))
+      isAbandoned(copy, await client.get(Job, { namespace, name }).catch(undefinedIfNotFound))
     )
       await deleteJob(copy, member.client, resource);
     else result = { requeueAfterMs: checkAfterMs };

@@ -6,10 +6,12 @@
  * Invariant: the hub starts only the copy whose UID is in `status.dispatch.uid`. A conditional write sets that
  * field once, so no crash, partition or delayed request can start a second copy.
  */
+
 import { dispatchFinalizer } from '../../../api/kinds/fleet/dispatch-names.ts';
 import { notReadyReason, servesNamespace } from '../../../api/kinds/fleet/member-state.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, MemberCluster } from '../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -21,11 +23,10 @@ import {
 import type { Change } from '../../../client/informer.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { sameJson } from '../../../lib/json.ts';
-import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import { deleteJob } from '../../workloads/job/act.ts';
 import { ProgressLimiter, sooner } from '../../workloads/kubernetes/progress-limiter.ts';
-import { statusBody } from '../../toolkit/writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Copy, copyPatch, copyResource, copyResources, preparedFor } from './copy.ts';
@@ -199,7 +200,7 @@ async function recordedCopy(job: Job, member: Member): Promise<Copy | undefined>
   const resource = copyResource(job);
   return (
     ifRecorded(member.cached(resource, job.metadata)) ??
-    ifRecorded(await found(() => member.client.get(resource, job.metadata)))
+    ifRecorded(await member.client.get(resource, job.metadata).catch(undefinedIfNotFound))
   );
 }
 

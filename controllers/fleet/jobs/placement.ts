@@ -13,9 +13,9 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { applicantOf, prioritiesOf } from '../../scheduling/queue/applicants.ts';
 import { byAge } from '../../toolkit/by-age.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
-import { applicantOf, prioritiesOf } from '../../scheduling/queue/applicants.ts';
 import { statusBody, statusWrite } from '../../toolkit/writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';

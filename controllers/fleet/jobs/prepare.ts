@@ -13,11 +13,10 @@ import {
   Task,
 } from '../../../api/kinds/resources.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { found } from '../../found.ts';
 import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { admittedTemplate } from '../admitted-template.ts';
 import type { Member } from '../members/member.ts';
@@ -35,7 +34,7 @@ export async function prepareCopy(job: Job, member: Member, hub: Client): Promis
   if (typeof draft === 'string') return draft;
   try {
     for (const [resource, name] of requiredObjects(draft as Job))
-      if (!(await found(() => member.client.get(resource, { namespace, name }))))
+      if (!(await member.client.get(resource, { namespace, name }).catch(undefinedIfNotFound)))
         return `${resource.kind} "${name}" not found`;
     return await member.client.create(copyResource(job), draft, { fieldValidation: 'Strict' });
   } catch (error) {

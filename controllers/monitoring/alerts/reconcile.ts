@@ -27,9 +27,9 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../../client/controller.ts';
-import { whenRunFinishes } from '../../workloads/cron-job/act.ts';
-import { asCronJob, isScheduledRun } from '../../workflows/cron-workflow/decide.ts';
 import { isWritten } from '../../toolkit/ignoring-changes.ts';
+import { asCronJob, isScheduledRun } from '../../workflows/cron-workflow/decide.ts';
+import { whenRunFinishes } from '../../workloads/cron-job/act.ts';
 import type { AlertState } from './alert-state.ts';
 import { evaluateCronJobAlerts } from './cron-job-alerts.ts';
 import { type AlertingObject, decideNotifications } from './decide.ts';

@@ -6,7 +6,10 @@
  * Invariants: a user-created Secret is never modified, and every attempt is recorded (attempt.ts) before the
  * ACME server is contacted.
  */
-import { acmeRecord, certificateStatusAnnotation } from '../../../api/kinds/certificates/certificate-names.ts';
+import {
+  acmeRecord,
+  certificateStatusAnnotation,
+} from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, IngressClass, Secret, Task } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey, timestamp } from '../../../api/meta/object-meta.ts';

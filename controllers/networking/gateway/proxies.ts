@@ -6,7 +6,11 @@ import { createHash } from 'node:crypto';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { ingressProxy } from '../../../api/kinds/networking/ingress-names.ts';
 import type { Gateway, Job, Service, Task } from '../../../api/kinds/resources.ts';
-import { gatewayAnnotation, gatewayLabel, gatewayProxies } from '../../../api/kinds/services/gateway-proxies.ts';
+import {
+  gatewayAnnotation,
+  gatewayLabel,
+  gatewayProxies,
+} from '../../../api/kinds/services/gateway-proxies.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
 import { proxyPorts, proxyTemplate } from '../ingress/proxy-job.ts';

@@ -3,7 +3,10 @@
  * are denied. Adds the backends to the routing tables.
  */
 import type { IngressBackend } from '../../../api/kinds/networking/ingress.ts';
-import { notServedMessage, unsupportedAnnotations } from '../../../api/kinds/networking/ingress-annotations.ts';
+import {
+  notServedMessage,
+  unsupportedAnnotations,
+} from '../../../api/kinds/networking/ingress-annotations.ts';
 import type { Ingress } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { RulePlace } from './annotations/annotated-ingresses.ts';

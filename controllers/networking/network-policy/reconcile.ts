@@ -23,9 +23,9 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { RecentMap } from '../../../lib/recent-map.ts';
+import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
 import { decideEndpoints } from '../endpoints/decide.ts';
 import { writeSlices } from '../endpoints/slice-writes.ts';
-import { labelIndex, labelKeysOf, possiblySelected } from '../../toolkit/label-index.ts';
 import { peerAddresses } from './decide.ts';
 
 const peersManager = 'network-policy-controller.gantry.dev';

@@ -1,4 +1,5 @@
 /** Decides whether etcd and shared storage can do without a node. */
+
 import {
   type ControlPlaneReport,
   controlPlanePath,
@@ -8,10 +9,14 @@ import {
 } from '../../../api/kinds/control-plane/control-plane.ts';
 import { ConfigMap, Task } from '../../../api/kinds/resources.ts';
 import { roleLabel, sharedStorage } from '../../../api/kinds/storage/shared-storage.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { found } from '../../found.ts';
-import { readSharedHealth, reasonToKeep, type SharedHealth } from '../../storage/shared-storage/spare-nodes.ts';
+import {
+  readSharedHealth,
+  reasonToKeep,
+  type SharedHealth,
+} from '../../storage/shared-storage/spare-nodes.ts';
 
 export interface Quorums {
   members: readonly MemberReport[];
@@ -21,7 +26,7 @@ export interface Quorums {
 /** Reads only what is needed to decide about `nodes`. */
 export async function readQuorums(client: Client, clock: Clock, nodes: readonly string[]): Promise<Quorums> {
   if (nodes.length === 0) return { members: [] };
-  const record = await found(() => client.get(ConfigMap, storeRecord));
+  const record = await client.get(ConfigMap, storeRecord).catch(undefinedIfNotFound);
   const hasServer = serversInRecord(record?.data).some(({ name }) => nodes.includes(name));
   const members = hasServer ? ((await client.raw(controlPlanePath)) as ControlPlaneReport).members : [];
   const daemons = await client.list(Task, { namespace: sharedStorage.namespace, labelSelector: roleLabel });

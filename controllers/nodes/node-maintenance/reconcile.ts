@@ -3,6 +3,7 @@
  * or task, so it can be killed at any time, even by a reboot that it ordered. It reconciles one object at a time,
  * so two objects never stop two members of a quorum together.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { ActiveNode } from '../../../api/kinds/maintenance/node-maintenance.ts';
 import { nextOpenMs } from '../../../api/kinds/maintenance/round.ts';
@@ -10,6 +11,7 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Job, Node, NodeMaintenance, Task } from '../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodeIndexKeys } from '../../../api/kinds/tasks/tasks-by-node.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { withCondition } from '../../../api/meta/conditions.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import {
@@ -19,7 +21,6 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
 import { disownCordon, withoutCordonFinalizer } from './cordons.ts';
@@ -67,7 +68,7 @@ async function reconcileMaintenance(
 /** Lets the deletion finish. The failed nodes stay cordoned. */
 async function finalize(maintenance: NodeMaintenance, { client }: ReconcileContext): Promise<undefined> {
   for (const { name } of maintenance.status.active ?? []) {
-    const node = await found(() => client.get(Node, { name }));
+    const node = await client.get(Node, { name }).catch(undefinedIfNotFound);
     const writes = node ? disownCordon(node, maintenance) : [];
     if (writes.length > 0) await client.transact(writes);
   }
@@ -101,7 +102,7 @@ async function decide(maintenance: NodeMaintenance, context: ReconcileContext): 
     if (changed.length === 0) return decision;
     for (const { name } of changed) {
       const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${name}` });
-      observe(name, await found(() => client.get(Node, { name })), items);
+      observe(name, await client.get(Node, { name }).catch(undefinedIfNotFound), items);
     }
     cached = cached.filter((entry) => !changed.includes(entry));
   }

@@ -7,7 +7,10 @@ import { frameworkLabel, jobNameLabel, queueLabel } from '../../../api/kinds/job
 import { concurrencyIgnoringQueue, gangOf, isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { isStandalone, isUnqueued, waitsForQueue } from '../../../api/kinds/jobs/queued-task.ts';
 import { isOfWorkload } from '../../../api/kinds/pods/pod-owner.ts';
-import { nonPreemptingAnnotation, reservationFor } from '../../../api/kinds/reservations/reservation-units.ts';
+import {
+  nonPreemptingAnnotation,
+  reservationFor,
+} from '../../../api/kinds/reservations/reservation-units.ts';
 import {
   Framework,
   Job,

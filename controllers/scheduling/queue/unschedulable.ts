@@ -9,7 +9,12 @@
  * task that gives way is deleted, like any preempted one, and so keeps its capacity until the timeout.
  */
 import { sizedSpec } from '../../../api/kinds/autoscaling/apply-recommendation.ts';
-import { concurrencyIgnoringQueue, firstIndex, gangOf, isFinished } from '../../../api/kinds/jobs/job-state.ts';
+import {
+  concurrencyIgnoringQueue,
+  firstIndex,
+  gangOf,
+  isFinished,
+} from '../../../api/kinds/jobs/job-state.ts';
 import { waitsForQueue } from '../../../api/kinds/jobs/queued-task.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';

@@ -8,7 +8,12 @@ import { limitOf, QueueTree } from '../../../api/kinds/scheduling/queue-tree.ts'
 import { totalUsage } from '../../../api/kinds/scheduling/queue-usage.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
-import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
+import {
+  addAmounts,
+  formatAmount,
+  type ResourceAmounts,
+  resourceAmounts,
+} from '../../../api/meta/quantity.ts';
 import { unschedulableText } from '../../workloads/job/admission.ts';
 import { applicantOf, prioritiesOf } from './applicants.ts';
 import { type QueueView, settledQueues } from './decide.ts';

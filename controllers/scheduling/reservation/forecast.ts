@@ -19,7 +19,12 @@ import {
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
-import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
+import {
+  addAmounts,
+  formatAmount,
+  type ResourceAmounts,
+  resourceAmounts,
+} from '../../../api/meta/quantity.ts';
 
 export interface ForecastCluster {
   nodes: readonly Node[];

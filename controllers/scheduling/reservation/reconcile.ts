@@ -22,8 +22,8 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { hasUnreachableTaint } from '../../nodes/node-lifecycle/decide.ts';
+import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { decideReservation, withRefusal } from './decide.ts';
 import { endOf, forecast, removableNodes } from './forecast.ts';
 import { silentSince, unitOfSize } from './units.ts';

@@ -23,7 +23,7 @@ import {
   VolumeBackup,
 } from '../../../api/kinds/resources.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
@@ -35,12 +35,11 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { found } from '../../found.ts';
 import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
+import { deletionOf, statusWrite } from '../../toolkit/writes.ts';
 import { tasksThatMount } from '../volumes/claim-switch.ts';
 import { requiredNode } from '../volumes/required-node.ts';
-import { deletionOf, statusWrite } from '../../toolkit/writes.ts';
 import { type BackupStatus, failed, withoutHookTask } from './backup-status.ts';
 import type { ClaimFacts } from './claim-facts.ts';
 import { decideBackups } from './decide.ts';
@@ -93,11 +92,13 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
   const { cache, client, clock } = context;
   const { namespace = '', name } = splitKey(key);
   const { items } = await client.list(VolumeBackup, { namespace, fieldSelector: `spec.claimName=${name}` });
-  const writer = await found(() => client.get(Task, { namespace: systemNamespace, name: writerName(key) }));
-  const claim = await found(() => client.get(PersistentVolumeClaim, { namespace, name }));
+  const writer = await client
+    .get(Task, { namespace: systemNamespace, name: writerName(key) })
+    .catch(undefinedIfNotFound);
+  const claim = await client.get(PersistentVolumeClaim, { namespace, name }).catch(undefinedIfNotFound);
   const { volumeName } = claim?.spec ?? {};
   const volume = volumeName
-    ? await found(() => client.get(PersistentVolume, { name: volumeName }))
+    ? await client.get(PersistentVolume, { name: volumeName }).catch(undefinedIfNotFound)
     : undefined;
   return {
     backups: newestFirst(items).reverse(),
@@ -108,7 +109,7 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
     readers: cache(Task)
       .by(byClaim, key)
       .filter(({ metadata }) => metadata.name !== writerName(key)),
-    namespace: await found(() => client.get(Namespace, { name: namespace })),
+    namespace: await client.get(Namespace, { name: namespace }).catch(undefinedIfNotFound),
     claim,
     volume: volume?.spec.claimRef?.uid === claim?.metadata.uid ? volume : undefined,
     users: (claim ? tasksThatMount(claim, cache(Task).list(namespace)) : []).sort((left, right) =>

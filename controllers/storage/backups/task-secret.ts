@@ -4,20 +4,22 @@
  *
  * Invariant: no task mounts the target's own Secret, so no node can read the password that opens every namespace.
  */
+
 import { createHmac } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { targetSecretKeys } from '../../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
-import { found } from '../../found.ts';
 import { type SecretScope, taskSecretName } from './restic-tasks.ts';
 
 /** Call this before creating a task. If the target's Secret is missing, the task reports that it cannot start. */
 export async function saveTaskSecret(client: Client, scope: SecretScope): Promise<void> {
   const { target, directory } = scope;
-  const read = (name: string) => found(() => client.get(Secret, { namespace: systemNamespace, name }));
+  const read = (name: string) =>
+    client.get(Secret, { namespace: systemNamespace, name }).catch(undefinedIfNotFound);
   const { data: source = {} } = (await read(target.spec.secretName)) ?? {};
   const { password, ...credentialKeys } = targetSecretKeys;
   if (!source[password]) return;

@@ -6,7 +6,14 @@
  * Invariant: the controller deletes no data. The nodes' local volumes have the reclaim policy Retain.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { ConfigMap, Job, Lease, Node, PersistentVolume, type Resource } from '../../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  Job,
+  Lease,
+  Node,
+  PersistentVolume,
+  type Resource,
+} from '../../../api/kinds/resources.ts';
 import {
   currentStatus,
   roleLabel,

@@ -1,4 +1,5 @@
 /** Reads the health of shared storage, and decides whether a node can be stopped without endangering it. */
+
 import { ConfigMap, Lease, Node } from '../../../api/kinds/resources.ts';
 import {
   currentStatus,
@@ -8,10 +9,10 @@ import {
   sharedStorage,
   statusLease,
 } from '../../../api/kinds/storage/shared-storage.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { found } from '../../found.ts';
 
 export interface SharedHealth {
   settings: SharedSettings;
@@ -22,10 +23,10 @@ export interface SharedHealth {
 
 /** Returns undefined if shared storage is not enabled. */
 export async function readSharedHealth(client: Client, clock: Clock): Promise<SharedHealth | undefined> {
-  const config = await found(() => client.get(ConfigMap, sharedStorage));
+  const config = await client.get(ConfigMap, sharedStorage).catch(undefinedIfNotFound);
   const settings = config && settingsOf(config);
   if (!settings) return undefined;
-  const status = currentStatus(await found(() => client.get(Lease, statusLease)), clock.now());
+  const status = currentStatus(await client.get(Lease, statusLease).catch(undefinedIfNotFound), clock.now());
   return { settings, status, nodes: (await client.list(Node)).items };
 }
 

@@ -6,7 +6,11 @@
  */
 import { PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
 import { withoutHold } from '../../../api/kinds/storage/claim-hold.ts';
-import { claimSourceOf, ephemeralClaimsOf, foreignClaimProblem } from '../../../api/kinds/tasks/task-claims.ts';
+import {
+  claimSourceOf,
+  ephemeralClaimsOf,
+  foreignClaimProblem,
+} from '../../../api/kinds/tasks/task-claims.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import type { Volume } from '../../../api/kinds/tasks/task-volumes.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';

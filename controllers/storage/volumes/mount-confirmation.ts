@@ -3,7 +3,11 @@
  * after its volumes are mounted, so its start shows that they exist. Reads only caches.
  */
 import { PersistentVolume, PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
-import { isProvisioned, isUnconfirmed, unconfirmedAnnotation } from '../../../api/kinds/storage/volume-names.ts';
+import {
+  isProvisioned,
+  isUnconfirmed,
+  unconfirmedAnnotation,
+} from '../../../api/kinds/storage/volume-names.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import type { Caches } from '../../../client/controller.ts';

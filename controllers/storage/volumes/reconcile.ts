@@ -28,12 +28,16 @@ import {
 } from '../../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
 import { type KubeObject, keyOf, splitKey, timestamp } from '../../../api/meta/object-meta.ts';
-import { type Caches, controller, type Predicate, type ReconcileContext } from '../../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  type Predicate,
+  type ReconcileContext,
+} from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { found } from '../../found.ts';
 import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { needsItsVolumes } from './data-task.ts';
@@ -114,7 +118,7 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
   const volume =
     volumeName === undefined || cached?.spec.claimRef?.uid === claim.metadata.uid
       ? cached
-      : await found(() => client.get(PersistentVolume, { name: volumeName }));
+      : await client.get(PersistentVolume, { name: volumeName }).catch(undefinedIfNotFound);
   const isKept = ({ spec: { claimRef } }: PersistentVolume): boolean =>
     claimRef?.name === claim.metadata.name && claimRef.namespace === claim.metadata.namespace;
   const actions = decideClaim(claim, {
@@ -235,7 +239,7 @@ async function hasNode(volume: PersistentVolume, context: Context): Promise<bool
 async function nodeNamed(name: string | undefined, { cache, client }: Context): Promise<Node | undefined> {
   // The name can come from an annotation that a user wrote, and becomes part of a URL.
   if (name === undefined || dnsSubdomainError(name) !== undefined) return undefined;
-  return cache(Node).get(name) ?? (await found(() => client.get(Node, { name })));
+  return cache(Node).get(name) ?? (await client.get(Node, { name }).catch(undefinedIfNotFound));
 }
 
 /**
@@ -250,7 +254,7 @@ async function hasClaim(volume: PersistentVolume, { cache, client }: Context): P
     : [PersistentVolumeClaim, `${namespace}/${name}`];
   const cached = cache(holder).get(key);
   if (cached?.metadata.uid === uid) return true;
-  const live = await found(() => client.get(holder, splitKey(key)));
+  const live = await client.get(holder, splitKey(key)).catch(undefinedIfNotFound);
   return live?.metadata.uid === uid;
 }
 

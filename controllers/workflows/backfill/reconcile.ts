@@ -20,9 +20,9 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { longestWaitMs, whenRunFinishes } from '../../workloads/cron-job/act.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
+import { longestWaitMs, whenRunFinishes } from '../../workloads/cron-job/act.ts';
 import { type BackfillDecision, type BackfillRun, blocked, decideBackfill, type Obstacle } from './decide.ts';
 
 export const backfillController: ControllerDefinition = controller(Backfill)

@@ -8,7 +8,12 @@ import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import type { Backfill, CronWorkflow, Workflow } from '../../../api/kinds/resources.ts';
 import { withStarted } from '../../../api/kinds/workflows/started-ranges.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { type AnyCronJob, type CronDecision, decideCron, outdatedOf } from '../../workloads/cron-job/decide.ts';
+import {
+  type AnyCronJob,
+  type CronDecision,
+  decideCron,
+  outdatedOf,
+} from '../../workloads/cron-job/decide.ts';
 
 export interface CronWorkflowState {
   /** The workflows that the CronWorkflow owns, including those that backfills started. */

@@ -18,6 +18,7 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../kubernetes/owned.ts';
 import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../kubernetes/pod-ownership.ts';
@@ -30,7 +31,6 @@ import {
 } from '../kubernetes/related-objects.ts';
 import { creationFailure, withReplicaFailure } from '../kubernetes/replica-failure.ts';
 import { workloadOptions } from '../kubernetes/workload-controller.ts';
-import { statusBody } from '../../toolkit/writes.ts';
 import { changedJobSpec, newJobSpec } from './desired-job.ts';
 import { batchJobStatus, eventsForStatusChange } from './status.ts';
 

@@ -10,8 +10,8 @@ import type { Draft } from '../../../client/client.ts';
 import type { Predicate, ReconcileContext, Result } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isWritten } from '../../toolkit/ignoring-changes.ts';
-import { deleteJob } from '../job/act.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
+import { deleteJob } from '../job/act.ts';
 import { type CronDecision, runNoun, type ScheduledJob } from './decide.ts';
 
 /**

@@ -21,7 +21,7 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
-import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import {
   adoptersOf,
   claim,
@@ -34,7 +34,7 @@ import { selectorOf } from '../kubernetes/pod-ownership.ts';
 import { ProgressLimiter, sameConditionsHold } from '../kubernetes/progress-limiter.ts';
 import { withReplicaFailure } from '../kubernetes/replica-failure.ts';
 import { workloadOptions } from '../kubernetes/workload-controller.ts';
-import { statusBody } from '../../toolkit/writes.ts';
+import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';
 import { resizableSet, resizedPods, withRevisionOf } from './resize-in-place.ts';
 import {
   asCurrent,

@@ -8,7 +8,12 @@ import { desiredConcurrency } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, PodDisruptionBudget, Task } from '../../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
-import { type Caches, controller, type Predicate, type ReconcileContext } from '../../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  type Predicate,
+  type ReconcileContext,
+} from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import {

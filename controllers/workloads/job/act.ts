@@ -15,8 +15,8 @@ import type { Client, DeleteParameters, Draft, Write } from '../../../client/cli
 import { allDone } from '../../../lib/all-done.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
-import { type Events, taskEvents } from '../kubernetes/owner-events.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
+import { type Events, taskEvents } from '../kubernetes/owner-events.ts';
 import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
 import { type BulkWrites, fittingBatch } from './bulk-writes.ts';

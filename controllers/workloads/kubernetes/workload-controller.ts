@@ -18,11 +18,11 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { selectorIndex } from '../../toolkit/label-index.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import { affectsPlacement } from '../job/node-watch.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { selectorIndex } from '../../toolkit/label-index.ts';
-import { statusBody } from '../../toolkit/writes.ts';
 import {
   adoptersOf,
   claim,

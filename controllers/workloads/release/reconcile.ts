@@ -14,14 +14,14 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { isWritten } from '../../toolkit/ignoring-changes.ts';
+import { outgoingCachedKinds } from '../../toolkit/outgoing/outgoing.ts';
+import { statusBody } from '../../toolkit/writes.ts';
 import { releasedVersion } from '../job/after/release.ts';
 import { earlier } from '../job/plan.ts';
 import { activeRelease, isStaged, stableVersionOf, versionOf, versionOfTask } from '../job/release-step.ts';
 import { factsOf } from '../job/task-facts.ts';
-import { outgoingCachedKinds } from '../../toolkit/outgoing/outgoing.ts';
-import { deploymentOf } from '../replica-set/lookup.ts';
 import { withOwnerEvents } from '../kubernetes/owner-events.ts';
-import { statusBody } from '../../toolkit/writes.ts';
+import { deploymentOf } from '../replica-set/lookup.ts';
 import {
   advanceRelease,
   endRelease,

@@ -24,11 +24,12 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
-import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { selectorIndex } from '../../toolkit/label-index.ts';
+import { statusBody } from '../../toolkit/writes.ts';
+import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { selectorIndex } from '../../toolkit/label-index.ts';
 import { adoptersOf, workloadSelectorKeys } from '../kubernetes/adoption.ts';
 import {
   madeFor,
@@ -41,7 +42,6 @@ import { ProgressLimiter, sameConditionsHold, sooner } from '../kubernetes/progr
 import { networksIndex, networksOf } from '../kubernetes/related-objects.ts';
 import { creationFailure, withReplicaFailure } from '../kubernetes/replica-failure.ts';
 import { whenFactsChange, workloadOptions } from '../kubernetes/workload-controller.ts';
-import { statusBody } from '../../toolkit/writes.ts';
 import { adoptedPodsOf, claimPods, deleteSurplusPods, type PodState } from './adopted-pods.ts';
 import { jobOf, podsOf, type Replicated, workloadIndex, workloadOfTask, workloadsOfJob } from './lookup.ts';
 import { removeDeletedEntries, syncEntry } from './sync-job.ts';

@@ -5,8 +5,8 @@ import { Deployment, Job, Node, ReplicaSet, type Resource, Task } from '../../..
 import { type ApiError, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference, splitKey } from '../../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
-import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { currentReplicaSet } from '../deployment/revisions.ts';
 import { deleteJob } from '../job/act.ts';
 import { replicaSetNamed, workloadNameOf } from '../job/replica-sets.ts';
 import { factsOf } from '../job/task-facts.ts';

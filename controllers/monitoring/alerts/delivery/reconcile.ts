@@ -4,7 +4,12 @@
  * recording, it resends the notifications with the same IDs. It also resends firing alerts to Alertmanager.
  */
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
-import { hasUnsent, type Receiver, receiverLabel, receiversOf } from '../../../../api/kinds/alerts/receiver.ts';
+import {
+  hasUnsent,
+  type Receiver,
+  receiverLabel,
+  receiversOf,
+} from '../../../../api/kinds/alerts/receiver.ts';
 import {
   CronJob,
   CronWorkflow,
@@ -25,8 +30,8 @@ import {
 } from '../../../../client/controller.ts';
 import type { AddressGuardOptions } from '../../../../lib/address-guard.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { isWritten } from '../../../toolkit/ignoring-changes.ts';
 import { sanitizeOutput } from '../../../autoscaling/node-pool/provider/request.ts';
+import { isWritten } from '../../../toolkit/ignoring-changes.ts';
 import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../../../toolkit/outgoing/outgoing.ts';
 import type { AlertingObject } from '../decide.ts';
 import { afterAttempt, type DeliveryResult, decideDelivery } from './decide.ts';

@@ -7,7 +7,11 @@ import type { JWK } from 'jose';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { isHttpsUrl } from '../../../../lib/https-url.ts';
-import { type ProviderFetch, ProviderUnavailableError, providerFetch } from '../../../../lib/provider-fetch.ts';
+import {
+  type ProviderFetch,
+  ProviderUnavailableError,
+  providerFetch,
+} from '../../../../lib/provider-fetch.ts';
 import { AcmeError, type AcmeProblem } from './acme-error.ts';
 
 export interface AcmeOptions {

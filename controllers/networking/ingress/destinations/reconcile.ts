@@ -17,7 +17,12 @@ import {
   Task,
 } from '../../../../api/kinds/resources.ts';
 import { keyOf } from '../../../../api/meta/object-meta.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { familyOf } from '../../../../lib/ip-address.ts';
 import { byAge } from '../../../toolkit/by-age.ts';

@@ -2,11 +2,13 @@
  * The node health check controller. It stores each cordon in one transaction with the check's status, so the
  * limit holds across crashes.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { nodesInMaintenance } from '../../../../api/kinds/maintenance/round.ts';
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import { Job, Node, NodeHealthCheck, NodeMaintenance, Task } from '../../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { controllerOf } from '../../../../api/meta/object-meta.ts';
 import {
   type ControllerDefinition,
@@ -16,7 +18,6 @@ import {
 } from '../../../../client/controller.ts';
 import { createIfMissing } from '../../../../client/create-if-missing.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { found } from '../../../found.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../../toolkit/writes.ts';
 import { withoutCordonFinalizer } from '../cordons.ts';
@@ -63,7 +64,7 @@ async function readNodes(
       .map((node) => [node.metadata.name, node]),
   );
   for (const { name } of status.cordoned ?? []) {
-    const node = await found(() => client.get(Node, { name }));
+    const node = await client.get(Node, { name }).catch(undefinedIfNotFound);
     if (node) nodes.set(name, node);
   }
   return nodes;

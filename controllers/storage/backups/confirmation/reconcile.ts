@@ -6,11 +6,11 @@ import { shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { isUnconfirmed } from '../../../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import { BackupTarget, Namespace, Node, Task, VolumeBackup } from '../../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import type { Write } from '../../../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { found } from '../../../found.ts';
 import { isApiRejection } from '../../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../../toolkit/writes.ts';
 import { dataNodes } from '../data-nodes.ts';
@@ -43,7 +43,7 @@ async function reconcileTask(taskName: string, context: ReconcileContext): Promi
   const { cache, client, clock } = context;
   const step = decideConfirmation({
     taskName,
-    task: await found(() => client.get(Task, { namespace: systemNamespace, name: taskName })),
+    task: await client.get(Task, { namespace: systemNamespace, name: taskName }).catch(undefinedIfNotFound),
     backups: cache(VolumeBackup).by(byTask, taskName),
     targetOf: ({ spec }) => cache(BackupTarget).get(spec.targetName),
     namespaceOf: ({ metadata }) => cache(Namespace).get(metadata.namespace ?? ''),

@@ -2,6 +2,7 @@
  * The VolumeRestore controller. A restore needs no finalizer: the garbage collector deletes its staging claim, and
  * this controller ends every hold whose restore is no longer active.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   Node,
@@ -15,15 +16,20 @@ import {
 import { holderOf } from '../../../../api/kinds/storage/claim-hold.ts';
 import { nodeOfVolume, selectedNodeOf } from '../../../../api/kinds/storage/volume-names.ts';
 import { claimKeysOf } from '../../../../api/kinds/tasks/task-references.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { isConditionTrue, withCondition } from '../../../../api/meta/conditions.ts';
 import { type KubeObject, keyOf, splitKey, timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Write } from '../../../../client/client.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { found } from '../../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-changes.ts';
-import { holdClaim, releaseClaim, switchClaims, tasksThatMount } from '../../volumes/claim-switch.ts';
 import { deletionOf, statusWrite } from '../../../toolkit/writes.ts';
+import { holdClaim, releaseClaim, switchClaims, tasksThatMount } from '../../volumes/claim-switch.ts';
 import {
   decideRestore,
   holderFor,
@@ -65,7 +71,7 @@ function activeBeside({ metadata }: KubeObject, { cache }: Caches): string[] {
 }
 
 async function reconcileRestore(key: string, context: ReconcileContext): Promise<Result | undefined> {
-  const restore = await found(() => context.client.get(VolumeRestore, splitKey(key)));
+  const restore = await context.client.get(VolumeRestore, splitKey(key)).catch(undefinedIfNotFound);
   const active = restore && isActive(restore) ? restore : undefined;
   await cleanUp(key, active, context);
   if (!active) return undefined;
@@ -113,7 +119,9 @@ async function readFacts(restore: VolumeRestore, context: ReconcileContext): Pro
   const [claim, staging] = [named(restore.spec.claimName), named(stagingName(restore))];
   const tasks = cache(Task).list(namespace);
   return {
-    backup: await found(() => client.get(VolumeBackup, { namespace, name: restore.spec.backupName })),
+    backup: await client
+      .get(VolumeBackup, { namespace, name: restore.spec.backupName })
+      .catch(undefinedIfNotFound),
     claim,
     volume: await volumeOf(claim, context),
     staging,
@@ -137,7 +145,7 @@ async function volumeOf(
   { client }: ReconcileContext,
 ): Promise<PersistentVolume | undefined> {
   const { volumeName: name } = claim?.spec ?? {};
-  const volume = name ? await found(() => client.get(PersistentVolume, { name })) : undefined;
+  const volume = name ? await client.get(PersistentVolume, { name }).catch(undefinedIfNotFound) : undefined;
   return volume?.spec.claimRef?.uid === claim?.metadata.uid ? volume : undefined;
 }
 

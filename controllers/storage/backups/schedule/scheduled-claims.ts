@@ -2,7 +2,11 @@
 import { newestFirst, scheduleLabel, selectsClaim } from '../../../../api/kinds/backups/backup-names.ts';
 import { isOfClaim } from '../../../../api/kinds/backups/claim-history.ts';
 import type { Schedule } from '../../../../api/kinds/jobs/cron-schedule.ts';
-import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
+import {
+  PersistentVolumeClaim,
+  VolumeBackup,
+  VolumeBackupSchedule,
+} from '../../../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject, keyOf } from '../../../../api/meta/object-meta.ts';
 import { type Caches, type ControllerBuilder, controller } from '../../../../client/controller.ts';
 

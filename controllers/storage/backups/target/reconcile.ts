@@ -1,11 +1,17 @@
 /** The BackupTarget controller. It runs the data tasks that check a target, and reports the result. */
+
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import { BackupTarget, Node, Secret, Task } from '../../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { keyOf } from '../../../../api/meta/object-meta.ts';
 import type { Write } from '../../../../client/client.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
-import { found } from '../../../found.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import { ignoringChanges, isWritten } from '../../../toolkit/ignoring-changes.ts';
 import { deletionOf, statusWrite } from '../../../toolkit/writes.ts';
 import { dataNodes } from '../data-nodes.ts';
@@ -34,12 +40,14 @@ function targetsThatUse({ metadata }: Secret, { cache }: Caches): string[] {
 
 async function reconcileTarget(name: string, context: ReconcileContext): Promise<Result | undefined> {
   const { cache, client, clock, events } = context;
-  const task = await found(() => client.get(Task, { namespace: systemNamespace, name: checkTaskName(name) }));
-  const target = await found(() => client.get(BackupTarget, { name }));
+  const task = await client
+    .get(Task, { namespace: systemNamespace, name: checkTaskName(name) })
+    .catch(undefinedIfNotFound);
+  const target = await client.get(BackupTarget, { name }).catch(undefinedIfNotFound);
   if (!target) return ignoringChanges(async () => task && client.transact([deletionOf(task)]));
   const secretKey = { namespace: systemNamespace, name: target.spec.secretName };
   const { status, startOn, deletesTask, requeueAfterMs } = decideTarget(target, {
-    secret: await found(() => client.get(Secret, secretKey)),
+    secret: await client.get(Secret, secretKey).catch(undefinedIfNotFound),
     task,
     nodes: dataNodes(cache(Node).list()),
     nowMs: clock.now(),

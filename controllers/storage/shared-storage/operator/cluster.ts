@@ -20,7 +20,11 @@ import {
 } from '../../../../api/kinds/storage/shared-storage.ts';
 import { hasReason } from '../../../../api/meta/api-error.ts';
 import { microTimestamp } from '../../../../api/meta/object-meta.ts';
-import { type ControllerDefinition, controller, type ReconcileContext } from '../../../../client/controller.ts';
+import {
+  type ControllerDefinition,
+  controller,
+  type ReconcileContext,
+} from '../../../../client/controller.ts';
 import { fileSystem, pools } from '../ceph-config.ts';
 import { type Ceph, type CephStatus, query, type TreeEntry } from './ceph.ts';
 import { reportOnClaims } from './claim-health.ts';

@@ -17,7 +17,11 @@ import { hasReason } from '../../../../api/meta/api-error.ts';
 import { conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
 import { keyOf } from '../../../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../../../api/meta/quantity.ts';
-import { type ControllerDefinition, controller, type ReconcileContext } from '../../../../client/controller.ts';
+import {
+  type ControllerDefinition,
+  controller,
+  type ReconcileContext,
+} from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';

@@ -5,6 +5,7 @@
  * A move needs no finalizer: its holds, tasks, Secret and new volumes name it, and are removed once it has ended
  * or no longer exists.
  */
+
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import {
   Node,
@@ -18,9 +19,14 @@ import {
 import { holderOf } from '../../../../api/kinds/storage/claim-hold.ts';
 import { claimKeysOfMove, isMoveFinished } from '../../../../api/kinds/storage/move-rules.ts';
 import { claimKeysOf } from '../../../../api/kinds/tasks/task-references.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { type KubeObject, keyOf, splitKey } from '../../../../api/meta/object-meta.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
-import { found } from '../../../found.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { isReplacement, releaseClaim } from '../claim-switch.ts';
 import { actOnMove } from './act.ts';
@@ -65,7 +71,7 @@ export const volumeMoveController = controller(VolumeMove)
 
 async function reconcileMove(key: string, context: ReconcileContext): Promise<Result | undefined> {
   const { client } = context;
-  const stored = await found(() => client.get(VolumeMove, splitKey(key)));
+  const stored = await client.get(VolumeMove, splitKey(key)).catch(undefinedIfNotFound);
   const move = stored?.metadata.deletionTimestamp === undefined ? stored : undefined;
   await cleanUp(key, move, context);
   if (!move || isMoveFinished(move)) return undefined;
@@ -78,7 +84,9 @@ async function observe(move: VolumeMove, { client, cache, clock }: ReconcileCont
   const { namespace, uid } = move.metadata;
   const { sourceNode, targetNode } = move.status;
   const dataTask = (part: 'sender' | 'receiver'): Promise<Task | undefined> =>
-    found(() => client.get(Task, { namespace: systemNamespace, name: transferName(move, part) }));
+    client
+      .get(Task, { namespace: systemNamespace, name: transferName(move, part) })
+      .catch(undefinedIfNotFound);
   const volumeLists = sourceNode === undefined ? [] : [...new Set([sourceNode, targetNode ?? sourceNode])];
   const [claims, tasks, moves, sender, receiver, ...volumes] = await Promise.all([
     client.list(PersistentVolumeClaim, { namespace }),

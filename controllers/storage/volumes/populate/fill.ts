@@ -13,11 +13,14 @@ import {
   unpopulatedAnnotation,
 } from '../../../../api/kinds/storage/data-source.ts';
 import { awaitsDirectory } from '../../../../api/kinds/storage/directory-volume.ts';
-import { dataTaskLabel, dataTaskVolumes, volumeProtection } from '../../../../api/kinds/storage/volume-names.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import {
+  dataTaskLabel,
+  dataTaskVolumes,
+  volumeProtection,
+} from '../../../../api/kinds/storage/volume-names.ts';
+import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { found } from '../../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-changes.ts';
 import { dataTask, fillPurpose } from '../data-task.ts';
 import { chooseNode } from './node-choice.ts';
@@ -143,7 +146,8 @@ async function startTask(
   if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid || whyAbandoned(live))
     return copying(node);
   const name = taskNameOf(volume);
-  if (await found(() => client.get(Task, { namespace: systemNamespace, name }))) return copying(node);
+  if (await client.get(Task, { namespace: systemNamespace, name }).catch(undefinedIfNotFound))
+    return copying(node);
   const work = await source.work({ name, node, volume: volume.metadata.name }, context);
   const script = `find ${targetPath} -mindepth 1 -delete\n(\n${work.script}\n)\nsync -f ${targetPath}`;
   const mounts = { ...work.mounts, [targetPath]: { persistentVolume: { name: volume.metadata.name } } };
@@ -164,7 +168,7 @@ async function startTask(
  */
 async function areVolumesIntact(task: Task, { client }: ReconcileContext): Promise<boolean> {
   for (const name of dataTaskVolumes(task)) {
-    const volume = await found(() => client.get(PersistentVolume, { name }));
+    const volume = await client.get(PersistentVolume, { name }).catch(undefinedIfNotFound);
     if (!volume?.metadata.finalizers?.includes(volumeProtection)) return false;
   }
   return true;
@@ -188,7 +192,7 @@ export const fillTaskController = controller(Task)
     if (name === undefined) return;
     const volume =
       context.cache(PersistentVolume).get(name) ??
-      (await found(() => context.client.get(PersistentVolume, { name })));
+      (await context.client.get(PersistentVolume, { name }).catch(undefinedIfNotFound));
     if (!volume || !isUnpopulated(volume) || volume.status.phase === 'Released')
       await deleteTask(task, context);
   });

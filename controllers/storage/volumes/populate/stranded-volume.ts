@@ -1,9 +1,10 @@
 /** Discards a new local volume that can no longer be filled on its node, so that its claim gets another one. */
+
 import { Node, PersistentVolume } from '../../../../api/kinds/resources.ts';
 import { nodeUnreachableReason } from '../../../../api/kinds/storage/data-source.ts';
 import { nodeThatHolds } from '../../../../api/kinds/storage/local-volume.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../../../client/controller.ts';
-import { found } from '../../../found.ts';
 import { type FillState, fillTaskOf } from './fill.ts';
 import { isProblem, type SourceData, type SourceProblem } from './source.ts';
 
@@ -31,7 +32,7 @@ async function whyStranded(
   const { cache, client } = context;
   const name = nodeThatHolds(volume);
   if (name === undefined) return undefined;
-  if (!cache(Node).get(name) && !(await found(() => client.get(Node, { name })))) {
+  if (!cache(Node).get(name) && !(await client.get(Node, { name }).catch(undefinedIfNotFound))) {
     const message = `node ${name} was removed during the copy; the copy starts again on another node`;
     return { reason: nodeUnreachableReason, message, isWarning: true };
   }

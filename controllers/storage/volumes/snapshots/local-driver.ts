@@ -3,6 +3,7 @@
  * does for a CSI driver. The snapshot is a copy in a local PersistentVolume of its own, on its source's node, whose
  * claimRef names the content. Disk accounting, data safety and reclaiming therefore work as for any local volume.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   Node,
@@ -23,10 +24,15 @@ import {
   nodeOfVolume,
 } from '../../../../api/kinds/storage/volume-names.ts';
 import { sizeLimitAnnotation, sizeLimitParameter } from '../../../../api/kinds/storage/volume-size.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../../../api/meta/names.ts';
 import { keyOf, splitKey, timestamp } from '../../../../api/meta/object-meta.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
-import { found } from '../../../found.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { createUnpopulated, type FillState, filledVolumeOf, fillVolume } from '../populate/fill.ts';
@@ -72,7 +78,9 @@ async function reconcileContent(
   const name = volumeNameOf(content);
   const stored =
     cache(PersistentVolume).get(name) ??
-    (dnsSubdomainError(name) ? undefined : await found(() => client.get(PersistentVolume, { name })));
+    (dnsSubdomainError(name)
+      ? undefined
+      : await client.get(PersistentVolume, { name }).catch(undefinedIfNotFound));
   const volume = stored?.spec.claimRef?.uid === metadata.uid ? stored : undefined;
   const snapshot = await boundSnapshot(content, context);
   if (
@@ -124,7 +132,9 @@ async function boundSnapshot(
   const key = snapshotKeyOf(content);
   const cached = cache(VolumeSnapshot).get(key);
   const snapshot =
-    cached?.metadata.uid === uid ? cached : await found(() => client.get(VolumeSnapshot, splitKey(key)));
+    cached?.metadata.uid === uid
+      ? cached
+      : await client.get(VolumeSnapshot, splitKey(key)).catch(undefinedIfNotFound);
   return snapshot?.metadata.uid === uid ? snapshot : undefined;
 }
 

@@ -8,12 +8,16 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { claimSourceFinalizer } from '../../../../api/kinds/snapshots/snapshot-names.ts';
 import { dataSourceOf, populatedCondition } from '../../../../api/kinds/storage/data-source.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { keyOf, timestamp } from '../../../../api/meta/object-meta.ts';
-import { type Caches, controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
+import {
+  type Caches,
+  controller,
+  type ReconcileContext,
+  type Result,
+} from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { found } from '../../../found.ts';
 import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-changes.ts';
 import { readableVolumeOf } from '../populate/claim-source.ts';
@@ -54,7 +58,7 @@ async function reconcileSnapshot(
   const step = decideSnapshot(snapshot, {
     content:
       cache(VolumeSnapshotContent).get(name) ??
-      (await found(() => client.get(VolumeSnapshotContent, { name }))),
+      (await client.get(VolumeSnapshotContent, { name }).catch(undefinedIfNotFound)),
     source: sourceOf(snapshot, context),
     classes: cache(VolumeSnapshotClass).list(),
     isInUse: cache(PersistentVolumeClaim)

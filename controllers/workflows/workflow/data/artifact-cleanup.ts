@@ -6,15 +6,20 @@
  */
 import { workflowStepLabel } from '../../../../api/kinds/jobs/job-labels.ts';
 import { artifactsFinalizer as finalizer } from '../../../../api/kinds/names.ts';
-import { ConfigMap, Job, Namespace, PersistentVolumeClaim, Workflow } from '../../../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  Job,
+  Namespace,
+  PersistentVolumeClaim,
+  Workflow,
+} from '../../../../api/kinds/resources.ts';
 import type { StepJobSpec, WorkflowStep } from '../../../../api/kinds/workflows/definition.ts';
 import { definitionOf, jobSpecOf, stepsOf } from '../../../../api/kinds/workflows/workflow-state.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { mapInSlices } from '../../../../lib/in-turns.ts';
-import { found } from '../../../found.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { stepDirectory } from './artifact-volumes.ts';
 import { artifactsAnnotation, deleteEntry } from './step-cache.ts';
@@ -94,7 +99,7 @@ async function startCleanup(workflow: Workflow, context: ReconcileContext): Prom
   const claim =
     claimName === undefined
       ? undefined
-      : await found(() => client.get(PersistentVolumeClaim, { namespace, name: claimName }));
+      : await client.get(PersistentVolumeClaim, { namespace, name: claimName }).catch(undefinedIfNotFound);
   // No task can start without its claim, or in a namespace that is being deleted.
   if (claimName !== undefined && (!claim || claim.metadata.deletionTimestamp)) return;
   if ((await client.get(Namespace, { name: namespace })).metadata.deletionTimestamp) return;

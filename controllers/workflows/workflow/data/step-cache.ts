@@ -5,13 +5,12 @@
  * Invariant: an entry counts only if it is complete and unchanged, so one that a killed controller left is a miss.
  */
 import { ConfigMap } from '../../../../api/kinds/resources.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference, timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
 import { controller } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { type Entries, splitEntries } from '../../../toolkit/config-map-chunks.ts';
-import { found } from '../../../found.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import type { StepContext } from '../step-context.ts';
 import { stepDirectory } from './artifact-volumes.ts';
@@ -51,7 +50,7 @@ export async function readCache(inputs: string, context: StepContext): Promise<C
   if (!step.cache) return undefined;
   // A user may have just deleted the entry to force a new run, so the informer's copy will not do.
   const key = { namespace: workflow.metadata.namespace, name: entryName(inputs) };
-  const entry = await found(() => client.get(ConfigMap, key));
+  const entry = await client.get(ConfigMap, key).catch(undefinedIfNotFound);
   if (!entry) return undefined;
   const { creationTimestamp, annotations } = entry.metadata;
   const untilMs = Math.min(

@@ -7,11 +7,10 @@
 import { createHash } from 'node:crypto';
 import { workflowLabel } from '../../../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap } from '../../../../api/kinds/resources.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { mapInSlices, TimeSlice } from '../../../../lib/in-turns.ts';
 import { type Entries, splitEntries } from '../../../toolkit/config-map-chunks.ts';
-import { found } from '../../../found.ts';
 import { withSortedKeys } from '../../../toolkit/sort-keys.ts';
 import { maxItems } from '../expressions/evaluation.ts';
 import type { StepContext } from '../step-context.ts';
@@ -90,5 +89,5 @@ export async function readConfigMap(
   { workflow, client, cache }: EntriesContext,
 ): Promise<ConfigMap | undefined> {
   const key = { namespace: workflow.metadata.namespace, name };
-  return cache(ConfigMap).get(key) ?? (await found(() => client.get(ConfigMap, key)));
+  return cache(ConfigMap).get(key) ?? (await client.get(ConfigMap, key).catch(undefinedIfNotFound));
 }

@@ -5,11 +5,10 @@
  * have the same spec, whose analysis the API server and the scheduler cache, and `$(NAME)` in a value stays text.
  */
 import { ConfigMap, type Job, type Task } from '../../../../api/kinds/resources.ts';
-import { ApiError } from '../../../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { environmentNameError } from '../../../../api/meta/names.ts';
 import type { Draft } from '../../../../client/client.ts';
 import type { ReconcileContext } from '../../../../client/controller.ts';
-import { found } from '../../../found.ts';
 import type { Action, JobDecision } from '../plan.ts';
 
 type Variables = Readonly<Record<string, string>>;
@@ -24,7 +23,7 @@ export async function withIndexVariables(
   const maps: ConfigMap[] = [];
   for (const name of indexEnv.configMapNames) {
     const key = { namespace, name };
-    const map = cache(ConfigMap).get(key) ?? (await found(() => client.get(ConfigMap, key)));
+    const map = cache(ConfigMap).get(key) ?? (await client.get(ConfigMap, key).catch(undefinedIfNotFound));
     if (!map) throw new ApiError('Invalid', `spec.indexEnv: ConfigMap "${name}" not found`);
     maps.push(map);
   }

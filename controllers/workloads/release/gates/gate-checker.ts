@@ -3,9 +3,9 @@ import type { GateStatus, ReleaseGate, ReleaseStatus } from '../../../../api/kin
 import { Probe, type Task } from '../../../../api/kinds/resources.ts';
 import type { ReconcileContext } from '../../../../client/controller.ts';
 import { RecentMap } from '../../../../lib/recent-map.ts';
-import type { TaskFacts } from '../../job/task-facts.ts';
-import { type OutgoingOptions, outgoing } from '../../../toolkit/outgoing/outgoing.ts';
 import type { CheckContext } from '../../../monitoring/probe/check.ts';
+import { type OutgoingOptions, outgoing } from '../../../toolkit/outgoing/outgoing.ts';
+import type { TaskFacts } from '../../job/task-facts.ts';
 import type { Observation } from '../decide.ts';
 import { judgeErrorRate, type RecentTraffic, trafficBetween } from './error-rate.ts';
 import { checkProbe } from './probe.ts';

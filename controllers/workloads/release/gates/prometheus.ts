@@ -4,8 +4,8 @@ import type { GateStatus, PrometheusGate } from '../../../../api/kinds/jobs/stag
 import { readBody } from '../../../../api/meta/bounded-body.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { sanitizeOutput } from '../../../autoscaling/node-pool/provider/request.ts';
-import { sendGuarded } from '../../../toolkit/outgoing/outgoing.ts';
 import type { CheckContext } from '../../../monitoring/probe/check.ts';
+import { sendGuarded } from '../../../toolkit/outgoing/outgoing.ts';
 
 const timeoutSeconds = 10;
 const maxBytes = 1 << 20;

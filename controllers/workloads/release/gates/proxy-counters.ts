@@ -6,9 +6,13 @@ import { asApiError } from '../../../../api/meta/api-error.ts';
 import { readBody } from '../../../../api/meta/bounded-body.ts';
 import type { ReconcileContext } from '../../../../client/controller.ts';
 import { objectPath } from '../../../../client/resource-path.ts';
-import { isProxy as isGatewayProxy } from '../../../networking/gateway/proxies.ts';
 import { parseExposition } from '../../../autoscaling/horizontal-autoscaler/exposition.ts';
-import { metricsSecretKey, metricsToken, metricsTokenHeader } from '../../../networking/ingress/metrics-token.ts';
+import { isProxy as isGatewayProxy } from '../../../networking/gateway/proxies.ts';
+import {
+  metricsSecretKey,
+  metricsToken,
+  metricsTokenHeader,
+} from '../../../networking/ingress/metrics-token.ts';
 import { isProxy, proxyPorts } from '../../../networking/ingress/proxy-job.ts';
 
 export type Counters = Map<string, { task: string; value: number; isError: boolean }>;
