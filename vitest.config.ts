@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 import { LongestFirst } from './test/kit/longest-first.ts';
 import { hideOutboundVariables } from './test/kit/outbound-variables.ts';
 import { SummaryReporter } from './test/kit/summary-reporter.ts';
-import { filesOf } from './test/suites.ts';
+import { isTier, type TestFile, testFiles } from './test/tiers.ts';
 
 hideOutboundVariables();
 // Add the tools that test/install-tools.sh installs to the PATH.
@@ -47,23 +47,34 @@ const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64', .
 
 const seeded = { setupFiles: ['test/kit/property-seed.ts'] };
 
-export default defineConfig({
-  test: {
-    reporters: ['default', new SummaryReporter()],
-    sequence: { sequencer: LongestFirst },
-    projects: [
-      { test: { name: 'unit', include: filesOf('unit'), ...quick, ...sharedProcess, ...seeded } },
-      { test: { name: 'smoke', include: filesOf('smoke'), ...quick } },
-      {
-        test: {
-          name: 'integration',
-          include: filesOf('integration'),
-          ...waiting,
-          ...sharedProcess,
-          ...seeded,
-        },
-      },
-      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting, isolate: false, execArgv: optimizeLater } },
-    ],
-  },
+const tags = [
+  { name: 'ci', description: 'runs in .ci/run, but not in `npm test`' },
+  { name: 'release', description: 'runs only in `npm run test:release`' },
+];
+
+/** A project is a set of files with the same settings. */
+function projectOf({ path, defaultTier }: TestFile): string {
+  if (path.startsWith('test/e2e/')) return defaultTier === 'unit' ? 'smoke' : 'e2e';
+  return defaultTier === 'unit' ? 'unit' : 'integration';
+}
+
+// `--mode TIER` leaves out the files that have no test in that tier.
+export default defineConfig(({ mode }) => {
+  const files = isTier(mode) ? testFiles.filter(({ tiers }) => tiers.has(mode)) : testFiles;
+  const project = (name: string, settings: object) => {
+    const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path);
+    return { test: { name, include, tags, ...settings } };
+  };
+  return {
+    test: {
+      reporters: ['default', new SummaryReporter()],
+      sequence: { sequencer: LongestFirst },
+      projects: [
+        project('unit', { ...quick, ...sharedProcess, ...seeded }),
+        project('smoke', quick),
+        project('integration', { ...waiting, ...sharedProcess, ...seeded }),
+        project('e2e', { ...waiting, isolate: false, execArgv: optimizeLater }),
+      ],
+    },
+  };
 });

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the command-line help of the cluster's component processes. */
 import { execa } from 'execa';
 import { expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry apply --atomic --wait` with the real workload controllers. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ConfigMap, Deployment, Job, Secret, StatefulSet } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry backup` and `gantry restore` through the command line. */
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Namespace, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';

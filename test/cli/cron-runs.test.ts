@@ -1,3 +1,4 @@
+// @module-tag ci
 /** `gantry trigger --wait` and `gantry logs` on cron jobs of both API groups, and on cron workflows. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests that get, describe, tree, the timeline and alerts agree about an outage. The API server and the
  * controllers are real, and the test reports for the tasks as their node would.
@@ -18,9 +19,9 @@ import { ControllerRuntime } from '../../client/runtime.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { alertDeliveryController } from '../../controllers/monitoring/alerts/delivery/reconcile.ts';
 import { jobAlertController } from '../../controllers/monitoring/alerts/reconcile.ts';
-import { deploymentController } from '../../controllers/workloads/deployment/reconcile.ts';
 import { endpointsController } from '../../controllers/networking/endpoints/reconcile.ts';
 import { ingressController } from '../../controllers/networking/ingress/reconcile.ts';
+import { deploymentController } from '../../controllers/workloads/deployment/reconcile.ts';
 import { jobController } from '../../controllers/workloads/job/reconcile.ts';
 import { replicaSetController } from '../../controllers/workloads/replica-set/reconcile.ts';
 import { statefulSetController } from '../../controllers/workloads/stateful-set/reconcile.ts';

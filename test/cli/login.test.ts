@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests user authentication: `gantry login` against a real OIDC provider, and `gantry kubeconfig` for a team
  * member.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Releases an application with a migration through the CLI, with the real job controller. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Secret, Task } from '../../api/kinds/resources.ts';

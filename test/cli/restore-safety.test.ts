@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests that `gantry restore` and `gantry undo` make no controller delete data, with those controllers running. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

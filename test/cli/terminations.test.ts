@@ -4,8 +4,8 @@ import { Job, Node, Reservation, Task } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
-import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
 import { unitDraft } from '../../controllers/scheduling/reservation/units.ts';
+import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 

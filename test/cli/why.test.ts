@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry why` for any kind and any user. The causes that need real containers are in test/e2e/why. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { builtinResources, Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The SDK with the KubeConfig and the object types of @kubernetes/client-node, against the API server over TLS. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs components that really hang, exhaust their heap and crash, under the real supervisor and API server. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -21,13 +21,13 @@ import type { ControllerDefinition } from '../../client/controller.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { settle } from '../../client/testing/until.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
-import { daemonSetController } from '../../controllers/workloads/daemon-set/reconcile.ts';
 import { ingressController } from '../../controllers/networking/ingress/reconcile.ts';
-import { jobController } from '../../controllers/workloads/job/reconcile.ts';
-import { queueController } from '../../controllers/scheduling/queue/reconcile.ts';
 import { taintEvictionController } from '../../controllers/nodes/taint-eviction/reconcile.ts';
+import { queueController } from '../../controllers/scheduling/queue/reconcile.ts';
 import { claimController } from '../../controllers/storage/volumes/reconcile.ts';
 import { claimSizeController } from '../../controllers/storage/volumes/size/reconcile.ts';
+import { daemonSetController } from '../../controllers/workloads/daemon-set/reconcile.ts';
+import { jobController } from '../../controllers/workloads/job/reconcile.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { controllersUser } from './workloads/kubernetes/workload-cluster.ts';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the controllers as separate processes, against the real API server over TLS. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

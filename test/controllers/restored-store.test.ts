@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests restoring the store from a backup while the controllers run, so that their caches reflect a history
  * that no longer exists.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The example controller that uses only @kubernetes/client-node, against the API server over TLS. */
 import { join } from 'node:path';
 import { AppsV1Api, CoreV1Api, KubeConfig } from '@kubernetes/client-node';

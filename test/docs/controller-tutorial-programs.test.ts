@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the test and the main program of the controller tutorial as separate processes. */
 import { join } from 'node:path';
 import { execa } from 'execa';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Runs kubectl's kustomize with the configuration in docs/examples/kustomize and the server's OpenAPI schema.
  */

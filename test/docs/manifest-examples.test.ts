@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Sends the manifests in the documentation to an API server as a dry run. An excerpt, whose first line is
  * `# Part of a KIND`, is checked for unknown fields instead.

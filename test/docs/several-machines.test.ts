@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the commands of the manual installation page, all on the local machine. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

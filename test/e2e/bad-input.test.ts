@@ -1,3 +1,4 @@
+// @module-tag ci
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';

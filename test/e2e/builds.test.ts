@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Builds with the real buildah, skopeo and docker-registry. Each test builds on the ones before it. */
 
 import { createHash, randomBytes } from 'node:crypto';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests PersistentVolumeClaims on a real cluster with kubectl. Data survives tasks, agent restarts and node
  * reboots, and is deleted with its claim.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** From a folder with a Dockerfile and a Compose file to a URL that answers, and on to the next release. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';

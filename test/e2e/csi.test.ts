@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests a CSI driver on a real cluster. The node plugin of test/kit runs as a DaemonSet, and this process plays
  * its controller sidecars.
@@ -15,7 +16,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { attach, provision, resize } from '../kit/csi-sidecars.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const driver = 'disks.test';
@@ -175,19 +176,15 @@ describe('a CSI driver', () => {
     expect(readdirSync(join(cluster.directory, 'nodes/n1/host/var/lib/kubelet/pods'))).toEqual([]);
   });
 
-  it(
-    'attaches the volume for a backup',
-    needs(onRequest('GANTRY_BACKUP_FAILURES'), program('restic')),
-    async () => {
-      mkdirSync(join(directory, 'target'));
-      await cluster.succeed('volume', 'backup-target', join(directory, 'target'));
-      await cluster.succeed('volume', 'backup', 'data');
-      await cluster.succeed('volume', 'restore', 'data', '--as', 'copy', '--storage-class', 'local');
-      await cluster.succeed('cp', 'pvc/copy:/log', join(directory, 'log'));
-      expect(readFileSync(join(directory, 'log'), 'utf8')).toBe('one\ntwo\n');
-      await eventually('the volume is detached', async () => (await attachments()) === 0);
-    },
-  );
+  it('attaches the volume for a backup', { tags: ['release'], ...needs(program('restic')) }, async () => {
+    mkdirSync(join(directory, 'target'));
+    await cluster.succeed('volume', 'backup-target', join(directory, 'target'));
+    await cluster.succeed('volume', 'backup', 'data');
+    await cluster.succeed('volume', 'restore', 'data', '--as', 'copy', '--storage-class', 'local');
+    await cluster.succeed('cp', 'pvc/copy:/log', join(directory, 'log'));
+    expect(readFileSync(join(directory, 'log'), 'utf8')).toBe('one\ntwo\n');
+    await eventually('the volume is detached', async () => (await attachments()) === 0);
+  });
 
   it('mounts an inline volume', async () => {
     await apply(pod('inline', { csi: { driver, fsType: 'ext4' } }));

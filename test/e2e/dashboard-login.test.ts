@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests dashboard login with a real browser, API server and OpenID Connect provider. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the dashboard in a real browser against a real cluster. */
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';

@@ -1,10 +1,11 @@
+// @module-tag ci
 /** Runs the examples of distributed jobs with the real torchrun and Open MPI on three nodes. */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -19,7 +20,7 @@ function example(file: string) {
   return parseAllDocuments(text).map((document) => document.toJS());
 }
 
-describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, program('mpicc')), () => {
+describe('distributed jobs', { tags: ['release'], ...needs(pytorch, program('mpicc')) }, () => {
   const cluster = new LocalCluster('distributed');
   let checkpoints = '';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that a service moves off a drained node without downtime: every request of a continuous client
  * succeeds.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the exec, attach, cp, port-forward and run commands of gantry on a real cluster. */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the frameworks of docs/examples as separate programs that find the cluster through the kubeconfig. */
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the Gateway API end to end: objects are applied with kubectl, and requests go to the Gateway's
  * address.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs tasks under the real gVisor, in a namespace that requires it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -5,14 +6,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { sandboxProblem } from '../../nodeagent/runtime/oci/handlers.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
-import { needs, onRequest, type Prerequisite, program } from '../kit/prerequisites.ts';
+import { needs, type Prerequisite, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('gvisor');
 /** Debian's runsc supports only this handler on every kernel. */
 const handlerFlag = process.env['GANTRY_GVISOR_HANDLER'] ?? 'runsc-hostinet=/usr/bin/runsc';
 const [handler, runsc = ''] = handlerFlag.split('=');
-const extended = needs(onRequest('GANTRY_GVISOR'));
+const extended = { tags: ['release'] };
 
 const problem = await sandboxProblem(runsc);
 /** Some releases of runsc crash on CPUs with AMX. On any other CPU, a sandbox that does not run fails CI. */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Checks that the history and logs of a job remain available after the job and its tasks are deleted. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests a cluster whose machines are connected only by IPv6. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Node, Service, Task } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests exec, attach, cp and port-forward with real kubectl versions. Up to 1.29, all use SPDY. From 1.30
  * they use WebSockets, except port-forward, which uses SPDY in 1.30 and SPDY over a WebSocket from 1.31. The

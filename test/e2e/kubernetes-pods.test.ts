@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the Pod API with the oldest and newest unmodified kubectl, on a running cluster with real containers.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests DaemonSets, Deployments, StatefulSets and batch/v1 Jobs with kubectl, on one real cluster. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually, eventuallyPasses, patience } from '../kit/eventually.ts';

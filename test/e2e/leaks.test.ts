@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Creates and deletes tasks that use every kind of node resource, and checks that nothing leaks. Set
  * GANTRY_LEAK_CYCLES=200 for a long run.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Maintains four simulated machines, three of them servers, under load. The machines share this host, so the
  * reboot command only creates a file. The test then cuts that machine's power, and starts it with a new boot ID.
@@ -8,14 +9,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeMaintenance } from '../../api/kinds/resources.ts';
 import { gatewayAddress, startLoad, webObjects } from '../../bench/kit/web-service.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 const names = ['fleet1', 'fleet2', 'fleet3', 'fleet4'] as const;
 const url = `http://${gatewayAddress}/`;
 const slowMs = 900_000;
 
-describe('four machines', { timeout: slowMs, ...needs(onRequest('GANTRY_MAINTENANCE')) }, () => {
+describe('four machines', { timeout: slowMs, tags: ['release'] }, () => {
   let machines: Record<(typeof names)[number] | 'outsider', SeparateMachine>;
   let remove: () => Promise<void>;
   /** The command that starts each machine again. */

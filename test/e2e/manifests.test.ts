@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task, Workflow } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests a scheduler and executors built on the unmodified mesos-framework package, in a cluster whose agent
  * is killed.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs an unmodified Mesos scheduler on a local cluster. */
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests a class over a shared directory, and ephemeral and image volumes, on a real cluster. The nodes of a local
  * cluster all see the machine's directories.

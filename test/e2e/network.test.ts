@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests DNS names, addresses and task networks on a real two-node cluster. */
 import { readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';

@@ -1,9 +1,10 @@
+// @module-tag ci
 /** Tests NFS volumes in a guest, whose kernel is both the NFS client and the server. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 import { claimOf, podWith } from './volume-manifests.ts';
@@ -22,7 +23,7 @@ rpc.nfsd -N 3 --grace-time 10 --lease-time 10 2`;
 /** The guest's /var is an overlay, on which the agent cannot create the overlays of containers. */
 const mountDataDisk = 'mkdir /var/lib/gantry; mount -t tmpfs -o mode=755,size=50g tmpfs /var/lib/gantry';
 
-describe('an NFS volume', needs(onRequest('GANTRY_NFS'), program('linux.uml'), program('exportfs')), () => {
+describe('an NFS volume', { tags: ['release'], ...needs(program('linux.uml'), program('exportfs')) }, () => {
   const scratch = scratchPath('gantry-test-nfs-');
   let machine: SystemdMachine;
   beforeAll(async () => {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests optional node features: shared GPUs from CDI files, GPU discovery, device plugins, exclusive cores,
  * host directories and API access.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests cluster autoscaling on a real local cluster: a pending job provisions a node, which is removed when
  * the job finishes.

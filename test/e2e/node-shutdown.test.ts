@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests node shutdown and drain: tasks terminate in order of priority band and are rescheduled elsewhere. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Event, Node, Task } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * The built control plane under each major version of Node.js, whose HTTP and stream code differs between
  * versions: seeded traffic, and upgrades of a chart with large objects by the real Helm.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests overcommit: tasks of the lowest band run on resources that production reserves but does not use, and
  * are evicted when it needs them.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the npm package as users get it: packed, installed by npm in an empty folder, and used there. The
  * controller is read from docs/extending/sdk.md and compiled in a project created by `tsc --init`.

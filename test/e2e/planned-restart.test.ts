@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests stopping and starting a cluster with its data: tasks resume immediately, and no volume is silently
  * replaced by an empty one.

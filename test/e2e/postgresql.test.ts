@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * A real PostgreSQL under pgbench: its volume fills and is expanded, its node is drained, and its new node is
  * destroyed. A client notes each transaction that the database acknowledges, and none of them may be missing.
@@ -10,7 +11,7 @@ import { Node, Service } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { needs, program } from '../kit/prerequisites.ts';
 import { claim, DatabaseCluster } from './backups/database-cluster.ts';
 import { powerOffNode } from './power-off.ts';
 
@@ -53,7 +54,7 @@ const items = [
   },
 ];
 
-describe('PostgreSQL under load', needs(onRequest('GANTRY_POSTGRESQL'), program('pgbench')), () => {
+describe('PostgreSQL under load', { tags: ['release'], ...needs(program('pgbench')) }, () => {
   const cluster = new DatabaseCluster('postgresql');
   const env = { PGHOST: '', PGUSER: 'postgres', PGCONNECT_TIMEOUT: '2' };
   const stop = new AbortController();

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Releases new versions of a service behind an Ingress, on a real cluster with HAProxy. */
 import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -8,7 +9,6 @@ import { formatAmount, resourceAmounts } from '../../api/meta/quantity.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { startBrowser } from '../kit/browser.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const release = {
@@ -61,7 +61,7 @@ const statusAt = (address: string, host: string): Promise<number> =>
     );
   });
 
-describe('on a real cluster', { ...needs(onRequest('GANTRY_RELEASES')), timeout: 300_000 }, () => {
+describe('on a real cluster', { tags: ['release'], timeout: 300_000 }, () => {
   const cluster = new LocalCluster('releases');
   beforeAll(async () => void (await cluster.up('--nodes', '1', '--agent-flag', 'task-cidr=auto')));
   afterAll(() => cluster.remove());

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests reservations, and moving tasks to free capacity for a long-pending task, on simulated nodes of 32
  * cores each.

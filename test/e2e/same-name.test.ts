@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that clusters with the same name in two home directories stay separate, and that starting one
  * cluster twice creates it once.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests autoscaling of a service on a real two-node cluster: scaling up, scaling to zero, and activation by a
  * connection.

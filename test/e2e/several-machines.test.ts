@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the lifecycle of a multi-machine cluster: server, join, remove and leave. */
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';

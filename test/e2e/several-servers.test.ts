@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests a cluster of three servers: it survives the loss of one, recovers from the loss of two, follows a
  * change of address, lets the first leave, and is restored onto new machines.

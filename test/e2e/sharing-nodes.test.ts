@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the batch, stream and service examples of docs/examples/sharing-nodes together on two nodes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** A release pipeline on a real cluster: signed images, an atomic apply that rolls back, and a lock. */
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,7 +12,7 @@ import { namespacePath } from '../../cluster/local/network.ts';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
 import { createSigner } from '../kit/cosign.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
-import { needs, onRequest, program, root } from '../kit/prerequisites.ts';
+import { needs, program, root } from '../kit/prerequisites.ts';
 import { TestRegistry } from '../kit/registry.ts';
 import { builtCommand } from './built-command.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -39,7 +40,8 @@ spec:
 `;
 
 describe('a release pipeline', {
-  ...needs(onRequest('GANTRY_SIGNED_RELEASES'), root, program('cosign')),
+  tags: ['release'],
+  ...needs(root, program('cosign')),
   timeout: 240_000,
 }, () => {
   let registry: TestRegistry;

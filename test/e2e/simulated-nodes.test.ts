@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry up --sim`, which starts a cluster of simulated nodes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests snapshots, clones and `gantry cp pvc/…` on a real cluster, as a user with the role `edit` in a namespace
  * with the Pod security level `restricted`.
@@ -25,7 +26,6 @@ import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import { runConfined } from '../../nodeagent/volumes/point-in-time/confined-script.ts';
 import { storedViews } from '../../nodeagent/volumes/point-in-time/view-places.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 /** Appends each number to `a` and then to `z`. At any one moment, `a` is therefore at most one line ahead. */
@@ -128,7 +128,7 @@ describe("a tenant's volume", () => {
     await expectFaithfulCopy('cloned');
   });
 
-  describe('during a failure', needs(onRequest('GANTRY_SNAPSHOT_FAILURES')), () => {
+  describe('during a failure', { tags: ['release'] }, () => {
     const inImage = (script: string) => anna('exec', 'image', '--', 'sh', '-c', script);
     const volumeName = async (): Promise<string> =>
       (await cluster.json<PersistentVolumeClaim>('get', 'pvc', 'image', '-n', 'team')).spec.volumeName!;

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Runs an unmodified third-party ingress controller alongside Gantry's own. Requires Traefik, which `.ci/run`
  * installs.

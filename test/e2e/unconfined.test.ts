@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry run` on a node that runs plain processes, as those of a rootless cluster and of macOS do. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';

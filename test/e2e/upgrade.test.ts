@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry upgrade` on separate machines, with a working build and a broken one. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,15 +1,15 @@
+// @module-tag ci
 /** Tests what becomes of the images of volumes when their machine leaves the cluster, or its node pool releases it. */
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { runCommand } from '../../nodeagent/command.ts';
 import { mountsBelow } from '../../nodeagent/volumes/task-directory.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { separateMachines } from './separate-machines.ts';
 import { podWith } from './volume-manifests.ts';
 
-const requested = needs(onRequest('GANTRY_VOLUME_FAILURES'));
+const requested = { tags: ['release'] };
 
 function podWithClaim(name: string, spec: Record<string, unknown> = {}): object[] {
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '20Mi' } } };

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Moves a volume between real nodes while a task writes to it. With GANTRY_MOVE_FAILURES=1, components are also
  * killed, the network is cut, and the target loses power or is full.
@@ -10,7 +11,6 @@ import type { PersistentVolume, Task, VolumeMove } from '../../api/kinds/resourc
 import { isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { powerOffNode } from './power-off.ts';
 
@@ -113,7 +113,7 @@ it('a drain moves the volume with its task', async () => {
   await cluster.succeed('uncordon', node);
 });
 
-describe('failures', { timeout: 300_000, ...needs(onRequest('GANTRY_MOVE_FAILURES')) }, () => {
+describe('failures', { timeout: 300_000, tags: ['release'] }, () => {
   const phases = ['Copying', 'Stopping'] as const;
   const budget = {
     apiVersion: 'policy/v1',

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the hard size limit of local volumes: first on real images without a cluster, then as a user sees it. */
 import { execFileSync } from 'node:child_process';
 import {
@@ -39,7 +40,6 @@ import {
 } from '../../nodeagent/volumes/volume-image.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { eventually } from '../kit/eventually.ts';
-import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const mebibyte = 2 ** 20;
@@ -176,7 +176,7 @@ describe('the image of a volume', () => {
     expect(claims.takeFallbackReason('pvc-1')).toContain('can spare only');
   });
 
-  describe('during a failure', needs(onRequest('GANTRY_VOLUME_FAILURES')), () => {
+  describe('during a failure', { tags: ['release'] }, () => {
     /** Returns false once the operation has no such step, and therefore ends normally. */
     async function isKilled(operation: string, storage: string, step: number): Promise<boolean> {
       const program = join(import.meta.dirname, 'killed-image-step.ts');

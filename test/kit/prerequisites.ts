@@ -45,11 +45,3 @@ export const root: Prerequisite = {
   isMet: process.getuid?.() === 0,
   reason: 'the tests do not run as root',
 };
-
-/**
- * Returns an optional prerequisite that is met when the environment variable is set. Use it for tests that
- * are too slow for every run.
- */
-export function onRequest(variable: string): Prerequisite {
-  return { isMet: Boolean(process.env[variable]), reason: `runs only with ${variable}=1`, isOptional: true };
-}

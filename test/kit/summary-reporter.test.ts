@@ -1,3 +1,4 @@
+// @module-tag ci
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -13,7 +14,7 @@ async function run(body: string, { isCi }: { isCi: boolean }) {
   const config = `import { SummaryReporter } from '${here}/summary-reporter.ts';
     export default { test: { globals: true, reporters: [new SummaryReporter()] } };`;
   await writeFile(join(directory, 'vitest.config.mjs'), config);
-  const imports = `import { needs, onRequest, program } from '${here}/prerequisites.ts';`;
+  const imports = `import { needs, program } from '${here}/prerequisites.ts';`;
   await writeFile(join(directory, 'a.test.js'), `${imports}\n${body}`);
   const vitest = resolve(here, '../../node_modules/vitest/vitest.mjs');
   const options = { cwd: directory, reject: false, env: { CI: isCi ? 'true' : '' } } as const;
@@ -24,7 +25,7 @@ async function run(body: string, { isCi }: { isCi: boolean }) {
 const skips = `
   it('runs', needs(program('sh')), () => {});
   describe('tool', needs(program('no-such-tool')), () => describe('inner', () => it('works', () => {})));
-  it('long', needs(onRequest('GANTRY_NEVER_SET')), () => {});
+  it('long', needs({ isMet: false, reason: 'no data', isOptional: true }), () => {});
   it.skip('forgotten', () => {});`;
 
 it('prints each skip with its reason, and counts skips in the last line', async () => {
@@ -32,7 +33,7 @@ it('prints each skip with its reason, and counts skips in the last line', async 
     exitCode: 0,
     lines: [
       'skipped: a.test.js > tool > inner > works: no-such-tool is not on the PATH; run "sh test/install-tools.sh"',
-      'skipped: a.test.js > long: runs only with GANTRY_NEVER_SET=1',
+      'skipped: a.test.js > long: no data',
       'skipped: a.test.js > forgotten: no reason given; skip with needs()',
       '1 passed, 0 failed, 3 skipped',
     ],

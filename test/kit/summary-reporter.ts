@@ -3,6 +3,7 @@
  * last, so that the end of a long log names them. In CI, an unexpected skip is a failure.
  */
 import type { Reporter, SerializedError, TestCase, TestModule, TestSuite, Vitest } from 'vitest/node';
+import { isTier, tierOf } from '../tiers.ts';
 import type { Prerequisite } from './prerequisites.ts';
 
 const undeclared: Prerequisite = { isMet: false, reason: 'no reason given; skip with needs()' };
@@ -20,11 +21,8 @@ export class SummaryReporter implements Reporter {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const suites = modules.flatMap((module) => [module, ...module.children.allSuites()]);
     const inState = (state: string): TestCase[] => tests.filter((test) => test.result().state === state);
-    // Vitest also calls a test skipped when `-t` leaves it out, or when its `beforeAll` fails.
-    const pattern = this.#vitest.config.testNamePattern;
-    const skipped = inState('skipped').filter(
-      (test) => !isInBrokenSuite(test) && (!pattern || pattern.test(test.fullName.replaceAll(' > ', ' '))),
-    );
+    // Vitest also calls a test skipped when a filter leaves it out, or when its `beforeAll` fails.
+    const skipped = inState('skipped').filter((test) => !isInBrokenSuite(test) && this.#isSelected(test));
     const unexpected = process.env['CI'] ? skipped.filter((test) => !unmetOf(test).isOptional) : [];
     if (unexpected.length > 0) process.exitCode = 1;
     const expected = skipped.filter((test) => !unexpected.includes(test));
@@ -39,6 +37,12 @@ export class SummaryReporter implements Reporter {
     for (const test of expected) this.#print(`skipped: ${nameOf(test)}: ${unmetOf(test).reason}`);
     for (const failure of failures) this.#print(failure);
     this.#print(`${inState('passed').length} passed, ${failures.length} failed, ${expected.length} skipped`);
+  }
+
+  #isSelected({ fullName, tags }: TestCase): boolean {
+    const { testNamePattern, mode } = this.#vitest.config;
+    if (isTier(mode) && tierOf(tags) !== mode) return false;
+    return testNamePattern?.test(fullName.replaceAll(' > ', ' ')) ?? true;
   }
 
   #print(line: string): void {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that no task stays pending needlessly: after any sequence of events, a freshly started scheduler
  * finds nothing to do.

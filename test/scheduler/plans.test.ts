@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests plans (shared-state scheduling, as in Omega): several schedulers commit their decisions, and the
  * cluster state stays consistent.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the scheduler's invariants on random clusters and sequences of events. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

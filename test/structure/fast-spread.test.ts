@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The build rewrites leading object spreads with a regular expression, which must match only code. */
 import { transform } from 'esbuild';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * The number of inputs per target: the corpus plus inputs generated from it with a fixed seed. For a longer
  * run, use `npm run fuzz`.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** An object with only a name is either rejected or can be listed. It must never break the table of its kind. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { apiVersionOf } from '../../../api/kinds/names.ts';

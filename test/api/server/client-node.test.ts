@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The unmodified Kubernetes JavaScript client against the real server over TLS. */
 import { join } from 'node:path';
 import {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Runs every kubectl command of the matrix against the real server over TLS. Each version of kubectl takes about
  * a minute, so only the first, the middle and the last one run, unless GANTRY_KUBECTLS=all.

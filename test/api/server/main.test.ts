@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The API server as a process. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Restores an etcd backup while a client keeps running, so that the revisions it watched no longer belong to
  * etcd's history.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** `gantry volume move`, and the commands that move volumes off a node. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, PersistentVolume, VolumeMove } from '../../../api/kinds/resources.ts';

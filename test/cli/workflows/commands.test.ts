@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the commands for workflows against the real API server and workflow controller. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';

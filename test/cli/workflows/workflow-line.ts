@@ -6,9 +6,9 @@ import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { cronWorkflowAlertController } from '../../../controllers/monitoring/alerts/reconcile.ts';
 import { backfillController } from '../../../controllers/workflows/backfill/reconcile.ts';
-import { longestWaitMs } from '../../../controllers/workloads/cron-job/act.ts';
 import { cronWorkflowController } from '../../../controllers/workflows/cron-workflow/reconcile.ts';
 import { workflowController } from '../../../controllers/workflows/workflow/reconcile.ts';
+import { longestWaitMs } from '../../../controllers/workloads/cron-job/act.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { commandLine } from '../command-line.ts';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests CA rotation in a single process, with the command, the signing controllers, and two servers and a
  * node that use real files.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests membership changes with real etcd members over TLS, started with the same arguments that Gantry
  * servers use.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests migration from the embedded store to etcd. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Compares how Gantry's controllers and Kubernetes' controllers handle workloads on an unreachable node.
  * Requires kube-controller-manager.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the dashboard served at the API server's `/ui`: each user can see and do only what their own token
  * permits.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the subscriptions at `/live` against an in-process API server. */
 import { once } from 'node:events';
 import { firstValueFrom } from 'rxjs';

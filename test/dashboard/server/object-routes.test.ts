@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests editing, history and the handling of Secrets against an in-process API server. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Job, Namespace, Node, Secret } from '../../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * The recovery drills, with a real PostgreSQL. The tests run the commands that docs/operations/disaster-recovery.md
  * shows, on a local cluster. A client notes each row that the database acknowledges, and every row from before the

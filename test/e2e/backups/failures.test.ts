@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Backups and restores with real restic and MinIO, under failures. Takes several minutes. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
@@ -8,13 +9,13 @@ import { directoryMarker, directoryProvisioner } from '../../../api/kinds/storag
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
-import { needs, onRequest, program } from '../../kit/prerequisites.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 import { privateCa } from '../../kit/private-ca.ts';
 import { powerOffNode } from '../power-off.ts';
 import { claimOf } from '../volume-manifests.ts';
 import { claim, DatabaseCluster } from './database-cluster.ts';
 
-const requested = needs(onRequest('GANTRY_BACKUP_FAILURES'), program('restic'), program('minio'));
+const requested = { tags: ['release'], ...needs(program('restic'), program('minio')) };
 
 function startCluster(name: string): DatabaseCluster {
   const cluster = new DatabaseCluster(name);
@@ -180,49 +181,48 @@ describe('an unusable target', requested, () => {
   });
 });
 
-describe(
-  'a deleted namespace',
-  needs(onRequest('GANTRY_BACKUP_FAILURES'), ...['restic', 'minio', 'rclone'].map((name) => program(name))),
-  () => {
-    const cluster = new DatabaseCluster('backup-import');
-    beforeAll(() => cluster.start('--nodes', '1'));
-    afterAll(() => cluster.remove());
+describe('a deleted namespace', {
+  tags: ['release'],
+  ...needs(...['restic', 'minio', 'rclone'].map((name) => program(name))),
+}, () => {
+  const cluster = new DatabaseCluster('backup-import');
+  beforeAll(() => cluster.start('--nodes', '1'));
+  afterAll(() => cluster.remove());
 
-    it('gets its claim back from S3, with a sparse file that is larger than the claim', async () => {
-      await addS3Target(cluster);
-      const inShop = (...args: string[]) => cluster.succeed('-n', 'shop', ...args);
-      const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'files' } }];
-      const runInVolume = async (name: string, script: string): Promise<string> => {
-        const containers = [
-          { name, command: ['sh', '-ec', script], volumeMounts: [{ name: 'data', mountPath: '/data' }] },
-        ];
-        const spec = { restartPolicy: 'Never' as const, containers, volumes };
-        const { metadata } = await cluster.client.create(Task, {
-          metadata: { namespace: 'shop', name },
-          spec,
-        });
-        await eventually(
-          `${name} succeeds`,
-          async () => (await cluster.client.get(Task, metadata)).status.phase === 'Succeeded',
-        );
-        return (await inShop('logs', name)).stdout;
-      };
-      await cluster.client.create(Namespace, { metadata: { name: 'shop' } });
-      await cluster.client.create(PersistentVolumeClaim, {
-        metadata: { namespace: 'shop', name: 'files' },
-        spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '160Mi' } } },
+  it('gets its claim back from S3, with a sparse file that is larger than the claim', async () => {
+    await addS3Target(cluster);
+    const inShop = (...args: string[]) => cluster.succeed('-n', 'shop', ...args);
+    const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'files' } }];
+    const runInVolume = async (name: string, script: string): Promise<string> => {
+      const containers = [
+        { name, command: ['sh', '-ec', script], volumeMounts: [{ name: 'data', mountPath: '/data' }] },
+      ];
+      const spec = { restartPolicy: 'Never' as const, containers, volumes };
+      const { metadata } = await cluster.client.create(Task, {
+        metadata: { namespace: 'shop', name },
+        spec,
       });
-      await runInVolume('write', 'truncate -s 400M /data/sparse');
-      await inShop('volume', 'backup', 'files', '--target', 's3');
-      await inShop('volume', 'restore', 'files');
-      await cluster.succeed('delete', 'namespace', 'shop');
-      const { stdout } = await inShop('volume', 'backup-target', '--target', 's3', '--import');
-      expect(stdout).toContain('1 imported');
-      await inShop('volume', 'restore', 'files');
-      expect(await runInVolume('read', 'stat -c %s /data/sparse')).toBe(String(400 << 20));
+      await eventually(
+        `${name} succeeds`,
+        async () => (await cluster.client.get(Task, metadata)).status.phase === 'Succeeded',
+      );
+      return (await inShop('logs', name)).stdout;
+    };
+    await cluster.client.create(Namespace, { metadata: { name: 'shop' } });
+    await cluster.client.create(PersistentVolumeClaim, {
+      metadata: { namespace: 'shop', name: 'files' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '160Mi' } } },
     });
-  },
-);
+    await runInVolume('write', 'truncate -s 400M /data/sparse');
+    await inShop('volume', 'backup', 'files', '--target', 's3');
+    await inShop('volume', 'restore', 'files');
+    await cluster.succeed('delete', 'namespace', 'shop');
+    const { stdout } = await inShop('volume', 'backup-target', '--target', 's3', '--import');
+    expect(stdout).toContain('1 imported');
+    await inShop('volume', 'restore', 'files');
+    expect(await runInVolume('read', 'stat -c %s /data/sparse')).toBe(String(400 << 20));
+  });
+});
 
 describe('a node that fails', requested, () => {
   const cluster = startCluster('backup-nodes');

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Backs up the claim of a StatefulSet with real restic, and restores it after the loss of its node and its cluster. */
 import { execFileSync } from 'node:child_process';
 import { createHmac, randomUUID } from 'node:crypto';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Follows the installation page on a freshly installed machine that really boots. Containers hide what this
  * test finds: services that packages start, udev, and the order of a boot. It runs on request.
@@ -9,7 +10,7 @@ import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { Diagnosis } from '../../../cluster/doctor/commands.ts';
 import type { Finding } from '../../../cluster/doctor/finding.ts';
-import { root as asRoot, needs, onRequest } from '../../kit/prerequisites.ts';
+import { root as asRoot, needs } from '../../kit/prerequisites.ts';
 import { root } from '../../structure/source-tree.ts';
 import { BootedMachine, guestPatienceMs } from './booted-machine.ts';
 import { buildFilesDisk, mountFiles } from './guest-files.ts';
@@ -50,7 +51,7 @@ const items = [
   },
 ].map((item) => ({ ...item, metadata: { name: 'web' } }));
 
-const options = { ...needs(onRequest('GANTRY_BOOTED_GUEST'), asRoot), timeout: 2 * guestPatienceMs };
+const options = { tags: ['release'], ...needs(asRoot), timeout: 2 * guestPatienceMs };
 
 describe(`a freshly installed ${release} machine`, options, () => {
   let scratch: string;

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the whole agent with real containers and a fake API server. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the bandwidth limits of tasks on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Unpacks images that share their lowest layer, and compares the result with a full unpack. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests what the agent does when a volume's mount hangs or breaks, with real FUSE mounts. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

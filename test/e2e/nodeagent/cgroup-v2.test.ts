@@ -1,9 +1,9 @@
+// @module-tag ci
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { needs, onRequest } from '../../kit/prerequisites.ts';
 import { bootGuest } from '../guest.ts';
 import type { GuestObservations } from './cgroup-v2-guest.ts';
 
@@ -29,7 +29,7 @@ const cgroupSuites = [
  * These tests take minutes in the guest, so they run only with `GANTRY_CONTRACT_ON_V2=1`. The suite below is
  * a subset that always runs.
  */
-describe('the tests of', needs(onRequest('GANTRY_CONTRACT_ON_V2')), () => {
+describe('the tests of', { tags: ['release'] }, () => {
   it.each(cgroupSuites)(
     '%s pass on cgroup v2',
     async (file, names) => {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests ConfigMaps and Secrets in real containers, as automatically updated files and as environment
  * variables.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests exclusive cores on a real node: Guaranteed tasks that request whole cores get them, other tasks are
  * kept off them, and they are released afterwards.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that an agent killed at any step of a task's lifecycle leaves a state that its successor recovers
  * from: running containers keep running, started operations finish exactly once, and deletions complete. Uses

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the behaviour of the CRI driver that goes beyond the common driver contract. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the contract of the runtime drivers, with real containers and with plain processes. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

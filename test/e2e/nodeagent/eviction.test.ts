@@ -1,3 +1,4 @@
+// @module-tag ci
 import { statSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
 import { parseThresholds } from '../../../nodeagent/eviction/thresholds.ts';

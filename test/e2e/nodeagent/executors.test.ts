@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests executors built on the unmodified mesos-framework package, in real containers on a standalone agent.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests exit detection when no inotify instances are available. A user namespace with a limit of 0 simulates
  * that.

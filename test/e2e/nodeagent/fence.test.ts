@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the agent's side of at-most-once execution (guarantee R4): late lease renewals, and claiming a task.
  * Requires /proc.

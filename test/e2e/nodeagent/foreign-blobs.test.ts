@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests a malicious registry whose manifest references the layers of another tenant's private image without
  * serving them.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the fencing guard script on processes started by the test. The script needs only a file named
  * cgroup.procs, not a real cgroup.

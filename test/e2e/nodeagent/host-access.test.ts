@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests what node add-ons need from the container runtime: host namespaces, host paths, propagation, sysctls.
  */

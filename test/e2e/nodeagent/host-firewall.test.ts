@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the agent's rules beside other firewalls, on a real kernel and in separate network namespaces. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

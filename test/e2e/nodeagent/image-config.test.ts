@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the runtime settings in an image's configuration: its stop signal and volumes. */
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

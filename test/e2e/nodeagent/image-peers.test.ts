@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests peer-to-peer sharing of image layers between nodes, with a real registry and real agent servers. */
 import { mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';

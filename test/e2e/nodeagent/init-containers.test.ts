@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the order and lifecycle of init containers and sidecars, with real containers. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests what programs in a container see of their limits, cgroups and runtime, with every runc on the PATH.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests lifecycle hooks and termination messages with real containers. */
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests tasks launched by Mesos frameworks in real containers: their fetched files, output and final state.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests routing between tasks on several machines, on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

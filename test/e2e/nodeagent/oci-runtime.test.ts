@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the intermediate states of runc and conmon that a restarted agent may find. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests what a log collector that mounts only /var/log can read, with real containers on both drivers. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the checks that an agent runs on its machine before it accepts tasks. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests probes on real containers: results appear in the task status, and unhealthy containers are restarted.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests pulling images from a real registry with TLS and authentication. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Task } from '../../../api/kinds/resources.ts';

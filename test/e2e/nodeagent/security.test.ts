@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the isolation of a task from its node, from inside the container. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the nftables rules for Service addresses on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests containers of one task that share a process namespace. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests protection against source address spoofing by tasks, on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

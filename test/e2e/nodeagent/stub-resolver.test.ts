@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests DNS on a machine whose resolv.conf points to systemd-resolved at 127.0.0.53, simulated in a mount
  * namespace.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Measures how real nftables rules divide the connections to a Service during a staged release. */
 import { join } from 'node:path';
 import { execa } from 'execa';

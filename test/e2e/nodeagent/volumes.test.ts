@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the sharing, confinement and cleanup of volumes, with real containers. */
 import {
   mkdirSync,

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the StorageClass `shared` with real Ceph on a local cluster. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,11 +8,10 @@ import type { PersistentVolume, PersistentVolumeClaim, Secret } from '../../../a
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
-import { needs, onRequest } from '../../kit/prerequisites.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { listOf, podWithClaim, sharedClaim } from './objects.ts';
 
-describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
+describe('shared storage', { tags: ['release'] }, () => {
   const cluster = new LocalCluster('shared');
   const apply = (...items: object[]): Promise<unknown> =>
     cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(listOf(...items)), reject: true });

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Cuts the power of a machine while three tasks write to one shared claim and PostgreSQL runs on another. The
  * victim also runs Ceph's active metadata server, which is the worst case.
@@ -6,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../../kit/eventually.ts';
-import { needs, onRequest, program } from '../../kit/prerequisites.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
 import { listOf, podWithClaim, sharedClaim } from './objects.ts';
 
@@ -29,7 +30,8 @@ echo postgres:x:70:70::/tmp:/bin/sh >>/etc/passwd; as="setpriv --reuid 70 --regi
 exec $as postgres -k /tmp -h '*'`;
 
 describe('shared storage on machines that fail', {
-  ...needs(onRequest('GANTRY_STORAGE_FAILURES'), program('ceph-osd'), program('pgbench')),
+  tags: ['release'],
+  ...needs(program('ceph-osd'), program('pgbench')),
   timeout: 900_000,
 }, () => {
   let machines: Record<'server' | 'd1' | 'd2' | 'd3' | 'd4', SeparateMachine>;

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Makes all typical mistakes at once on a real cluster, asks `gantry why` about each, and follows its advice. */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the MPI helper as a leader and its workers on this machine, with a shell and with the real mpirun. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';

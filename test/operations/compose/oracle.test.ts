@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Compares how Gantry and `docker-compose config` read the corpus. */
 import { posix } from 'node:path';
 import { execa } from 'execa';

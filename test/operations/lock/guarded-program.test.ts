@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs real programs from a parent process that the tests can kill. */
 import { once } from 'node:events';
 import { execa } from 'execa';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `gantry sim --policies` with user-supplied files and with synthetic loads. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

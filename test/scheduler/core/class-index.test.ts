@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that the class index makes the same decisions as a scan of all nodes, for any cluster, task and
  * sequence of events.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the simulation of cluster autoscaling policies on small synthetic workloads. */
 import { describe, expect, it } from 'vitest';
 import { nodeFacts } from '../../../scheduler/core/snapshot/node-facts.ts';

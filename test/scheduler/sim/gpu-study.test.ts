@@ -1,3 +1,4 @@
+// @module-tag ci
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { seededRandom } from '../../../lib/random.ts';

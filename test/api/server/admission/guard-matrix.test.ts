@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Every guard on a class, a port or a privilege, against every path by which a tenant can create or change a task.
  * The real controllers run, and the verdict is whether a forbidden task exists in the end, wherever the guard acts.

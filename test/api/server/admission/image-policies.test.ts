@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Image policies, with a real registry and real cosign on loopback. */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** What the API server says about values as people type them. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestServer } from '../test-server.ts';

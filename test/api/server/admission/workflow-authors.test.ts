@@ -16,7 +16,12 @@ import { cronWorkflowDraft } from '../../../../api/kinds/workflows/cron-workflow
 import { actionPath } from '../../../../api/kinds/workflows/workflow-state.ts';
 import type { Client } from '../../../../client/client.ts';
 import { adminUser } from '../../../../cluster/testing/test-cluster.ts';
-import { job, jobOf, namespace, WorkflowCluster } from '../../../controllers/workflows/workflow/workflow-cluster.ts';
+import {
+  job,
+  jobOf,
+  namespace,
+  WorkflowCluster,
+} from '../../../controllers/workflows/workflow/workflow-cluster.ts';
 
 let wf: WorkflowCluster;
 const as = (name: string): Client =>

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Server-side apply with the oldest and the newest supported kubectl that are installed. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

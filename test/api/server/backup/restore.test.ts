@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Backup and restore of a running cluster, into the same cluster and into a new one. */
 import { afterEach, expect, it } from 'vitest';
 import { artifactsFinalizer, names } from '../../../../api/kinds/names.ts';

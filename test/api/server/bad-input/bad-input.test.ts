@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Invalid requests over a real TLS connection. The tests of each layer check its error messages in detail.
  */

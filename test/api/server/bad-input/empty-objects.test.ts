@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Defaulting and conversion run before validation, so they must cope with objects that lack required fields. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestServer } from '../test-server.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Binding (guarantee R6): at every revision, the requests of a node's bound tasks fit within its capacity.
  */

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Binding tasks whose volumes several nodes can mount, and what those nodes may then read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dataTask } from '../../../../controllers/storage/volumes/data-task.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tasks that are created with `spec.nodeName`, in a single write, get the same guarantees as a separate
  * binding.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * PersistentVolumeClaims: a claim is bound once, to one node, together with the first task that mounts it.
  * Its disk space stays allocated until the volume is deleted.

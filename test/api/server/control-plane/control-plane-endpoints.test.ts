@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The control plane report and the removal of a dead server, with three real etcd members. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { EtcdEndpoints } from '../../../../api/store/etcd-endpoints.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Defragmentation, the NOSPACE alarm and a full disk, with a real etcd. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

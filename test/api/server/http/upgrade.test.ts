@@ -1,3 +1,4 @@
+// @module-tag ci
 /** WebSocket streams through a real API server over TLS, with a fake node agent behind it. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * A user of one namespace can read and change nothing in another. The requests are generated from discovery, so a new
  * kind or subresource is covered without a change here.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** A namespace that is deleted and created again shows its new users nothing of the old one, and the old users nothing of the new. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { User } from '../../../../api/server/user.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Cluster history: the journal, and reading objects as they were at an earlier time. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { JournalEntry } from '../../../../api/kinds/history/journal-entry.ts';

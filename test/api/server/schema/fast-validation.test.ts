@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import fc from 'fast-check';

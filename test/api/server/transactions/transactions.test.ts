@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Transactions: writes to several objects are either all stored at one revision or not stored at all. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allocationKey } from '../../../../api/server/objects/keys.ts';

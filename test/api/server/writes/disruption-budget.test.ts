@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Voluntary evictions respect the disruption budgets of jobs, even across several API servers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';

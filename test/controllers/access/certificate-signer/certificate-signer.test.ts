@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests that client and node certificates are signed as kube-controller-manager signs them. OpenSSL generates
  * the keys and requests.

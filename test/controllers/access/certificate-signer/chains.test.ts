@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests intermediate CAs: a client that trusts only the cluster's root CA accepts the certificates that they
  * issue.

@@ -9,7 +9,10 @@ import {
   type SizeInput,
 } from '../../../../controllers/autoscaling/horizontal-autoscaler/decide-size.ts';
 import { Histories } from '../../../../controllers/autoscaling/horizontal-autoscaler/histories.ts';
-import type { MetricFailure, Proposal } from '../../../../controllers/autoscaling/horizontal-autoscaler/recommend.ts';
+import type {
+  MetricFailure,
+  Proposal,
+} from '../../../../controllers/autoscaling/horizontal-autoscaler/recommend.ts';
 
 const jobOf = (scale: object, status: object = {}): Job =>
   ({

@@ -1,7 +1,10 @@
 /** Tests how the autoscaler scrapes and interprets the metrics that tasks expose. */
 import { describe, expect, it, test } from 'vitest';
 import type { Task } from '../../../../api/kinds/resources.ts';
-import { findMetric, parseExposition } from '../../../../controllers/autoscaling/horizontal-autoscaler/exposition.ts';
+import {
+  findMetric,
+  parseExposition,
+} from '../../../../controllers/autoscaling/horizontal-autoscaler/exposition.ts';
 import { TaskMetricsScraper } from '../../../../controllers/autoscaling/horizontal-autoscaler/task-metrics-scraper.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
 

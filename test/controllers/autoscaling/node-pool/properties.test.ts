@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Property test for a node pool with an unreliable provider and a controller that crashes between any two
  * steps. A node with tasks is never deprovisioned, the pool never exceeds its maximum size, and it reaches

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests node pools against the real API server, with all controllers and real programs as providers. */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';

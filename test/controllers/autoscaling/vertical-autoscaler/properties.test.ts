@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../../lib/random.ts';
 import { type Options, SizedJob, type Use } from './sized-job.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the vertical autoscaler and the job controller against the real API server. The tests report task
  * usage themselves.
@@ -15,9 +16,9 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
+import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
 import { replicaSetController } from '../../../../controllers/workloads/replica-set/reconcile.ts';
-import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
 import { WorkloadCluster } from '../../workloads/kubernetes/workload-cluster.ts';
 
 const metadata = { namespace: 'default', name: 'web' };

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { healthOf } from '../../../../api/kinds/health/health.ts';
 import {

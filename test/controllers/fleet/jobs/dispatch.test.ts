@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   BatchJob,

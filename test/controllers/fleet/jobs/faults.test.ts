@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Dispatches jobs under seeded random faults. GANTRY_FLEET_SEEDS sets the number of seeds. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Job } from '../../../../api/kinds/resources.ts';

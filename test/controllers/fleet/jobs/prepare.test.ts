@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BatchJob, Job, Namespace, RuntimeClass, Task } from '../../../../api/kinds/resources.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';

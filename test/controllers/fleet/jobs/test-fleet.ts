@@ -17,14 +17,14 @@ import {
   type TestCluster,
   testCluster,
 } from '../../../../cluster/testing/test-cluster.ts';
-import { batchJobController } from '../../../../controllers/workloads/batch-job/reconcile.ts';
+import { CollectedKinds } from '../../../../controllers/deletion/garbage-collector/collected-kinds.ts';
+import { garbageCollectors } from '../../../../controllers/deletion/garbage-collector/garbage-collector.ts';
 import { abandonedCopyController } from '../../../../controllers/fleet/jobs/abandoned-copies.ts';
 import { jobDispatchController } from '../../../../controllers/fleet/jobs/dispatch.ts';
 import { jobPlacementController } from '../../../../controllers/fleet/jobs/placement.ts';
 import { MemberPool } from '../../../../controllers/fleet/members/pool.ts';
 import { memberClusterController } from '../../../../controllers/fleet/members/reconcile.ts';
-import { CollectedKinds } from '../../../../controllers/deletion/garbage-collector/collected-kinds.ts';
-import { garbageCollectors } from '../../../../controllers/deletion/garbage-collector/garbage-collector.ts';
+import { batchJobController } from '../../../../controllers/workloads/batch-job/reconcile.ts';
 import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';

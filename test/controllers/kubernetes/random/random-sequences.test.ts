@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * A differential test. It runs seeded random sequences of operations on a workload, once with Gantry's
  * controllers and once with the real kube-controller-manager, and compares the two after every step.
@@ -18,7 +19,11 @@ import { sleep, systemClock } from '../../../../lib/clock.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { needs, program } from '../../../kit/prerequisites.ts';
 import { ControlPlane } from '../../control-plane.ts';
-import { controllersUser, WorkloadCluster, workloadCollectors } from '../../workloads/kubernetes/workload-cluster.ts';
+import {
+  controllersUser,
+  WorkloadCluster,
+  workloadCollectors,
+} from '../../workloads/kubernetes/workload-cluster.ts';
 import { startControllerManager } from '../controller-manager.ts';
 import { scalesDownAmongEquals, unblockStatefulSet } from './differences.ts';
 import { type Operation, sequenceOf } from './sequence.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests which notifications are sent for jobs and cron jobs, and how often. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job } from '../../../../api/kinds/resources.ts';

@@ -4,7 +4,10 @@ import { alertTypes } from '../../../../api/kinds/alerts/alert-types.ts';
 import type { Notification, NotifyRule } from '../../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import type { ActiveAlert } from '../../../../controllers/monitoring/alerts/alert-state.ts';
-import { type AlertingObject, decideNotifications } from '../../../../controllers/monitoring/alerts/decide.ts';
+import {
+  type AlertingObject,
+  decideNotifications,
+} from '../../../../controllers/monitoring/alerts/decide.ts';
 import { afterAttempt, decideDelivery } from '../../../../controllers/monitoring/alerts/delivery/decide.ts';
 import { buildAlertMessage } from '../../../../controllers/monitoring/alerts/delivery/message.ts';
 

@@ -11,7 +11,10 @@ import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import type { AlertMessage } from '../../../../controllers/monitoring/alerts/delivery/message.ts';
 import { alertDeliveryController } from '../../../../controllers/monitoring/alerts/delivery/reconcile.ts';
-import { cronJobAlertController, jobAlertController } from '../../../../controllers/monitoring/alerts/reconcile.ts';
+import {
+  cronJobAlertController,
+  jobAlertController,
+} from '../../../../controllers/monitoring/alerts/reconcile.ts';
 import { cronJobController } from '../../../../controllers/workloads/cron-job/reconcile.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests certificate issuance with a real ACME server (Pebble), a real HAProxy and the real API server. */
 
 import { X509Certificate } from 'node:crypto';

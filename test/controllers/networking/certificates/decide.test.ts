@@ -3,7 +3,11 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { ConfigMap, Ingress, Secret } from '../../../../api/kinds/resources.ts';
 import { validityOf } from '../../../../api/meta/certificates/certificate.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../../api/server/access/pki.ts';
-import { type Attempt, attemptKey, pauseAfter } from '../../../../controllers/networking/certificates/attempt.ts';
+import {
+  type Attempt,
+  attemptKey,
+  pauseAfter,
+} from '../../../../controllers/networking/certificates/attempt.ts';
 import { decideCertificate, renewalOf } from '../../../../controllers/networking/certificates/decide.ts';
 import { desiredCertificate } from '../../../../controllers/networking/certificates/desired-certificate.ts';
 import { parseAcmeSettings } from '../../../../controllers/networking/certificates/settings.ts';

@@ -7,7 +7,11 @@ import {
   serviceNameLabel,
 } from '../../../../api/kinds/services/service-labels.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
-import { type Action, decideEndpoints, maxEndpointsPerSlice } from '../../../../controllers/networking/endpoints/decide.ts';
+import {
+  type Action,
+  decideEndpoints,
+  maxEndpointsPerSlice,
+} from '../../../../controllers/networking/endpoints/decide.ts';
 import {
   desiredEndpointGroups,
   desiredJobEndpointGroups,

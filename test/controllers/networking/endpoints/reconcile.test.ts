@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the endpoints controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests a Gateway with listeners of all protocols on a real HAProxy. */
 import { type RequestOptions, request } from 'node:http';
 import { request as requestByTls } from 'node:https';

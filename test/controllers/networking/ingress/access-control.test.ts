@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests access control settings that Gantry does not enforce: the protected paths are not served, and the
  * user is warned.

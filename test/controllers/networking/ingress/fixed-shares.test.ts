@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests on a real HAProxy that a new version gets its share of the requests and no more, also while servers fail. */
 import { createHash } from 'node:crypto';
 import { Agent, get } from 'node:http';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the generated configuration, and changes to it at runtime, on a real HAProxy. */
 
 import { execFileSync } from 'node:child_process';

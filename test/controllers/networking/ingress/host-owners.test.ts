@@ -1,6 +1,9 @@
 /** Tests which namespace owns a host, using objects stored by the real API server. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { hostClaimsAnnotation, shareWildcardAnnotation } from '../../../../api/kinds/networking/host-claims.ts';
+import {
+  hostClaimsAnnotation,
+  shareWildcardAnnotation,
+} from '../../../../api/kinds/networking/host-claims.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import { GRPCRoute, HTTPRoute, Ingress, Namespace, TCPRoute } from '../../../../api/kinds/resources.ts';
 import { createAuthenticator } from '../../../../api/server/access/authenticate.ts';

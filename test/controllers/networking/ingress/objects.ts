@@ -1,6 +1,12 @@
 /** Builders for the objects that the ingress controller and proxies read from their caches. */
 import { webcrypto } from 'node:crypto';
-import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../../../api/kinds/resources.ts';
+import type {
+  EndpointSlice,
+  Ingress,
+  IngressClass,
+  Secret,
+  Service,
+} from '../../../../api/kinds/resources.ts';
 import { loadX509, privateKeyPem } from '../../../../api/meta/certificates/x509.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../../api/server/access/pki.ts';
 import type { IngressClusterState } from '../../../../controllers/networking/ingress/route-draft.ts';

@@ -1,6 +1,10 @@
 /** Tests the columns that `gantry get` shows for Ingresses and Gateways. */
 import { expect, it } from 'vitest';
-import { backendsCell, certificateCell, problemsCell } from '../../../../api/kinds/services/ingress-columns.ts';
+import {
+  backendsCell,
+  certificateCell,
+  problemsCell,
+} from '../../../../api/kinds/services/ingress-columns.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import { decideGateway } from '../../../../controllers/networking/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../../controllers/networking/ingress/decide-routes.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests how a real HAProxy handles backend servers that are reported as ready but refuse connections. */
 import { once } from 'node:events';
 import { createServer, get } from 'node:http';

@@ -2,7 +2,10 @@ import { describe, expect, it, test } from 'vitest';
 import type { Service } from '../../../../api/kinds/resources.ts';
 import { withLoadBalancerAddresses } from '../../../../api/kinds/services/load-balancer.ts';
 import { parsePool } from '../../../../controllers/networking/load-balancer/address-pool.ts';
-import { type BalancerView, decideBalancing } from '../../../../controllers/networking/load-balancer/decide.ts';
+import {
+  type BalancerView,
+  decideBalancing,
+} from '../../../../controllers/networking/load-balancer/decide.ts';
 import { parseRange } from '../../../../lib/ip-address.ts';
 
 const link = parseRange('192.0.2.0/24');

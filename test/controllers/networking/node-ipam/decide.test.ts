@@ -1,7 +1,10 @@
 import { describe, expect, it, test } from 'vitest';
 import { type NodeRange, nodeRangesData, readNodeRanges } from '../../../../api/kinds/nodes/node-ranges.ts';
 import type { Node } from '../../../../api/kinds/resources.ts';
-import { defaultClusterRange, readClusterRanges } from '../../../../controllers/networking/node-ipam/cluster-range.ts';
+import {
+  defaultClusterRange,
+  readClusterRanges,
+} from '../../../../controllers/networking/node-ipam/cluster-range.ts';
 import { decideRanges } from '../../../../controllers/networking/node-ipam/decide.ts';
 
 const cluster = readClusterRanges({ ...defaultClusterRange, clusterCidr: '10.64.0.0/22' });

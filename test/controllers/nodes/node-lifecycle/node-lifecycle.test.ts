@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests node loss against the real API server with short leases, from the last heartbeat to the replacement
  * of the task.

@@ -1,6 +1,11 @@
+// @module-tag ci
 /** Tests node maintenance and health checks against the real API server and scheduler, on a virtual clock. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { controlPlanePath, serverPath, storeRecord } from '../../../../api/kinds/control-plane/control-plane.ts';
+import {
+  controlPlanePath,
+  serverPath,
+  storeRecord,
+} from '../../../../api/kinds/control-plane/control-plane.ts';
 import { leavingAnnotation } from '../../../../api/kinds/nodes/cordon-owner.ts';
 import { poolLabel } from '../../../../api/kinds/nodes/node-labels.ts';
 import {

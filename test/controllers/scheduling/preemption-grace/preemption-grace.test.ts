@@ -1,9 +1,13 @@
+// @module-tag ci
 /** Tests that a long grace period is shortened only when other work waits for the task's resources. */
 import { expect, onTestFinished, test } from 'vitest';
 import { type Job, Namespace, Task } from '../../../../api/kinds/resources.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { testCluster } from '../../../../cluster/testing/test-cluster.ts';
-import { preemptionGraceController, whyNeeded } from '../../../../controllers/scheduling/preemption-grace/reconcile.ts';
+import {
+  preemptionGraceController,
+  whyNeeded,
+} from '../../../../controllers/scheduling/preemption-grace/reconcile.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { createSimulatedNodes } from '../../../../nodeagent/simulated/simulated-nodes.ts';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests how queues share capacity, with worked examples from papers and comparable systems, and with general
  * invariants.

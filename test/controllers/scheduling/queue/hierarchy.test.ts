@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the admission algorithm with a hierarchy of queues, past usage and starving jobs. */
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';

@@ -4,7 +4,10 @@
  */
 import type { Job, Queue, Task } from '../../../../api/kinds/resources.ts';
 import { decideQueues, type QueueView } from '../../../../controllers/scheduling/queue/decide.ts';
-import { decideForecasts, type ForecastView } from '../../../../controllers/scheduling/queue/forecast/decide.ts';
+import {
+  decideForecasts,
+  type ForecastView,
+} from '../../../../controllers/scheduling/queue/forecast/decide.ts';
 import { batchJobOf, type JobFacts, taskOf } from './objects.ts';
 
 export interface Run {

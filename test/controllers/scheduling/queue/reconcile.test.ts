@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests queues against the real API server with all controllers: admission, reclaiming, and that no limit is
  * ever exceeded.

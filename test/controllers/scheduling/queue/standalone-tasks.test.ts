@@ -8,9 +8,9 @@ import { conditionOf } from '../../../../api/meta/conditions.ts';
 import type { Client } from '../../../../client/client.ts';
 import { interceptClient } from '../../../../client/client-interceptor.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
-import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { queueController } from '../../../../controllers/scheduling/queue/reconcile.ts';
 import { reservationController } from '../../../../controllers/scheduling/reservation/reconcile.ts';
+import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { SchedulerCluster } from '../../../scheduler/scheduler-cluster.ts';
 

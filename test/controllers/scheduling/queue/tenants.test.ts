@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests hierarchies, past usage and positions against the real API server: how the server reports an
  * administrator's mistakes, what tenants can see and change, and what survives a crash of the controllers.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests that an update whose tasks find no node is rolled back, although its queue takes their capacity away. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Job, Queue } from '../../../../api/kinds/resources.ts';

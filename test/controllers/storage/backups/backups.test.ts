@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Targets and single backups: hooks, failures, deletion and restarts of the controllers. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

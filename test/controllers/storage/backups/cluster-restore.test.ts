@@ -1,3 +1,4 @@
+// @module-tag ci
 /** What `gantry restore` and `gantry undo` do to volume backups, and the restore of one namespace with its volumes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,9 +26,8 @@ import {
   mountErrorAnnotation,
   unconfirmedAnnotation,
 } from '../../../../api/kinds/storage/volume-names.ts';
-import { ApiError } from '../../../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import type { NodeClient } from '../../../../api/server/agents/node-client.ts';
-import { found } from '../../../../controllers/found.ts';
 import { reconcileNamespace } from '../../../../controllers/deletion/namespace/namespace.ts';
 import { ControlPlane } from '../../control-plane.ts';
 import { BackupWorld, namespace } from './world.ts';
@@ -195,7 +195,7 @@ describe('the restore of one namespace', () => {
     await client.delete(Namespace, { name: namespace });
     const { cluster } = world.line;
     const context = { client: ControlPlane.around(cluster).controllersClient(), clock: cluster.clock };
-    const ending = () => found(() => client.get(Namespace, { name: namespace }));
+    const ending = () => client.get(Namespace, { name: namespace }).catch(undefinedIfNotFound);
     for (let round = 0; round < 4; round++) {
       const present = await ending();
       if (present) await reconcileNamespace(present, context);

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The comparison of VolumeBackups with their target: confirmations after a restore, and imports. */
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

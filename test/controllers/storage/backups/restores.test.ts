@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Restores in place and into new claims. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {

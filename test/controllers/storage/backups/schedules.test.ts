@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Scheduled backups, their retention and their alerts. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {

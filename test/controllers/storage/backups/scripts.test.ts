@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the script that checks an S3 target, with restic and with a program that fails like restic 0.18. */
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

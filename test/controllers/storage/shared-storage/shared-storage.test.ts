@@ -1,4 +1,6 @@
+// @module-tag ci
 /** Tests how shared storage is enabled, follows the cluster's nodes, and provisions volumes. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   ConfigMap,
@@ -12,10 +14,13 @@ import {
   StorageClass,
 } from '../../../../api/kinds/resources.ts';
 import { sharedStorage, statusLease } from '../../../../api/kinds/storage/shared-storage.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
-import { found } from '../../../../controllers/found.ts';
-import { readSharedHealth, reasonToKeep } from '../../../../controllers/storage/shared-storage/spare-nodes.ts';
+import {
+  readSharedHealth,
+  reasonToKeep,
+} from '../../../../controllers/storage/shared-storage/spare-nodes.ts';
 import { disableSharedStorage } from '../../../../operations/volumes/disable-shared-storage.ts';
 import { enableSharedStorage } from '../../../../operations/volumes/enable-shared-storage.ts';
 import { StorageCluster } from './storage-cluster.ts';
@@ -192,7 +197,7 @@ describe('the nodes of shared storage', () => {
     await cluster.api.until(async () => (await health()).status?.nodes[0]?.state === 'Leaving');
     await cluster.untilJobs('monitor', 'n2,n3,n4');
     const job = { namespace: 'kube-system', name: 'shared-data-n1' };
-    expect(await found(() => cluster.client.get(Job, job))).toBeDefined();
+    expect(await cluster.client.get(Job, job).catch(undefinedIfNotFound)).toBeDefined();
     cluster.ceph.osds.set('n1', { status: 'up', reweight: 0, pgs: 0 });
     await cluster.untilJobs('data', 'n2,n3,n4');
   });
@@ -272,7 +277,9 @@ describe('a shared claim', () => {
     await cluster.client.patch(PersistentVolume, { name }, { type: 'merge', body });
     await cluster.client.delete(PersistentVolumeClaim, data);
     await cluster.client.delete(PersistentVolume, { name });
-    await cluster.api.until(async () => !(await found(() => cluster.client.get(PersistentVolume, { name }))));
+    await cluster.api.until(
+      async () => !(await cluster.client.get(PersistentVolume, { name }).catch(undefinedIfNotFound)),
+    );
     expect(cluster.ceph.subvolumes.has(name)).toBe(true);
   });
 
@@ -302,7 +309,7 @@ describe('a shared claim', () => {
       },
     });
     const volumeName = `pvc-${owner.metadata.uid}`;
-    await api.until(() => found(() => client.get(PersistentVolume, { name: volumeName })));
+    await api.until(() => client.get(PersistentVolume, { name: volumeName }).catch(undefinedIfNotFound));
     await cluster.createClaim('foreign', '2Gi', { volumeName });
     const store = { volumeName: 'shared-storage-n1', storageClassName: '', accessModes: ['ReadWriteOnce'] };
     await cluster.createClaim('store', '1Gi', store);

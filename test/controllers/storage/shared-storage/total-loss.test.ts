@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The commands that lead out of the loss of shared storage. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {

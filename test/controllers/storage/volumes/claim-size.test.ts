@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the expansion and the usage of claims with the real API server and controllers. The test reports what the
  * node agent would, with the agent's own permissions.

@@ -1,8 +1,16 @@
 /** Tests the phases, protection finalizers and reclaim policies of claims and volumes. */
 import { describe, expect, it } from 'vitest';
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../../api/kinds/resources.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+} from '../../../../api/kinds/resources.ts';
 import { affinityTo, localProvisioner } from '../../../../api/kinds/storage/volume-names.ts';
-import { type ClaimFacts, decideClaim, decideVolume } from '../../../../controllers/storage/volumes/decide.ts';
+import {
+  type ClaimFacts,
+  decideClaim,
+  decideVolume,
+} from '../../../../controllers/storage/volumes/decide.ts';
 
 const protection = ['kubernetes.io/pvc-protection'];
 

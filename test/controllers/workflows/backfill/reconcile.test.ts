@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests backfills, from the command to the workflows, against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { isFinished } from '../../../../api/kinds/jobs/job-state.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests CronWorkflows against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Backfill, CronWorkflow, RoleBinding } from '../../../../api/kinds/resources.ts';

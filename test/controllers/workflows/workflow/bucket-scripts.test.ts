@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the scripts that save and provide artifacts with rclone, against a MinIO that encrypts with SSE-KMS. */
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -7,7 +8,10 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { ArtifactStore } from '../../../../api/kinds/workflows/step-data.ts';
-import { type ScriptRun, scriptContainer } from '../../../../controllers/workflows/workflow/data/store-access.ts';
+import {
+  type ScriptRun,
+  scriptContainer,
+} from '../../../../controllers/workflows/workflow/data/store-access.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
 import { useProxy } from '../../../kit/http-proxy.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Runs random workflows to their end and retries them, once undisturbed and once with crashes, lost responses
  * and stale caches. Both runs must start the same jobs, each only after its predecessors, with the same result.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests outputs, fan-out, artifacts and the step cache with the job and workflow controllers and a simulated node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Job, Namespace, type Resource, Task, Workflow } from '../../../../api/kinds/resources.ts';
@@ -5,10 +6,10 @@ import { actionPath } from '../../../../api/kinds/workflows/workflow-state.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
 import { garbageCollectors } from '../../../../controllers/deletion/garbage-collector/garbage-collector.ts';
-import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { artifactCleanupController } from '../../../../controllers/workflows/workflow/data/artifact-cleanup.ts';
 import { stepCacheController } from '../../../../controllers/workflows/workflow/data/step-cache.ts';
 import { workflowController } from '../../../../controllers/workflows/workflow/reconcile.ts';
+import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { SimulatedCluster } from '../../simulated-cluster.ts';
 
 const namespace = 'default';

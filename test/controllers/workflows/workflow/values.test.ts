@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests that a value passes through a workflow unchanged, or is refused with a message. */
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -5,9 +6,9 @@ import { Backfill, CronWorkflow, Workflow, WorkflowTemplate } from '../../../../
 import { checkOutputs } from '../../../../api/kinds/tasks/output-values.ts';
 import type { ValueType } from '../../../../api/kinds/workflows/values.ts';
 import { backfillController } from '../../../../controllers/workflows/backfill/reconcile.ts';
-import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { evaluateRequest } from '../../../../controllers/workflows/workflow/expressions/evaluation.ts';
 import { workflowController } from '../../../../controllers/workflows/workflow/reconcile.ts';
+import { jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { submitWorkflow } from '../../../../operations/workflows/submit.ts';
 import { SimulatedCluster } from '../../simulated-cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the cron job controller against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { scheduledAtAnnotation } from '../../../../api/kinds/jobs/job-labels.ts';
@@ -6,7 +7,10 @@ import type { Client } from '../../../../client/client.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
-import { batchCronJobController, cronJobController } from '../../../../controllers/workloads/cron-job/reconcile.ts';
+import {
+  batchCronJobController,
+  cronJobController,
+} from '../../../../controllers/workloads/cron-job/reconcile.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 
 const key = { namespace: 'default', name: 'report' };

@@ -8,8 +8,8 @@ import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { settle } from '../../../../client/testing/until.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
 import { newReplicaSet } from '../../../../controllers/workloads/deployment/revisions.ts';
-import { replicaSetController } from '../../../../controllers/workloads/replica-set/reconcile.ts';
 import { jobSpecOf } from '../../../../controllers/workloads/kubernetes/job-of.ts';
+import { replicaSetController } from '../../../../controllers/workloads/replica-set/reconcile.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { controllersUser, WorkloadCluster } from '../kubernetes/workload-cluster.ts';
 

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests Deployments against the real API server, with the Deployment and job controllers. Simulated node
  * agents run every pod whose image is not broken.

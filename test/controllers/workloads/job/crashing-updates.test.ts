@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests that tasks which are ready for a moment between crashes do not keep an update from being rolled back. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, type Task } from '../../../../api/kinds/resources.ts';

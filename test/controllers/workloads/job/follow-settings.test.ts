@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests jobs with `update.follow: settings` against the real API server: which version of a ConfigMap or
  * Secret each task gets, and how rollback works.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Property tests for the job controller over random histories. Nodes report arbitrary states, the spec
  * changes at any time, and the controller reads stale caches and crashes between any two writes (the fault

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the job controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Event, Job, PriorityClass, Task } from '../../../../api/kinds/resources.ts';

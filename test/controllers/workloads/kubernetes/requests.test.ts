@@ -1,14 +1,15 @@
+// @module-tag ci
 /** Counts the requests that workloads cost, and tests the actions that the job controller takes from its cache. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BatchJob, Deployment, Job, Task } from '../../../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { type ClientCall, interceptClient } from '../../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
+import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
 import { batchJobController } from '../../../../controllers/workloads/batch-job/reconcile.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
 import { isOnlyProgress, jobController } from '../../../../controllers/workloads/job/reconcile.ts';
 import { replicaSetController } from '../../../../controllers/workloads/replica-set/reconcile.ts';
-import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
 import { SimulatedCluster } from '../../simulated-cluster.ts';
 
 const key = { namespace: 'default', name: 'web' };

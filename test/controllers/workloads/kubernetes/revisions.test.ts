@@ -6,7 +6,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ControllerRevision, Deployment } from '../../../../api/kinds/resources.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import { revisionLabel } from '../../../../controllers/workloads/kubernetes/job-of.ts';
-import { dropOldRevisions, newestRevision, templateOf } from '../../../../controllers/workloads/kubernetes/revisions.ts';
+import {
+  dropOldRevisions,
+  newestRevision,
+  templateOf,
+} from '../../../../controllers/workloads/kubernetes/revisions.ts';
 
 const namespace = 'default';
 const key = { namespace, name: 'web' };

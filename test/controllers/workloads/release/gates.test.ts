@@ -8,10 +8,13 @@ import type { GateStatus, ReleaseStatus } from '../../../../api/kinds/jobs/stage
 import type { Job, Probe, Task } from '../../../../api/kinds/resources.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../../client/controller.ts';
-import type { TaskFacts } from '../../../../controllers/workloads/job/task-facts.ts';
 import { type Outgoing, outgoing } from '../../../../controllers/toolkit/outgoing/outgoing.ts';
+import type { TaskFacts } from '../../../../controllers/workloads/job/task-facts.ts';
 import { advanceRelease } from '../../../../controllers/workloads/release/decide.ts';
-import { judgeErrorRate, trafficBetween } from '../../../../controllers/workloads/release/gates/error-rate.ts';
+import {
+  judgeErrorRate,
+  trafficBetween,
+} from '../../../../controllers/workloads/release/gates/error-rate.ts';
 import { checkProbe } from '../../../../controllers/workloads/release/gates/probe.ts';
 import { checkQuery } from '../../../../controllers/workloads/release/gates/prometheus.ts';
 import { countersIn } from '../../../../controllers/workloads/release/gates/proxy-counters.ts';

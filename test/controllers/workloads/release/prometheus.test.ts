@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the Prometheus gate, and the manual's queries, on a real Prometheus that scrapes a target of this file. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

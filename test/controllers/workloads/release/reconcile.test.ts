@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests staged releases of Gantry Jobs and Deployments, from the manifest to the output of the CLI. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

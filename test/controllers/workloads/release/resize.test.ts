@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests when a change of resources resizes the tasks of a job or Deployment, and when it replaces them. */
 import { afterEach, expect, test } from 'vitest';
 import { Job, LimitRange, ResourceQuota } from '../../../../api/kinds/resources.ts';

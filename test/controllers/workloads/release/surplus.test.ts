@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests which replicas of a job or Deployment get the surplus priority. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, PriorityClass, ResourceQuota, Task } from '../../../../api/kinds/resources.ts';

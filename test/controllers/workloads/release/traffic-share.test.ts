@@ -1,10 +1,14 @@
+// @module-tag ci
 /** Tests that a new version gets its share of the traffic and no more, on seeded random inputs. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Job, Service, Task } from '../../../../api/kinds/resources.ts';
 import { trafficShareHint } from '../../../../api/kinds/services/traffic-share.ts';
 import { resolveBackend } from '../../../../controllers/networking/ingress/backend.ts';
-import { decideChanges, stateAfterReload } from '../../../../controllers/networking/ingress/proxy/decide-changes.ts';
+import {
+  decideChanges,
+  stateAfterReload,
+} from '../../../../controllers/networking/ingress/proxy/decide-changes.ts';
 import { withStandbys } from '../../../../controllers/networking/ingress/proxy/health-checks.ts';
 import type { ProxyPaths } from '../../../../controllers/networking/ingress/proxy/layout.ts';
 import type { Routes } from '../../../../controllers/networking/ingress/routes.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the S3 log archive against a real MinIO server, if one is installed (`.ci/run` installs it). */
 
 import { type ChildProcess, spawn } from 'node:child_process';

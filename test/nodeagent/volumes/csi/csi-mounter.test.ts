@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests mounting, expanding and measuring CSI volumes over real gRPC, with a driver that makes real mounts. */
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Authentication with tokens from a real OpenID Connect provider. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
 import type { ObjectNotification } from '../../../../../controllers/monitoring/alerts/delivery/message.ts';
-import { alertLifetimeMs, decideResend } from '../../../../../controllers/monitoring/alerts/delivery/resend.ts';
+import {
+  alertLifetimeMs,
+  decideResend,
+} from '../../../../../controllers/monitoring/alerts/delivery/resend.ts';
 
 const time = '2030-01-01T00:00:00Z';
 const nowMs = Date.parse(time) + 2 * alertLifetimeMs;

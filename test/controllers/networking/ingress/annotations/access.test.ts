@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests allowlists, authentication and rate limits from ingress-nginx annotations, on a real HAProxy. */
 import type { IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the warnings, events and permissions for ingress-nginx annotations and classes on the real API server. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { ingressDestinations } from '../../../../../api/kinds/networking/ingress-names.ts';

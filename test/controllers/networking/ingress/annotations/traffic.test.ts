@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the ingress-nginx annotations that redirect, rewrite and forward requests, on a real HAProxy. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

@@ -17,7 +17,10 @@ import type { Caches } from '../../../../../client/controller.ts';
 import { ControllerRuntime } from '../../../../../client/runtime.ts';
 import { testCluster } from '../../../../../cluster/testing/test-cluster.ts';
 import { decideRoutes } from '../../../../../controllers/networking/ingress/decide-routes.ts';
-import { approveService, HostApprover } from '../../../../../controllers/networking/ingress/destinations/decide.ts';
+import {
+  approveService,
+  HostApprover,
+} from '../../../../../controllers/networking/ingress/destinations/decide.ts';
 import { approvalsIn } from '../../../../../controllers/networking/ingress/destinations/destination.ts';
 import { ingressDestinationsController } from '../../../../../controllers/networking/ingress/destinations/reconcile.ts';
 import { silentLogger } from '../../../../../lib/logger.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Sends requests through a real HAProxy and checks the demand that is reported for the job on the real API
  * server.

@@ -19,9 +19,9 @@ import { isServing, isTerminal } from '../../../../../api/kinds/tasks/task-phase
 import { loadX509 } from '../../../../../api/meta/certificates/x509.ts';
 import type { Client } from '../../../../../client/client.ts';
 import { onClock } from '../../../../../cluster/testing/test-cluster.ts';
-import { ignoringChanges } from '../../../../../controllers/toolkit/ignoring-changes.ts';
 import { runControllers } from '../../../../../controllers/run-controllers.ts';
 import { finishAnnotation } from '../../../../../controllers/storage/volumes/move/transfer.ts';
+import { ignoringChanges } from '../../../../../controllers/toolkit/ignoring-changes.ts';
 import { silentLogger } from '../../../../../lib/logger.ts';
 import { Loop } from '../../../../../lib/loop.ts';
 import { Scheduler } from '../../../../../scheduler/scheduler.ts';

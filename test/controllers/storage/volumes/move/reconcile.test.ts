@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The steps of a VolumeMove, and how it ends when something goes wrong. scripts.test.ts tests the copy itself. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {

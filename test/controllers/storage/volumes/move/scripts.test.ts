@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Runs the sender and the receiver of a move with the real rsync and socat, on directories. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +7,11 @@ import { build } from 'esbuild';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { selfSigned } from '../../../../../controllers/networking/ingress/proxy/self-signed.ts';
-import { peerName, receiverScript, senderScript } from '../../../../../controllers/storage/volumes/move/scripts.ts';
+import {
+  peerName,
+  receiverScript,
+  senderScript,
+} from '../../../../../controllers/storage/volumes/move/scripts.ts';
 import { eventually } from '../../../../kit/eventually.ts';
 import { freePorts } from '../../../../kit/free-port.ts';
 
@@ -70,7 +75,9 @@ beforeEach(async () => {
   for (const path of ['source/0', 'target/0', 'source-work', 'target-work'])
     mkdirSync(at(path), { recursive: true });
   writeFileSync(at('pem'), await selfSigned(Date.now(), peerName));
-  const entryPoints = [join(import.meta.dirname, '../../../../../controllers/storage/volumes/move/blocks/main.ts')];
+  const entryPoints = [
+    join(import.meta.dirname, '../../../../../controllers/storage/volumes/move/blocks/main.ts'),
+  ];
   await build({ entryPoints, outfile: at('blocks.cjs'), bundle: true, platform: 'node' });
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));

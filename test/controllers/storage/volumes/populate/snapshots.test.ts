@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The VolumeSnapshot API: local snapshots, and the contents that a CSI driver's csi-snapshotter acts on. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -15,7 +16,11 @@ import {
   secretNameAnnotation,
   secretNamespaceAnnotation,
 } from '../../../../../api/kinds/snapshots/snapshot-names.ts';
-import { dataTaskVolumes, holdsSnapshot, nodeOfVolume } from '../../../../../api/kinds/storage/volume-names.ts';
+import {
+  dataTaskVolumes,
+  holdsSnapshot,
+  nodeOfVolume,
+} from '../../../../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../../../../client/client.ts';
 import { FaultyClient } from '../../../../../client/testing/index.ts';
 import { FillCluster } from './fill-cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests `spec.after` against the real API server: crashes, stale caches, namespaces and queues. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { rerunAnnotation, rerunOnChange } from '../../../../../api/kinds/jobs/job-labels.ts';
