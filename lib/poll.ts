@@ -1,0 +1,47 @@
+/**
+ * Waits for a condition that sends no notification, by checking it repeatedly. To wait for one API object, use
+ * a watch instead (operations/objects/object-wait.ts). Periodic work that has no end is a `Loop`.
+ */
+import { type Clock, sleep } from './clock.ts';
+
+export interface PollOptions {
+  clock: Clock;
+  /** The pause between two checks, or a function that derives it from the time waited so far. */
+  intervalMs: number | ((waitedMs: number) => number);
+  /** Defaults to no limit. With 0, the condition is checked once. */
+  timeoutMs?: number | undefined;
+  signal?: AbortSignal | undefined;
+}
+
+type Falsy = false | 0 | '' | null | undefined;
+
+/**
+ * Calls `check` at once and after each pause, and returns its first truthy result. An error from `check` ends
+ * the wait.
+ *
+ * When the timeout expires or the signal aborts, `check` runs one last time with `isLast` set, so that it can
+ * throw an error that describes what it found. If that result is falsy too, `poll` returns undefined.
+ */
+export async function poll<T>(
+  check: (isLast: boolean) => T | Falsy | Promise<T | Falsy>,
+  { clock, intervalMs, timeoutMs = Number.POSITIVE_INFINITY, signal }: PollOptions,
+): Promise<T | undefined> {
+  const startMs = clock.monotonicMs();
+  for (;;) {
+    const isLast = signal?.aborted === true || clock.monotonicMs() - startMs >= timeoutMs;
+    const result = await check(isLast);
+    if (result || isLast) return result || undefined;
+    const waitedMs = clock.monotonicMs() - startMs;
+    const pauseMs = typeof intervalMs === 'number' ? intervalMs : intervalMs(waitedMs);
+    await sleep(clock, Math.max(0, Math.min(pauseMs, Math.ceil(timeoutMs - waitedMs))), signal);
+  }
+}
+
+/**
+ * An interval for waiting on another process, which on a slow machine needs the CPU time that frequent checks
+ * would take. It starts at `minimumMs` and grows to a twentieth of the time waited, up to 2 s, so it lengthens
+ * a long wait by at most 5%.
+ */
+export function growingInterval(minimumMs: number): (waitedMs: number) => number {
+  return (waitedMs) => Math.max(minimumMs, Math.min(waitedMs / 20, 2000));
+}
