@@ -60,7 +60,7 @@ export const localClusterRows: readonly CommandRow[] = [
       },
       store,
       {
-        flags: '--wait <duration>',
+        flags: '--timeout <duration>',
         description:
           'how long to wait for nodes and jobs to be ready (default 60s, and 5m for the services of a Compose file)',
       },
@@ -151,7 +151,7 @@ const machineFlags: readonly CommandFlag[] = [
     repeatable: true,
   },
   {
-    flags: '--wait <duration>',
+    flags: '--timeout <duration>',
     description: 'how long to wait for all components to be ready',
     default: '60s',
   },

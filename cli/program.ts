@@ -10,6 +10,7 @@ import { kubectlHint } from './kubectl-hint.ts';
 import { exitCodes, reportFailure } from './output/failure.ts';
 import type { GlobalOptions } from './session.ts';
 import { clientVersion } from './version.ts';
+import { withPlainWaitFlags } from './wait-flags.ts';
 
 /** Flags that every command takes. */
 export const globalFlags: readonly CommandFlag[] = [
@@ -120,6 +121,8 @@ function addCommand(
   for (const alias of row.aliases ?? []) command.alias(alias);
   for (const flag of row.flags ?? []) command.addOption(optionOf(flag));
   if (row.examples) command.addHelpText('after', `\nExamples:\n${row.examples.trimEnd()}`);
+  const parseOptions = command.parseOptions.bind(command);
+  command.parseOptions = (words) => parseOptions(withPlainWaitFlags(words, row));
   command.action(async () => {
     const options = command.optsWithGlobals<GlobalOptions>();
     const run = await row.load();

@@ -31,7 +31,7 @@ export const up: CommandFunction<Omit<UpOptions, 'name'> & FileOptions> = async 
   );
   if (code !== 0 || context.signal.aborted) return code;
   const { applyManifests } = await import('./apply.ts');
-  const settings = { namespace: options.namespace, wait: true, timeout: options.wait ?? '5m', sources };
+  const settings = { namespace: options.namespace, wait: true, timeout: options.timeout ?? '5m', sources };
   return writeManifests(context, settings, (manifests) => applyManifests(context, manifests, settings));
 };
 

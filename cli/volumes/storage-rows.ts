@@ -12,7 +12,7 @@ export const storageRows: readonly CommandRow[] = [
           'how much of its disk each node contributes; a new value applies only to nodes that are added later (default 20Gi)',
       },
       {
-        flags: '--wait <duration>',
+        flags: '--timeout <duration>',
         description: 'how long to wait for the storage to be ready',
         default: '5m',
       },

@@ -6,7 +6,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
 import { sleep } from '../../lib/clock.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { disableSharedStorage } from '../../operations/volumes/disable-shared-storage.ts';
 import { checkNodeSize, enableSharedStorage } from '../../operations/volumes/enable-shared-storage.ts';
@@ -31,13 +31,13 @@ export const install: CommandFunction = async ({ io }) => {
   return 0;
 };
 
-export const enable: CommandFunction<{ nodeSize?: string; wait: string }> = async (
+export const enable: CommandFunction<{ nodeSize?: string; timeout: string }> = async (
   context,
   _args,
-  { nodeSize, wait },
+  { nodeSize, timeout },
 ) => {
   const { io, clock } = context;
-  const waitMs = parseDuration(wait, '--wait');
+  const waitMs = parseTimeout(timeout);
   if (nodeSize !== undefined) checkNodeSize(nodeSize);
   const { client } = await context.session();
   await installForLocalNodes(client, context);

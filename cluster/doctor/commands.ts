@@ -80,7 +80,7 @@ async function diagnoseHost(flags: DoctorFlags, { clock, userPath }: DoctorConte
 /** Returns the configuration that `gantry server` or `gantry join` would give this machine. */
 async function plannedMachine(flags: DoctorFlags, home: MachineHome): Promise<MachineRecord> {
   const facts = { ...(await machineFacts()), canHaveMember: true };
-  const planned = planServer(undefined, { ...flags, wait: '' }, { home, facts });
+  const planned = planServer(undefined, flags, { home, facts });
   const { server: _server, ...node } = planned;
   return flags.role === 'node' ? { ...node, ranges: rangesOf(planned) } : planned;
 }

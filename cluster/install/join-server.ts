@@ -20,7 +20,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { sleep } from '../../lib/clock.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { addMember, promoteLearners } from '../etcd/membership.ts';
 import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member.ts';
 import { writeJson } from '../host/json-file.ts';
@@ -69,7 +69,7 @@ export async function joinAsServer(
     return others;
   });
   const code = await startServer({ ...flags, name: planned.cluster }, context);
-  if (code === 0) await awaitPromotion(planned, store, context, parseDuration(flags.wait, '--wait'));
+  if (code === 0) await awaitPromotion(planned, store, context, parseTimeout(flags.timeout));
   return code;
 }
 

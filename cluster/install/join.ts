@@ -11,7 +11,7 @@ import { serverUrlOf } from '../../client/access/cluster-discovery.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { writeJson } from '../host/json-file.ts';
 import { waitForNodes } from '../readiness.ts';
@@ -49,7 +49,7 @@ export async function joinCluster(
   context: MachineContext,
 ): Promise<number> {
   const { home, clock, output } = context;
-  const timeoutMs = parseDuration(flags.wait, '--wait');
+  const timeoutMs = parseTimeout(flags.timeout);
   const token = await tokenFrom(flags);
   const known = await readMachine(home);
   if (known?.server && flags.server && !(await checkMembership(context)))

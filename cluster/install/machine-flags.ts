@@ -10,7 +10,7 @@ export interface MachineFlags extends DirectoryFlags {
   /** Extra node agent flags without the leading dashes, such as `cpu-policy=static`. */
   agentFlag?: string[];
   /** How long to wait for the components to become ready, such as `60s` or `2m`. */
-  wait: string;
+  timeout?: string;
   foreground?: boolean;
   /** The comma-separated names of the host checks whose failures are only warnings, or `all`. */
   ignorePreflightErrors?: string;

@@ -14,7 +14,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { checkApiServerSettings } from '../api-server-settings.ts';
 import { writeJson } from '../host/json-file.ts';
@@ -40,7 +40,7 @@ import { checkMembership, removedError } from './saved-members.ts';
 
 export async function startServer(options: ServerFlags, context: MachineContext): Promise<number> {
   const { home, clock, output } = context;
-  const timeoutMs = parseDuration(options.wait, '--wait');
+  const timeoutMs = parseTimeout(options.timeout);
   validateAddressPool(options.loadBalancerAddresses);
   const authority = await acmeSettingsFromFlags(options);
   const before = await readComponents(home);

@@ -16,7 +16,7 @@ export interface UpOptions extends ApiServerOptions {
   /** The URL of an existing etcd cluster: `etcd://host:port,…`. */
   store?: string;
   /** How long to wait for the nodes and the applied jobs to become ready, such as `60s` or `2m`. */
-  wait?: string;
+  timeout?: string;
   driver?: Driver;
   port?: string;
   /**

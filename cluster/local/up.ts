@@ -17,7 +17,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { outputTo } from '../../lib/output-to.ts';
 import { pollPause } from '../../lib/poll-pause.ts';
-import { parseDuration } from '../../lib/terminal/age.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
@@ -74,7 +74,7 @@ export interface UpContext {
 
 export async function up(options: UpOptions, context: UpContext): Promise<number> {
   const { home, clock, output } = context;
-  const waiting = { home, clock, timeoutMs: parseDuration(options.wait ?? '60s', '--wait') };
+  const waiting = { home, clock, timeoutMs: parseTimeout(options.timeout ?? '60s') };
   const files = options.filename ?? [];
   const steps = new Steps(6 + (files.length > 0 ? 1 : 0) + (options.monitoring ? 1 : 0), output, clock);
 

@@ -41,7 +41,7 @@ it('gantry up remembers the settings until they are cleared', async () => {
 });
 
 it('gantry server remembers the settings until they are cleared', () => {
-  const flags = { wait: '60s', configDir: '/c', dataDir: '/d', runDir: '/r' };
+  const flags = { configDir: '/c', dataDir: '/d', runDir: '/r' };
   const home = machineHome({ config: '/c', data: '/d', run: '/r' });
   const context = { home, facts: { hostName: 'alpha', addresses: ['10.0.0.10'] } };
   const known = planServer(planServer(undefined, { ...flags, ...given }, context), flags, context);

@@ -69,7 +69,7 @@ it('without valid variables, nothing is saved and the components are unchanged',
 });
 
 it('an installation refuses an invalid proxy URL before its first step', async () => {
-  const flags = { configDir: directory, dataDir: directory, runDir: directory, wait: '1s' };
+  const flags = { configDir: directory, dataDir: directory, runDir: directory };
   const caller = {
     io: { out: () => {}, err: () => {} },
     clock: new VirtualClock(),

@@ -21,7 +21,7 @@ const installation = { node: '/usr/bin/node', dist: '/opt/gantry/dist' };
 
 function plan(flags: Partial<ServerFlags> = {}, known?: MachineRecord): MachineRecord {
   const directories = { configDir: '', dataDir: '', runDir: '' };
-  return planServer(known, { wait: '60s', ...directories, ...flags }, { home, facts });
+  return planServer(known, { ...directories, ...flags }, { home, facts });
 }
 
 describe('a server', () => {
@@ -40,14 +40,14 @@ describe('a server', () => {
     ['Web1.Example.COM', 'web1', 'web1.example.com'],
     ['build_box', 'build-box', undefined],
   ])('on host %s is node %s', (hostName, name, inCertificate) => {
-    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const options = { configDir: '', dataDir: '', runDir: '' };
     const machine = planServer(undefined, options, { home, facts: { ...facts, hostName } });
     expect([machine.name, machine.server?.hostName]).toEqual([name, inCertificate]);
     expect(plan({}, machine)).toEqual(machine);
   });
 
   it('blames the host name, not a flag, if that gives no node name', () => {
-    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const options = { configDir: '', dataDir: '', runDir: '' };
     expect(() => planServer(undefined, options, { home, facts: { ...facts, hostName: '(none)' } })).toThrow(
       'the host name "(none)" does not give a valid node name; choose one with --node-name',
     );
@@ -63,7 +63,6 @@ describe('a server', () => {
   it('accepts one address of each IP family and normalizes them', () => {
     const machine = { ...facts, addresses: ['10.0.0.10', '2001:db8::10'] };
     const flags = {
-      wait: '60s',
       configDir: '',
       dataDir: '',
       runDir: '',
@@ -76,7 +75,7 @@ describe('a server', () => {
   });
 
   it('uses etcd when it is available, so that other servers can join', () => {
-    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const options = { configDir: '', dataDir: '', runDir: '' };
     const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     expect(machine.server).toMatchObject({
       store: expect.stringMatching(/^etcd:\/\/10.0.0.10:2379\?/),
@@ -89,7 +88,7 @@ describe('a server', () => {
   });
 
   it('reaches its own etcd member at its new address, and the others as before', () => {
-    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const options = { configDir: '', dataDir: '', runDir: '' };
     const known = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     known.server!.store = known.server!.store.replace(':2379', ':2379,10.0.0.20:2379');
     const moved = { home, facts: { ...facts, addresses: ['10.0.0.33'] } };
@@ -99,7 +98,7 @@ describe('a server', () => {
   });
 
   it('runs only its agent once the cluster has removed its etcd member', () => {
-    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const options = { configDir: '', dataDir: '', runDir: '' };
     const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     machine.server!.member = { isRemoved: true };
     const parts = machineComponents(home, machine, { installation, isRoot: true, hasLogs: false });
