@@ -11,14 +11,12 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
-const kindsWithHooks = [names.VolumeBackup, names.VolumeBackupSchedule].map(kindId);
-
 /** Throws ApiError Forbidden. Any change of the spec is checked, because it can lead a hook to other tasks. */
 export function admitBackupUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);
   const { metadata, spec = {} } = object;
-  const hasHooks = kindsWithHooks.includes(kind) && spec['hooks'] !== undefined;
   const isRestore = kind === kindId(names.VolumeRestore);
+  const hasHooks = !isRestore && spec['hooks'] !== undefined;
   const isImport = kind === kindId(names.VolumeBackup) && spec['source'] !== undefined;
   if ((!hasHooks && !isRestore && !isImport) || isDeepStrictEqual(spec, old?.spec)) return;
   const { namespace = '', name } = metadata;

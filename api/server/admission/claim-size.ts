@@ -22,18 +22,9 @@ import { admitLimits } from './limit-ranges.ts';
 
 const sizeField = 'spec.resources.requests.storage';
 
-export function admitClaimSize(call: Call, object: AnyObject, old: AnyObject): void {
-  const kind = kindId(call.served.kind);
-  if (kind === kindId(names.PersistentVolumeClaim))
-    admitResize(call, object as PersistentVolumeClaim, old as PersistentVolumeClaim);
-  // The controllers only copy templates, from a StatefulSet that was admitted to its job.
-  else if (call.user.name !== componentNames.controllers && claimingKinds.includes(kind))
-    admitTemplates(call, object, old);
-}
-
-const claimingKinds = [names.Job, names.StatefulSet].map(kindId);
-
-function admitResize(call: Call, claim: PersistentVolumeClaim, old: PersistentVolumeClaim): void {
+/** Checks a change of a claim's size. */
+export function admitClaimSize(call: Call, object: AnyObject, stored: AnyObject): void {
+  const [claim, old] = [object, stored] as [PersistentVolumeClaim, PersistentVolumeClaim];
   const { name } = claim.metadata;
   const [wanted, before] = [requestOf(claim), requestOf(old)];
   if (wanted === before) return;
@@ -71,7 +62,10 @@ function keepGrownSize({ warnings }: Call, claim: PersistentVolumeClaim, old: Pe
   claim.metadata.annotations = { ...claim.metadata.annotations, [grownFromAnnotation]: from };
 }
 
-function admitTemplates(call: Call, object: AnyObject, old: AnyObject): void {
+/** Checks a change of size in the claim templates of a Job or StatefulSet, for each of its claims. */
+export function admitClaimTemplateSizes(call: Call, object: AnyObject, old: AnyObject): void {
+  // The controllers only copy templates, from a StatefulSet that was admitted to its job.
+  if (call.user.name === componentNames.controllers) return;
   const { path, prefix, templates } = templatesOf(call, object);
   const before = templatesOf(call, old).templates;
   const causes = templates.flatMap((template, at) => {

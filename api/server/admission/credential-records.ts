@@ -5,21 +5,20 @@
  */
 import { credentialsRecord, entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';
 import { type Revocation, revocationPrefix } from '../../kinds/access/revocations.ts';
-import { names, systemNamespace } from '../../kinds/names.ts';
+import { systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { removalPrefix } from '../access/removed-nodes.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 
 /**
  * Guards the ConfigMaps that determine which credentials the cluster accepts. Throws ApiError Forbidden if
- * anyone but a cluster administrator creates, updates or deletes one of them. Other objects are ignored.
+ * anyone but a cluster administrator creates, updates or deletes one of them. Other ConfigMaps are ignored.
  */
-export function guardCredentialRecord({ user, served, backend }: Call, { metadata }: AnyObject): void {
+export function guardCredentialRecord({ user, backend }: Call, { metadata }: AnyObject): void {
   const { namespace, name } = metadata;
-  if (namespace !== systemNamespace || kindId(served.kind) !== kindId(names.ConfigMap)) return;
+  if (namespace !== systemNamespace) return;
   if (name !== credentialsRecord.name && !name.startsWith(removalPrefix)) return;
   if (authorize({ user, verb: '*', group: '*', resource: '*' }, backend.grants).allowed) return;
   throw new ApiError(
@@ -38,7 +37,6 @@ export function admitCredentialRecord(call: Call, object: AnyObject): void {
   const { namespace, name } = object.metadata;
   guardCredentialRecord(call, object);
   if (namespace !== systemNamespace || name !== credentialsRecord.name) return;
-  if (kindId(call.served.kind) !== kindId(names.ConfigMap)) return;
   const data = object['data'] as RecordData | undefined;
   for (const key of Object.keys(data ?? {}).filter((each) => each.startsWith(revocationPrefix))) {
     const { user, revokedAt = '' } = entryIn<Partial<Revocation>>(data, key) ?? {};

@@ -8,11 +8,11 @@ import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
 /** Throws ApiError Forbidden. */
 export function admitFleetDeployment(
-  { user, backend, path, served: { kind } }: Call,
+  { user, backend, served: { kind } }: Call,
   { metadata, spec }: AnyObject,
   old?: AnyObject,
 ): void {
-  if (path.subresource !== undefined || isDeepStrictEqual(spec, old?.spec)) return;
+  if (isDeepStrictEqual(spec, old?.spec)) return;
   const { namespace, name } = metadata;
   for (const { group, plural: resource } of spec?.['service']
     ? [names.Deployment, names.Service]

@@ -20,16 +20,15 @@ import type { Ingress } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 
-const ingressKind = kindId(names.Ingress);
-const routeKinds = [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute].map(kindId);
+/** Sets or removes the annotation that records when an Ingress claimed each of its hosts. */
+export function recordIngressHosts(call: Call, ingress: AnyObject, old?: AnyObject): void {
+  record(ingress, ingressTimes(call, ingress, old));
+}
 
-/** Sets or removes the annotation that records when an Ingress or route claimed each of its hosts. */
-export function admitHostClaims(call: Call, object: AnyObject, old?: AnyObject): void {
-  const kind = kindId(call.served.kind);
-  if (kind === ingressKind) record(object, ingressTimes(call, object, old));
-  else if (routeKinds.includes(kind)) record(object, old ? routeTimes(call, object, old) : new Map());
+/** Sets or removes the annotation that records when a route claimed each of its hosts. */
+export function recordRouteHosts(call: Call, route: AnyObject, old?: AnyObject): void {
+  record(route, old ? routeTimes(call, route, old) : new Map());
 }
 
 /**

@@ -16,15 +16,14 @@ import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-export function warnOfIngressAnnotations(call: Call, object: AnyObject): void {
-  const { served, path, backend, warnings } = call;
-  if (path.subresource !== undefined) return;
-  const kind = kindId(served.kind);
-  if (kind === kindId(names.Ingress)) warnings.push(...ingressWarnings(object as Ingress, backend.cache));
-  if (kind === kindId(names.IngressClass)) warnings.push(...classWarnings(object as IngressClass));
+export function warnOfIngress({ backend, warnings }: Call, ingress: AnyObject): void {
+  warnings.push(...ingressWarnings(ingress as Ingress, backend.cache));
+}
+
+export function warnOfIngressClass({ warnings }: Call, ingressClass: AnyObject): void {
+  warnings.push(...classWarnings(ingressClass as IngressClass));
 }
 
 /** Clients limit the size of response headers, so a response has only the first warnings about paths. */

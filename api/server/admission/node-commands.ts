@@ -3,17 +3,11 @@
  * cluster's keys. Its author must therefore have all permissions already.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 import { componentNames } from '../user.ts';
-
-export const kindsWithNodeCommands: readonly string[] = [names.NodeMaintenance, names.NodeHealthCheck].map(
-  kindId,
-);
 
 const components: readonly string[] = [componentNames.controllers, componentNames.scheduler];
 

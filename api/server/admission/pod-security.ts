@@ -29,17 +29,18 @@ import {
  */
 const maxNamedTasks = 5;
 
+/** Checks a namespace's policy labels, and warns about the tasks that violate a changed policy. */
+export function admitNamespacePolicy(call: Call, namespace: AnyObject, old?: AnyObject): void {
+  admitPolicyLabels(call, namespace, old);
+  if (old) call.warnings.push(...existingTaskWarnings(call, namespace, old));
+}
+
 /**
  * Enforces the namespace's security policy; throws ApiError Forbidden or Invalid. If the namespace forbids
  * host networking, defaults `hostNetwork` to false on a new task.
  */
 export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(call.served.kind);
-  if (kind === kindId(names.Namespace)) {
-    admitPolicyLabels(call, object, old);
-    if (old) call.warnings.push(...existingTaskWarnings(call, object, old));
-    return;
-  }
   const isTask = kind === kindId(names.Task);
   const placesOf = (one: AnyObject): TaskSpecLocation[] => {
     if (!isTask) return [...taskSpecsOf(kind, one), ...workloadSpecsOf(kind, one)];

@@ -11,7 +11,6 @@ import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 
 /**
@@ -19,7 +18,6 @@ import { invalidError } from '../schema/field-errors.ts';
  * over its limit. A missing parent causes only a warning, so that a manifest can list queues in any order.
  */
 export function admitQueueParent(call: Call, object: AnyObject, old?: AnyObject): void {
-  if (kindId(call.served.kind) !== kindId(names.Queue)) return;
   const queue = object as Queue;
   const stored = storedQueues(call);
   const tree = new QueueTree([
@@ -42,7 +40,7 @@ export function admitQueueParent(call: Call, object: AnyObject, old?: AnyObject)
 
 /** Throws ApiError Forbidden if a queue has children that are not being deleted. They would stop admitting. */
 export function admitQueueDeletion(call: Call, { metadata: { name } }: AnyObject): void {
-  if (kindId(call.served.kind) !== kindId(names.Queue) || call.verb === 'deletecollection') return;
+  if (call.verb === 'deletecollection') return;
   const tree = new QueueTree(storedQueues(call));
   const queue = tree.get(name);
   const children = (queue ? tree.childrenOf(queue) : [])

@@ -23,17 +23,8 @@ import { componentNames } from '../user.ts';
 import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
 import { policyLabelsOf } from './namespace-policy.ts';
 
-/** Throws ApiError Forbidden or Invalid for a task. A template gets warnings, because its class may follow. */
-export function admitRuntimeClass(call: Call, object: AnyObject, old?: AnyObject): void {
-  const { served, path, user } = call;
-  if (kindId(served.kind) === kindId(names.Task)) {
-    if (!old) admitNewTask(call, object);
-    else if (path.subresource === 'ephemeralcontainers') admitDebugContainers(call, object);
-  } else if (path.subresource === undefined && user.name !== componentNames.controllers)
-    warnOfTemplates(call, object);
-}
-
-function admitNewTask(call: Call, task: AnyObject): void {
+/** Applies the RuntimeClass to a new task. Throws ApiError Forbidden. */
+export function admitRuntimeClass(call: Call, task: AnyObject): void {
   const spec = task.spec as TaskSpec;
   const { runtimeClass, causes } = resolveClass(call, task, { spec, path: 'spec' });
   if (runtimeClass) causes.push(...queueCauses(call, task, runtimeClass));
@@ -43,14 +34,17 @@ function admitNewTask(call: Call, task: AnyObject): void {
   if (isGvisor(runtimeClass.handler)) call.warnings.push(...gvisorWarnings(spec, 'spec'));
 }
 
-function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
+/** Throws ApiError Invalid if the runtime of the task cannot run a new ephemeral container. */
+export function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
   // A Pod does not show its handler.
   const stored = backend.cache.kind(names.Task).get(keyOf(task))?.parse().spec as TaskSpec | undefined;
   const causes = isGvisor(stored?.runtimeHandler) ? gvisorCauses(task.spec as TaskSpec, 'spec') : [];
   if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);
 }
 
-function warnOfTemplates(call: Call, object: AnyObject): void {
+/** A template gets only warnings, because its RuntimeClass may be created later. */
+export function warnOfRuntimeClass(call: Call, object: AnyObject): void {
+  if (call.user.name === componentNames.controllers) return;
   const kind = kindId(call.served.kind);
   const workloads = workloadSpecsOf(kind, object);
   const outcome = `no ${workloads.length > 0 ? 'pods' : 'tasks'} will be created`;

@@ -11,9 +11,10 @@ import { names } from '../../kinds/names.ts';
 import { parseReference } from '../../kinds/tasks/image-reference.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Call } from '../call.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-export function admitStoredImages(cache: WatchCache, task: AnyObject, old?: AnyObject): void {
+export function admitStoredImages({ backend: { cache } }: Call, task: AnyObject, old?: AnyObject): void {
   if (cache.kind(names.StoredImage).size === 0 && !hasPins(task) && !hasPins(old)) return;
   const [known, pins] = [old ? imagesOf(old) : [], imagePinsOf(old?.metadata ?? {})];
   const { namespace = '' } = task.metadata;

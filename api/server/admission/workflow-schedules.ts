@@ -13,21 +13,18 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { admitScheduledRun, recordAuthor, requireMayCall, requireMayUse } from './workflow-authors.ts';
+import { recordAuthor, requireMayCall, requireMayUse } from './workflow-authors.ts';
 import { refuseIf, resolveTemplates, storedTemplates, warnOf } from './workflow-templates.ts';
 
-/** Throws ApiError Invalid or Forbidden. Must run after a Workflow has received the copies of its templates. */
+/** Checks a CronWorkflow or Backfill. Throws ApiError Invalid or Forbidden. */
 export function admitWorkflowSchedule(call: Call, object: AnyObject, old?: AnyObject): void {
-  const kind = kindId(call.served.kind);
-  if (kind === kindId(names.Workflow) && !old) admitScheduledRun(call, object);
-  const isCron = kind === kindId(names.CronWorkflow);
-  if (!isCron && kind !== kindId(names.Backfill)) return;
   if (!changesSchedule(object, old)) return;
   const { user, backend } = call;
   const namespace = object.metadata.namespace ?? '';
   const { group, plural: resource } = names.Workflow;
   requireAuthorized({ user, verb: 'create', group, resource, namespace }, backend.grants);
-  if (isCron) admitCronWorkflow(call, object as CronWorkflow);
+  if (kindId(call.served.kind) === kindId(names.CronWorkflow))
+    admitCronWorkflow(call, object as CronWorkflow);
   else admitBackfill(call, object as Backfill);
   recordAuthor(call, object);
 }

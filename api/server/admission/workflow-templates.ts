@@ -22,7 +22,6 @@ import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
 import { maxValueBytes } from '../../store/store.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { completeCause, invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { recordAuthor, recordRunAuthors, requireMayCall, requireMayUse } from './workflow-authors.ts';
@@ -32,11 +31,12 @@ const maxTemplates = 100;
 const statusBytes = { perStep: 150, fixed: 128 * 1024 };
 
 /** Throws ApiError Invalid or Forbidden. */
-export function admitWorkflow(call: Call, object: AnyObject, old?: AnyObject): void {
-  const kind = kindId(call.served.kind);
-  if (kind === kindId(names.WorkflowTemplate) && !isDeepStrictEqual(object.spec, old?.spec))
-    admitTemplate(call, object);
-  if (kind !== kindId(names.Workflow) || old) return;
+export function admitWorkflowTemplate(call: Call, object: AnyObject, old?: AnyObject): void {
+  if (!isDeepStrictEqual(object.spec, old?.spec)) admitTemplate(call, object);
+}
+
+/** Copies the templates that a new Workflow uses into its status. Throws ApiError Invalid or Forbidden. */
+export function admitWorkflow(call: Call, object: AnyObject): void {
   const workflow = object as Workflow;
   const { metadata, spec } = workflow;
   const parent = parentOf(call, workflow);

@@ -8,13 +8,12 @@ import { apiVersionOf, names } from '../../kinds/names.ts';
 import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
 import { ApiError, asApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
-import { nodeDenialReason } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import { turnFor } from '../access/request-turns.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
 import { authorOf } from '../apply/field-manager.ts';
-import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
+import { type Call, keyOfCall } from '../call.ts';
 import { deleteParameters } from '../http/parameters.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
@@ -125,10 +124,7 @@ export function deleteOne(call: Call, key: string, parameters: DeleteParameters)
  * Checks preconditions, node restrictions and admission for a delete. Throws ApiError Conflict or Forbidden.
  */
 export function checkDeletion(call: Call, old: AnyObject, { preconditions = {} }: DeleteParameters): void {
-  const { kind } = call.served;
-  checkPreconditions(kind, old, preconditions);
-  const refusal = nodeDenialReason(call.user, kind, { verb: call.verb, old });
-  if (refusal) throw forbiddenToNode(call, refusal);
+  checkPreconditions(call.served.kind, old, preconditions);
   admitDeletion(call, old);
 }
 

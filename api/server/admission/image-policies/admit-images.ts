@@ -84,7 +84,7 @@ export async function admitSignedImages(call: Call, object: AnyObject, old?: Any
     if (writesTask(call)) use.set(image);
   }
   // The annotation for stored images is keyed by the references that have just changed.
-  if (writesTask(call)) admitStoredImages(cache, object, old);
+  if (writesTask(call)) admitStoredImages(call, object, old);
 }
 
 /** Keeps a task's digests when its manifest is applied again, so that no container restarts. Mutates `proposed`. */

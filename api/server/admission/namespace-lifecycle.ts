@@ -1,0 +1,39 @@
+/** Keeps a namespace from being deleted too early, and the built-in namespaces from being deleted at all. */
+
+import { publicNamespace } from '../../kinds/access/cluster-info.ts';
+import {
+  defaultNamespace,
+  namespaceFinalizer,
+  nodeLeaseNamespace,
+  systemNamespace,
+} from '../../kinds/names.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Call } from '../call.ts';
+import { componentNames } from '../user.ts';
+
+/**
+ * Puts the finalizer of a Namespace back if a user other than Gantry's controllers removes it. Without the
+ * finalizer, the namespace could be deleted before its objects, which would then reappear in a new namespace
+ * of the same name.
+ */
+export function preserveNamespaceFinalizer({ user }: Call, { metadata }: AnyObject, old?: AnyObject): void {
+  const { finalizers = [] } = metadata;
+  const isHeld = old?.metadata.finalizers?.includes(namespaceFinalizer);
+  if (isHeld && !finalizers.includes(namespaceFinalizer) && user.name !== componentNames.controllers)
+    metadata.finalizers = [...finalizers, namespaceFinalizer];
+}
+
+const immortalNamespaces: readonly string[] = [
+  defaultNamespace,
+  systemNamespace,
+  nodeLeaseNamespace,
+  publicNamespace,
+];
+
+/** Throws ApiError Forbidden for a built-in namespace. */
+export function admitNamespaceDeletion({ served: { kind } }: Call, { metadata: { name } }: AnyObject): void {
+  if (!immortalNamespaces.includes(name)) return;
+  const message = `namespaces ${JSON.stringify(name)} is forbidden: this namespace may not be deleted`;
+  throw new ApiError('Forbidden', message, { kind: kind.plural, name });
+}

@@ -1,0 +1,78 @@
+/** Refuses the fields that a new task may not set, and fills in its priority and the defaults of its account. */
+
+import { copyJson } from '../../../lib/json.ts';
+import { defaultAccount, names, systemNamespace } from '../../kinds/names.ts';
+import type { ServiceAccount } from '../../kinds/resources.ts';
+import type { Volume } from '../../kinds/tasks/task-volumes.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import type { Call } from '../call.ts';
+import { invalidError } from '../schema/field-errors.ts';
+import { assignPriority } from './task-priority.ts';
+
+/** Throws ApiError Invalid or Forbidden. */
+export function admitNewTask(call: Call, task: AnyObject): void {
+  const { served } = call;
+  refuseEphemeral(call, task);
+  const spec = (task.spec ??= {});
+  for (const field of ['nodeName', 'devices', 'claimPaths', 'claimVolumes', 'unit', 'lent']) {
+    if (spec[field] === undefined || (field === 'nodeName' && mayBind(call, task))) continue;
+    throw invalidError(served.kind, task.metadata.name, [
+      {
+        field: `spec.${field}`,
+        message: 'Forbidden: cannot be set on create; it is set when the task is bound to a node',
+        reason: 'FieldValueForbidden',
+      },
+    ]);
+  }
+  refuseDirectVolumes(call, task);
+  assignPriority(call, task);
+  admitAccount(call, task);
+}
+
+function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void {
+  if (!(spec?.['ephemeralContainers'] as unknown[] | undefined)?.length) return;
+  const message =
+    'Forbidden: cannot be set on create; add ephemeral containers to a running task through the ephemeralcontainers subresource';
+  throw invalidError(served.kind, metadata.name, [
+    { field: 'spec.ephemeralContainers', message, reason: 'FieldValueForbidden' },
+  ]);
+}
+
+/** A task that mounts a PersistentVolume by name could read the data of any namespace. */
+function refuseDirectVolumes({ served }: Call, { metadata, spec }: AnyObject): void {
+  const index = ((spec?.['volumes'] ?? []) as Volume[]).findIndex(({ persistentVolume }) => persistentVolume);
+  if (index < 0 || metadata.namespace === systemNamespace) return;
+  const message = `Forbidden: only tasks in ${systemNamespace} may mount a PersistentVolume by name; use persistentVolumeClaim`;
+  throw invalidError(served.kind, metadata.name, [
+    { field: `spec.volumes[${index}].persistentVolume`, message, reason: 'FieldValueForbidden' },
+  ]);
+}
+
+function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
+  const { group, plural: resource } = names.Task;
+  const requested = {
+    verb: 'create',
+    group,
+    resource,
+    subresource: 'binding',
+    namespace: metadata.namespace ?? '',
+  };
+  return authorize({ user, ...requested }, backend.grants).allowed;
+}
+
+function asAccount(object: AnyObject): Partial<ServiceAccount> {
+  return object;
+}
+
+/** Defaults the task's `imagePullSecrets` and `automountServiceAccountToken` from its ServiceAccount. */
+function admitAccount({ backend }: Call, { metadata, spec = {} }: AnyObject): void {
+  const name = spec['serviceAccountName'];
+  const key = `${metadata.namespace}/${name ?? defaultAccount}`;
+  const account = backend.cache.kind(names.ServiceAccount).get(key)?.fact(asAccount) ?? {};
+  const { automountServiceAccountToken: mounts, imagePullSecrets = [] } = account;
+  const requested = spec['imagePullSecrets'] as unknown[] | undefined;
+  if (!requested?.length && imagePullSecrets.length > 0)
+    spec['imagePullSecrets'] = copyJson(imagePullSecrets);
+  if (name !== undefined && mounts === false) spec['automountServiceAccountToken'] ??= false;
+}

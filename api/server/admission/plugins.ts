@@ -1,0 +1,159 @@
+/**
+ * The table of built-in admission plugins. The plugins that apply to a request run from top to bottom. Each sees
+ * the changes of those above it, and the first one that throws decides the response.
+ */
+
+import type { AnyKind } from '../../kinds/define-kind.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { isTenant } from '../access/tenants.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { admitBackupFinalizer } from './backup-finalizer.ts';
+import { admitBackupUse } from './backup-use.ts';
+import { admitBootstrapToken } from './bootstrap-token.ts';
+import { admitClaimHold } from './claim-hold.ts';
+import { admitClaimSize, admitClaimTemplateSizes } from './claim-size.ts';
+import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
+import { admitClaim, admitIngress } from './default-class.ts';
+import { warnOfDataLoss } from './definition-changes.ts';
+import { admitDeploymentAnnotations } from './deployment-annotations.ts';
+import { admitGrants } from './escalation.ts';
+import { admitFleetDeployment } from './fleet-deployments.ts';
+import { recordIngressHosts, recordRouteHosts } from './host-claims.ts';
+import { admitImages } from './image-names.ts';
+import { warnOfIngress, warnOfIngressClass } from './ingress-annotations.ts';
+import { warnOfLikelyMistakes } from './likely-mistakes.ts';
+import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
+import { admitNamespaceDeletion, preserveNamespaceFinalizer } from './namespace-lifecycle.ts';
+import { admitNewTask } from './new-task.ts';
+import { admitNodeCommands } from './node-commands.ts';
+import { admitDeletionByNode, admitWriteByNode } from './node-writes.ts';
+import { admitComplexity } from './object-complexity.ts';
+import { admitOwners } from './owner-admission.ts';
+import { admitPinnedRevisions } from './pinned-revisions.ts';
+import { admitPod } from './pod-defaults.ts';
+import { admitNamespacePolicy, admitSecurity } from './pod-security.ts';
+import { admitPodTemplate } from './pod-templates.ts';
+import { admitPriority } from './priority-use.ts';
+import { admitQueueDeletion, admitQueueParent } from './queue-parent.ts';
+import { admitQueue } from './queue-use.ts';
+import { warnOfResourceNames } from './resource-names.ts';
+import { admitDebugContainers, admitRuntimeClass, warnOfRuntimeClass } from './runtime-class.ts';
+import { admitSecretUse } from './secret-use.ts';
+import { populateServiceAccountSecret } from './service-account-secrets.ts';
+import { admitService } from './service-address.ts';
+import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
+import { admitStoredImages } from './stored-images.ts';
+import { admitSurplusClass } from './surplus-class.ts';
+import { admitScheduledRun } from './workflow-authors.ts';
+import { admitWorkflowSchedule } from './workflow-schedules.ts';
+import { admitWorkflow, admitWorkflowTemplate } from './workflow-templates.ts';
+
+/** A patch or server-side apply counts as the create or update that it results in. */
+export type AdmissionVerb = 'create' | 'update' | 'delete';
+
+interface Scope {
+  /**
+   * The kinds, by name or by a test. A name includes every kind that shows the same objects, so `names.Task`
+   * includes Pods. If unset, the plugin runs for all kinds, including custom resources.
+   */
+  kinds?: readonly (KindNames | ((kind: AnyKind) => boolean))[];
+  /** If unset, the plugin runs for all subresources, because even a status update can change annotations. */
+  subresources?: readonly string[];
+  exceptSubresources?: readonly string[];
+}
+
+/** Without a verb, a plugin runs for creates and updates. `run` may change `object`, add warnings or throw. */
+export type AdmissionPlugin = Scope &
+  (
+    | { verb?: undefined; run: (call: Call, object: AnyObject, old: AnyObject | undefined) => void }
+    | { verb: 'create' | 'delete'; run: (call: Call, object: AnyObject) => void }
+    | { verb: 'update'; run: (call: Call, object: AnyObject, old: AnyObject) => void }
+  );
+
+/** Stands for the object itself in a list of subresources. */
+export const mainResource = '';
+
+const main = [mainResource];
+const { Task, Job, Namespace, Secret, ConfigMap, Queue, Workflow, Ingress } = names;
+const { PersistentVolumeClaim: Claim, CertificateSigningRequest: SigningRequest } = names;
+const routes = [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute];
+const isPod = ({ group, plural }: AnyKind): boolean =>
+  group === names.Pod.group && plural === names.Pod.plural;
+const isRbac = ({ group }: AnyKind): boolean => group === names.Role.group;
+
+export const admissionPlugins: readonly AdmissionPlugin[] = [
+  { run: admitWriteByNode },
+  { run: admitCredentialRecord, kinds: [ConfigMap] },
+  { run: admitTenantLimits, subresources: main },
+  { run: admitOwners, subresources: main },
+  { run: admitWorkflowTemplate, kinds: [names.WorkflowTemplate], subresources: main },
+  // The checks below need the copies of the templates that this plugin gives a Workflow.
+  { run: admitWorkflow, kinds: [Workflow], verb: 'create', subresources: main },
+  { run: admitScheduledRun, kinds: [Workflow], verb: 'create', subresources: main },
+  { run: admitWorkflowSchedule, kinds: [names.CronWorkflow, names.Backfill], subresources: main },
+  { run: admitQueue, subresources: main },
+  { run: admitQueueParent, kinds: [Queue], subresources: main },
+  { run: admitPinnedRevisions, subresources: main },
+  { run: admitImages, subresources: main },
+  { run: admitPodTemplate, subresources: main },
+  { run: warnOfResourceNames, subresources: main },
+  { run: warnOfLikelyMistakes, subresources: main },
+  { run: admitClaimSize, kinds: [Claim], verb: 'update', subresources: main },
+  { run: admitClaimTemplateSizes, kinds: [Job, names.StatefulSet], verb: 'update', subresources: main },
+  { run: admitDeploymentAnnotations },
+  { run: admitSurplusClass },
+  { run: admitPriority },
+  { run: preserveNamespaceFinalizer, kinds: [Namespace] },
+  { run: warnOfDataLoss, kinds: [names.CustomResourceDefinition], verb: 'update' },
+  { run: admitGrants, kinds: [isRbac] },
+  { run: admitQueue, kinds: [Task], subresources: ['ephemeralcontainers'] },
+  { run: admitNamespacePolicy, kinds: [Namespace], subresources: main },
+  { run: admitSecurity, subresources: [mainResource, 'ephemeralcontainers'] },
+  { run: admitPod, kinds: [isPod], verb: 'create' },
+  { run: admitNewTask, kinds: [Task], verb: 'create' },
+  { run: admitRuntimeClass, kinds: [Task], verb: 'create' },
+  { run: admitDebugContainers, kinds: [Task], verb: 'update', subresources: ['ephemeralcontainers'] },
+  { run: warnOfRuntimeClass, kinds: [(kind) => kindId(kind) !== kindId(Task)], subresources: main },
+  { run: admitStoredImages, kinds: [Task], exceptSubresources: ['status'] },
+  { run: admitSigningRequest, kinds: [SigningRequest], verb: 'create' },
+  { run: admitRequestChange, kinds: [SigningRequest], verb: 'update' },
+  // For a new Secret, verbs/create.ts calls this function once the Secret has a UID.
+  { run: populateServiceAccountSecret, kinds: [Secret], verb: 'update' },
+  { run: admitBootstrapToken, kinds: [Secret] },
+  { run: admitClaim, kinds: [Claim], verb: 'create' },
+  { run: admitClaimHold, kinds: [Claim] },
+  { run: admitIngress, kinds: [Ingress], verb: 'create' },
+  { run: admitFleetDeployment, kinds: [names.FleetDeployment], subresources: main },
+  { run: admitSecretUse },
+  { run: admitBackupUse, kinds: [names.VolumeBackup, names.VolumeBackupSchedule, names.VolumeRestore] },
+  { run: admitBackupFinalizer, kinds: [names.VolumeBackup], verb: 'update' },
+  { run: admitNodeCommands, kinds: [names.NodeMaintenance, names.NodeHealthCheck] },
+  { run: recordIngressHosts, kinds: [Ingress] },
+  { run: recordRouteHosts, kinds: routes },
+  { run: warnOfIngress, kinds: [Ingress], subresources: main },
+  { run: warnOfIngressClass, kinds: [names.IngressClass], subresources: main },
+  { run: admitLimits, kinds: [Task, Claim], verb: 'create' },
+  { run: admitResizeLimits, kinds: [Task], subresources: ['resize'] },
+  { run: admitService, kinds: [names.Service], subresources: main },
+  { run: admitQuotaGrowth, verb: 'update', exceptSubresources: ['status'] },
+  // The size of a local snapshot is known only when the controller writes it to the status.
+  { run: admitQuotaGrowth, kinds: [names.VolumeSnapshot], verb: 'update', subresources: ['status'] },
+
+  { run: admitDeletionByNode, verb: 'delete' },
+  { run: guardCredentialRecord, kinds: [ConfigMap], verb: 'delete' },
+  { run: admitQueueDeletion, kinds: [Queue], verb: 'delete' },
+  { run: admitNamespaceDeletion, kinds: [Namespace], verb: 'delete' },
+];
+
+/** Limits the work that a tenant's objects can cause in shared processes, for each object and each namespace. */
+function admitTenantLimits({ user, served, backend, audit }: Call, object: AnyObject, old?: AnyObject): void {
+  if (!isTenant(user, backend.grants)) return;
+  admitComplexity(served.kind, object, old);
+  backend.totals.admit(served.kind, { object, old, dryRun: audit.dryRun });
+}
+
+function admitQuotaGrowth({ backend, served }: Call, object: AnyObject, old: AnyObject): void {
+  backend.quotas.checkGrowth({ kind: served.kind, object }, old);
+}
