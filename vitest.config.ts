@@ -1,10 +1,11 @@
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { LongestFirst } from './test/kit/longest-first.ts';
 import { hideOutboundVariables } from './test/kit/outbound-variables.ts';
-import { SummaryReporter } from './test/kit/summary-reporter.ts';
-import { isTier, type TestFile, testFiles } from './test/tiers.ts';
+import { LongestFirst } from './test/tiers/longest-first.ts';
+import { ResultRecorder } from './test/tiers/result-recorder.ts';
+import { SummaryReporter } from './test/tiers/summary-reporter.ts';
+import { isTier, type TestFile, testFiles } from './test/tiers/test-files.ts';
 
 hideOutboundVariables();
 // Add the tools that test/install-tools.sh installs to the PATH.
@@ -52,6 +53,15 @@ const tags = [
   { name: 'release', description: 'runs only in `npm run test:release`' },
 ];
 
+/** Measures only the code that runs in the tests' own processes, and not that of the clusters which they start. */
+const coverage = {
+  include: [
+    '{api,cli,client,cluster,controllers,dashboard/server,lib,mesos,nodeagent,operations,scheduler}/**/*.ts',
+  ],
+  reporter: ['text-summary', 'html', 'json'],
+  reportOnFailure: true,
+};
+
 /** A project is a set of files with the same settings. */
 function projectOf({ path, defaultTier }: TestFile): string {
   if (path.startsWith('test/e2e/')) return defaultTier === 'unit' ? 'smoke' : 'e2e';
@@ -61,19 +71,22 @@ function projectOf({ path, defaultTier }: TestFile): string {
 // `--mode TIER` leaves out the files that have no test in that tier.
 export default defineConfig(({ mode }) => {
   const files = isTier(mode) ? testFiles.filter(({ tiers }) => tiers.has(mode)) : testFiles;
+  // Guests, Ceph and load tests each keep a core busy.
+  const slow = mode === 'release' ? { ...waiting, maxWorkers: Math.min(availableParallelism(), 4) } : waiting;
   const project = (name: string, settings: object) => {
     const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path);
     return { test: { name, include, tags, ...settings } };
   };
   return {
     test: {
-      reporters: ['default', new SummaryReporter()],
+      reporters: ['default', new ResultRecorder(), new SummaryReporter()],
+      coverage,
       sequence: { sequencer: LongestFirst },
       projects: [
         project('unit', { ...quick, ...sharedProcess, ...seeded }),
         project('smoke', quick),
-        project('integration', { ...waiting, ...sharedProcess, ...seeded }),
-        project('e2e', { ...waiting, isolate: false, execArgv: optimizeLater }),
+        project('integration', { ...slow, ...sharedProcess, ...seeded }),
+        project('e2e', { ...slow, isolate: false, execArgv: optimizeLater }),
       ],
     },
   };

@@ -189,7 +189,9 @@ describe('bad input on a running cluster', () => {
     },
   );
 
-  it('killing etcd during writes loses no acknowledged job, and writes resume when it restarts', async () => {
+  it('killing etcd during writes loses no acknowledged job, and writes resume when it restarts', {
+    tags: ['release'],
+  }, async () => {
     const etcd = cluster.parts.parts['etcd-0'];
     if (!etcd) throw new Error('no etcd part');
     const acknowledged: string[] = [];

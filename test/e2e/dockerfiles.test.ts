@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Builds the cases of dockerfiles.yaml with the buildah on the PATH, and compares the images with BuildKit's. */
 import { once } from 'node:events';
 import {

@@ -106,7 +106,9 @@ describe('access to a running task', () => {
     await eventually('it is gone', () => processesWith('sleep 98763').length === 0);
   });
 
-  it('a killed client is detected even while it sends to a command that does not read', async () => {
+  it('a killed client is detected even while it sends to a command that does not read', {
+    tags: ['release'],
+  }, async () => {
     const client = execa(gantryCommand, ['exec', '-i', task, '--', 'sleep', '98764'], {
       env: cluster.environment,
       reject: false,

@@ -1,8 +1,5 @@
-// @module-tag ci
-/**
- * Creates and deletes tasks that use every kind of node resource, and checks that nothing leaks. Set
- * GANTRY_LEAK_CYCLES=200 for a long run.
- */
+// @module-tag release
+/** Creates and deletes tasks that use every kind of node resource, and checks that nothing leaks. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -17,7 +14,7 @@ import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { nodeTraces } from './node-traces.ts';
 
-const cycles = Number(process.env['GANTRY_LEAK_CYCLES'] ?? 10);
+const cycles = 100;
 const atOnce = 4;
 /** Tolerance for the connections and files that the agent opens and closes in normal operation. */
 const fewDescriptors = 6;

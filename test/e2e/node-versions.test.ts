@@ -2,11 +2,9 @@
 /**
  * The built control plane under each major version of Node.js, whose HTTP and stream code differs between
  * versions: seeded traffic, and upgrades of a chart with large objects by the real Helm.
- *
- * `GANTRY_HELM_UPGRADES` sets the number of upgrades. `GANTRY_NODES` replaces the Node.js programs, separated as in PATH.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
@@ -19,8 +17,6 @@ const installed = resolve(import.meta.dirname, '../../node_modules/.cache/test-t
 const others = existsSync(installed)
   ? readdirSync(installed).map((one) => join(installed, one, 'bin/node'))
   : [];
-const nodes = process.env['GANTRY_NODES']?.split(delimiter) ?? [process.execPath, ...others];
-const upgrades = Number(process.env['GANTRY_HELM_UPGRADES'] ?? 8);
 const otherVersions = { isMet: others.length > 0, reason: `no other Node.js is installed; ${howToInstall}` };
 
 const template = `{{- range until 4 }}
@@ -40,28 +36,34 @@ function writeChart(directory: string): string {
   return chart;
 }
 
-it.for(nodes)(
-  'no connection is dropped under %s',
-  { ...needs(program('helm'), otherVersions), timeout: 300_000 + upgrades * 5000 },
-  async (node) => {
-    const cluster = new LocalCluster('node-versions');
-    onTestFinished(() => cluster.remove());
-    const env = cluster.environment;
-    const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0');
-    await execa(node, up, { env });
+async function upgradeUnder(node: string, upgrades: number): Promise<void> {
+  const cluster = new LocalCluster('node-versions');
+  onTestFinished(() => cluster.remove());
+  const env = cluster.environment;
+  const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0');
+  await execa(node, up, { env });
 
-    const chart = writeChart(env['HOME']!);
-    for (let revision = 0; revision <= upgrades; revision++)
-      await execa('helm', ['upgrade', '--install', 'large', chart], { env });
-    expect(await cluster.json('get', 'configmap', 'c3')).toMatchObject({
-      data: { revision: String(upgrades + 1), text: 'x'.repeat(30_000) },
-    });
+  const chart = writeChart(env['HOME']!);
+  for (let revision = 0; revision <= upgrades; revision++)
+    await execa('helm', ['upgrade', '--install', 'large', chart], { env });
+  expect(await cluster.json('get', 'configmap', 'c3')).toMatchObject({
+    data: { revision: String(upgrades + 1), text: 'x'.repeat(30_000) },
+  });
 
-    const { ca, clientCertificate: cert, clientKey: key } = await loadConfigFile(env['KUBECONFIG']!);
-    await exerciseTransport({ port: cluster.record.apiPort, ca: ca!, cert: cert!, key: key! }, 25);
+  const { ca, clientCertificate: cert, clientKey: key } = await loadConfigFile(env['KUBECONFIG']!);
+  await exerciseTransport({ port: cluster.record.apiPort, ca: ca!, cert: cert!, key: key! }, 25);
 
-    const { stdout: metrics } = await cluster.kubectl('get', '--raw', '/metrics');
-    const drops = metrics.match(/^apiserver_dropped_connections_total.*$/gm);
-    expect(drops?.filter((line) => !line.endsWith(' 0'))).toEqual([]);
-  },
+  const { stdout: metrics } = await cluster.kubectl('get', '--raw', '/metrics');
+  const drops = metrics.match(/^apiserver_dropped_connections_total.*$/gm);
+  expect(drops?.filter((line) => !line.endsWith(' 0'))).toEqual([]);
+}
+
+const options = { ...needs(program('helm'), otherVersions), timeout: 600_000 };
+
+it('no connection is dropped under the newest Node.js', options, () => upgradeUnder(others.at(-1)!, 8));
+
+it.for([process.execPath, ...others])(
+  'no connection is dropped during many upgrades under %s',
+  { ...options, tags: ['release'] },
+  (node) => upgradeUnder(node, 50),
 );

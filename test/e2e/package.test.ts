@@ -78,10 +78,12 @@ async function projectWithPackage(): Promise<string> {
 describe.each([
   {
     way: 'a tarball in a project',
+    tags: [],
     install: async () => [join(await projectWithPackage(), 'node_modules/.bin/gantry')],
   },
   {
     way: 'a tarball for all users (-g)',
+    tags: ['release'],
     install: async (project: string) => {
       await npm(project, 'install', '-g', '--prefix', project, archive);
       return [join(project, 'bin/gantry')];
@@ -89,21 +91,23 @@ describe.each([
   },
   {
     way: 'npx',
+    tags: ['release'],
     install: async () => ['npx', ...npmFlags, '--yes', '--package', archive, 'gantry'],
   },
   {
     way: 'a git address',
+    tags: ['release'],
     install: async (project: string) => {
       await npm(project, 'install', `git+file://${await repository()}`);
       return [join(project, 'node_modules/.bin/gantry')];
     },
   },
-])('gantry installed from $way', ({ way, install }) => {
+])('gantry installed from $way', ({ way, tags, install }) => {
   const cluster = new LocalCluster('package');
   afterAll(() => cluster.remove());
 
   // Installing from git also installs the development tools and compiles the types, which takes minutes on a busy machine.
-  it('runs the quickstart in an empty folder', { timeout: 1_500_000 }, async () => {
+  it('runs the quickstart in an empty folder', { tags, timeout: 1_100_000 }, async () => {
     const project = folder(way.replace(/\W+/g, '-'));
     const [command = '', ...args] = await install(project);
     cpSync(join(root, 'manifests/quickstart.yaml'), join(project, 'quickstart.yaml'));

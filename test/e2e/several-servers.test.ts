@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventuallyPasses } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
@@ -75,87 +75,89 @@ it('a write through one server is readable through the others, even while one is
   await first.run('server');
 });
 
-it('a lost server can be replaced under the same name', async () => {
-  await third.lose();
-  await join(third, second);
-  expect(await read(third, 'two')).toBe('configmap/two');
-});
-
-it('the survivor of three recovers the quorum with every write, and the cluster grows back to three', async () => {
-  const recover = () => first.run('server', '--recover-quorum');
-  await expect(recover()).rejects.toThrow('still has a quorum');
-  await write(third, 'last');
-  // The read makes sure that the survivor knows that the write is committed.
-  expect(await read(first, 'last')).toBe('configmap/last');
-  await Promise.all([second.kill(), third.lose()]);
-  // The first row of the status shows the error that every request returns.
-  expect(await status(first)).toMatch(/^API server +NOT WORKING .* 'gantry server --recover-quorum'/m);
-
-  const [, copy = ''] = /before the recovery is in (\S+);/.exec((await recover()).stdout) ?? [];
-  expect(existsSync(`${copy}/member/snap/db`)).toBe(true);
-  rmSync(copy, { recursive: true });
-  const { stdout } = await first.gantry('get', 'configmap', 'one', 'two', 'last', '-o', 'name');
-  expect(stdout).toBe('configmap/one\nconfigmap/two\nconfigmap/last');
-
-  // The second server still has its old data, but must not start from it.
-  await expect(second.run('server')).rejects.toThrow('server s2 was removed from the etcd');
-  await join(second);
-  await join(third);
-  expect(await read(third, 'last')).toBe('configmap/last');
-  expect(await status(second)).toContain('3 of 3 voting members healthy; tolerates 1 failure');
-}, 300_000);
-
-it('a server with a new address updates its etcd peer URL', async () => {
-  await third.changeAddress(33);
-  await third.run('server', '--address', third.address);
-  await eventuallyPasses(async () => {
-    const rows = await status(second);
-    expect(rows).toMatch(new RegExp(`^etcd s3 +ok +https://${third.address}:2380`, 'm'));
-    expect(rows).toContain('3 of 3 voting members healthy');
+describe('after a loss or a change', { tags: ['release'] }, () => {
+  it('a lost server can be replaced under the same name', async () => {
+    await third.lose();
+    await join(third, second);
+    expect(await read(third, 'two')).toBe('configmap/two');
   });
-});
 
-it('the first server can leave, and the others keep working', async () => {
-  await first.run('leave');
-  expect(first.traces()).toEqual([]);
-  await write(second, 'three');
-  expect(await read(third, 'three')).toBe('configmap/three');
-});
+  it('the survivor of three recovers the quorum with every write, and the cluster grows back to three', async () => {
+    const recover = () => first.run('server', '--recover-quorum');
+    await expect(recover()).rejects.toThrow('still has a quorum');
+    await write(third, 'last');
+    // The read makes sure that the survivor knows that the write is committed.
+    expect(await read(first, 'last')).toBe('configmap/last');
+    await Promise.all([second.kill(), third.lose()]);
+    // The first row of the status shows the error that every request returns.
+    expect(await status(first)).toMatch(/^API server +NOT WORKING .* 'gantry server --recover-quorum'/m);
 
-it('a server can join a new cluster that was restored from a backup', async () => {
-  const [backup, keys] = [`${second.directory}/today.backup`, `${second.directory}/cluster.keys`];
-  await second.gantry('backup', backup);
-  await second.gantry('key', 'save', keys);
-  await Promise.all([second.kill(), third.lose()]);
+    const [, copy = ''] = /before the recovery is in (\S+);/.exec((await recover()).stdout) ?? [];
+    expect(existsSync(`${copy}/member/snap/db`)).toBe(true);
+    rmSync(copy, { recursive: true });
+    const { stdout } = await first.gantry('get', 'configmap', 'one', 'two', 'last', '-o', 'name');
+    expect(stdout).toBe('configmap/one\nconfigmap/two\nconfigmap/last');
 
-  await first.run('server', '--node-name', 's1', '--no-agent', ...ranges);
-  await first.gantry('key', 'add', keys);
-  await first.gantry('restore', backup, '--yes');
-  await join(third);
-  expect(await read(third, 'three')).toBe('configmap/three');
-});
+    // The second server still has its old data, but must not start from it.
+    await expect(second.run('server')).rejects.toThrow('server s2 was removed from the etcd');
+    await join(second);
+    await join(third);
+    expect(await read(third, 'last')).toBe('configmap/last');
+    expect(await status(second)).toContain('3 of 3 voting members healthy; tolerates 1 failure');
+  }, 300_000);
 
-it('removing a lost server removes its etcd member', async () => {
-  await third.lose();
-  expect((await first.gantry('remove', 'node/s3')).stdout).toContain('etcd member s3 removed');
-  expect(await status(first)).toContain('1 of 1 voting members healthy');
-});
+  it('a server with a new address updates its etcd peer URL', async () => {
+    await third.changeAddress(33);
+    await third.run('server', '--address', third.address);
+    await eventuallyPasses(async () => {
+      const rows = await status(second);
+      expect(rows).toMatch(new RegExp(`^etcd s3 +ok +https://${third.address}:2380`, 'm'));
+      expect(rows).toContain('3 of 3 voting members healthy');
+    });
+  });
 
-it('a server without an agent runs a Probe of a task that has its own address', async () => {
-  const { stdout } = await first.gantry('token', 'create');
-  const [token = ''] = /[\w-]+\.[\w-]+\.[\w-]+/.exec(stdout) ?? [];
-  await third.run('join', first.address, '--token', token, '--node-name', 's4');
-  const metadata = { name: 'web', labels: { app: 'web' } };
-  const containers = [{ name: 'main', command: ['busybox', 'httpd', '-f', '-p', '8080', '-h', '/tmp'] }];
-  const items = [
-    { kind: 'Task', spec: { hostNetwork: false, terminationGracePeriodSeconds: 0, containers } },
-    { apiVersion: 'v1', kind: 'Service', spec: { selector: metadata.labels, ports: [{ port: 8080 }] } },
-    { kind: 'Probe', spec: { tcp: { host: 'web', port: 8080 }, periodSeconds: 5 } },
-  ].map((item) => ({ apiVersion: 'gantry.dev/v1', metadata, ...item }));
-  const file = `${first.directory}/probe.json`;
-  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-  await first.gantry('apply', '-f', file);
-  await eventuallyPasses(async () =>
-    expect((await first.gantry('get', 'probe', 'web')).stdout).toMatch(/^web +Up /m),
-  );
+  it('the first server can leave, and the others keep working', async () => {
+    await first.run('leave');
+    expect(first.traces()).toEqual([]);
+    await write(second, 'three');
+    expect(await read(third, 'three')).toBe('configmap/three');
+  });
+
+  it('a server can join a new cluster that was restored from a backup', async () => {
+    const [backup, keys] = [`${second.directory}/today.backup`, `${second.directory}/cluster.keys`];
+    await second.gantry('backup', backup);
+    await second.gantry('key', 'save', keys);
+    await Promise.all([second.kill(), third.lose()]);
+
+    await first.run('server', '--node-name', 's1', '--no-agent', ...ranges);
+    await first.gantry('key', 'add', keys);
+    await first.gantry('restore', backup, '--yes');
+    await join(third);
+    expect(await read(third, 'three')).toBe('configmap/three');
+  });
+
+  it('removing a lost server removes its etcd member', async () => {
+    await third.lose();
+    expect((await first.gantry('remove', 'node/s3')).stdout).toContain('etcd member s3 removed');
+    expect(await status(first)).toContain('1 of 1 voting members healthy');
+  });
+
+  it('a server without an agent runs a Probe of a task that has its own address', async () => {
+    const { stdout } = await first.gantry('token', 'create');
+    const [token = ''] = /[\w-]+\.[\w-]+\.[\w-]+/.exec(stdout) ?? [];
+    await third.run('join', first.address, '--token', token, '--node-name', 's4');
+    const metadata = { name: 'web', labels: { app: 'web' } };
+    const containers = [{ name: 'main', command: ['busybox', 'httpd', '-f', '-p', '8080', '-h', '/tmp'] }];
+    const items = [
+      { kind: 'Task', spec: { hostNetwork: false, terminationGracePeriodSeconds: 0, containers } },
+      { apiVersion: 'v1', kind: 'Service', spec: { selector: metadata.labels, ports: [{ port: 8080 }] } },
+      { kind: 'Probe', spec: { tcp: { host: 'web', port: 8080 }, periodSeconds: 5 } },
+    ].map((item) => ({ apiVersion: 'gantry.dev/v1', metadata, ...item }));
+    const file = `${first.directory}/probe.json`;
+    writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+    await first.gantry('apply', '-f', file);
+    await eventuallyPasses(async () =>
+      expect((await first.gantry('get', 'probe', 'web')).stdout).toMatch(/^web +Up /m),
+    );
+  });
 });

@@ -31,10 +31,10 @@ const service = JSON.stringify({
   },
 });
 
-describe.each([
-  { store: 'embedded', flags: [] as string[] },
-  { store: 'etcd', flags: ['--etcd'] },
-])('a six-replica service on the $store store', ({ store, flags }) => {
+describe('a six-replica service on the embedded store', () => survivalTests('embedded', []));
+describe('a six-replica service on etcd', { tags: ['release'] }, () => survivalTests('etcd', ['--etcd']));
+
+function survivalTests(store: string, flags: string[]): void {
   const cluster = new LocalCluster(`s-${store}`);
 
   beforeAll(async () => {
@@ -136,4 +136,4 @@ describe.each([
       return ready.length === 6;
     });
   });
-});
+}

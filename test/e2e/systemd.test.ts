@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Tests a cluster machine on which systemd runs Gantry's unit, as on most real machines. */
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -65,7 +65,7 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
   }
 });
 
-it('a build that lacks a field of a stored object is refused', async () => {
+it('a build that lacks a field of a stored object is refused', { tags: ['release'] }, async () => {
   const older = copyBuildAs('ddddddd', scratch);
   const chunks = join(older, 'dist/chunks');
   for (const file of readdirSync(chunks).map((name) => join(chunks, name)))
@@ -82,7 +82,7 @@ it('a build that lacks a field of a stored object is refused', async () => {
   expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
 });
 
-it('an upgrade to a broken build is rolled back', async () => {
+it('an upgrade to a broken build is rolled back', { tags: ['release'] }, async () => {
   const broken = copyBuildAs('bbbbbbb', scratch);
   writeFileSync(join(broken, 'dist/nodeagent/main.js'), "throw new Error('not today');\n");
   const failed = server.run('upgrade', '--to', broken);

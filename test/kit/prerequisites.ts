@@ -1,6 +1,6 @@
 /**
  * The only supported way to skip a test: `describe('a bucket', needs(program('minio')), …)`. The reason is
- * passed to the reporter (summary-reporter.ts), which prints it and fails a CI run unless the prerequisite is
+ * passed to the reporter (test/tiers/outcome.ts), which prints it and fails a CI run unless the prerequisite is
  * optional.
  */
 import { existsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * The recovery drills, with a real PostgreSQL. The tests run the commands that docs/operations/disaster-recovery.md
  * shows, on a local cluster. A client notes each row that the database acknowledges, and every row from before the

@@ -25,10 +25,7 @@ const cgroupSuites = [
   ['fence', 'may run at most once'],
 ] as const;
 
-/**
- * These tests take minutes in the guest, so they run only with `GANTRY_CONTRACT_ON_V2=1`. The suite below is
- * a subset that always runs.
- */
+/** These tests take minutes in the guest. The suite below is a subset for CI. */
 describe('the tests of', { tags: ['release'] }, () => {
   it.each(cgroupSuites)(
     '%s pass on cgroup v2',

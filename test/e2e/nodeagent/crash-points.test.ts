@@ -21,19 +21,11 @@ import { componentsOf } from '../../../cluster/local/components.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { nodeTraces } from '../node-traces.ts';
-import {
-  crashPoints as allPoints,
-  type CrashPoint,
-  isRepresentative,
-  nameOf,
-  phases,
-} from './crash-points.ts';
+import { type CrashPoint, crashPoints, isRepresentative, nameOf, phases } from './crash-points.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const bundle = join(root, `dist-crash-${process.pid}.tmp`);
 const cluster = new LocalCluster('crash');
-const crashPoints =
-  process.env['GANTRY_CRASH_POINTS'] === 'all' ? allPoints : allPoints.filter(isRepresentative);
 const freeNodes = ['n1', 'n2', 'n3'];
 const waiting: ((node: string) => void)[] = [];
 /** The agent processes that this test started, by node. */
@@ -210,9 +202,9 @@ function containerPid(node: string): number | undefined {
   return found.map(Number)[0];
 }
 
-/** Formats the results as a table with one row per crash point. */
+/** Formats the results as a table with one row for each crash point that passed. */
 function table(): string {
-  const rows = crashPoints.map((point) => [point.phase, nameOf(point), outcomes.get(point) ?? 'FAILED']);
+  const rows = [...outcomes].map(([point, outcome]) => [point.phase, nameOf(point), outcome]);
   const width = Math.max(...rows.map(([, name = '']) => name.length));
   return rows
     .map(([phase = '', name = '', outcome]) => `${phase.padEnd(7)} ${name.padEnd(width)} ${outcome}`)
@@ -220,10 +212,9 @@ function table(): string {
 }
 
 describe.each(phases)('an agent killed in the %s phase', (phase) => {
-  const points = crashPoints.filter((point) => point.phase === phase);
-  it.concurrent.each(points.map((point) => [nameOf(point), point] as const))(
-    '%s',
-    async (_name, point) => {
+  for (const point of crashPoints.filter((each) => each.phase === phase)) {
+    const tags = isRepresentative(point) ? [] : ['release'];
+    it.concurrent(nameOf(point), { tags, timeout: 6 * patienceMs }, async () => {
       const node = freeNodes.pop() ?? (await new Promise<string>((resolve) => waiting.push(resolve)));
       try {
         outcomes.set(point, await live(point, `victim-${crashPoints.indexOf(point)}`, node));
@@ -233,7 +224,6 @@ describe.each(phases)('an agent killed in the %s phase', (phase) => {
         if (next) next(node);
         else freeNodes.push(node);
       }
-    },
-    6 * patienceMs,
-  );
+    });
+  }
 });

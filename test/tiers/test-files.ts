@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-const root = resolve(import.meta.dirname, '..');
+export const root = resolve(import.meta.dirname, '../..');
 
 export type Tier = 'unit' | 'ci' | 'release';
 
@@ -32,7 +32,7 @@ export interface TestFile {
 function readTestFile(path: string): TestFile {
   const text = readFileSync(join(root, path), 'utf8');
   const fileTags = [...text.matchAll(/@module-tag (\w+)/g)].map(([, tag = '']) => tag);
-  const testTags = [...text.matchAll(/\btags: \['(ci|release)'\]/g)].map(([, tag = '']) => tag);
+  const testTags = [...text.matchAll(/\btags\b.*\['(ci|release)'\]/g)].map(([, tag = '']) => tag);
   const defaultTier = tierOf(fileTags);
   return {
     path,

@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { testFiles } from '../tiers.ts';
-import { root } from './source-tree.ts';
+import { root, testFiles } from './test-files.ts';
 
 /** These start programs that a machine with only Node.js and git does not have. */
 const kitsThatStartPrograms = [

@@ -8,17 +8,17 @@ import { expect, it, onTestFinished } from 'vitest';
 const here = import.meta.dirname;
 
 /** Runs the real Vitest on one file with this body. */
-async function run(body: string, { isCi }: { isCi: boolean }) {
+async function run(body: string, { isCi, args = [] }: { isCi: boolean; args?: string[] }) {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-reporter-'));
   onTestFinished(() => rm(directory, { recursive: true }));
   const config = `import { SummaryReporter } from '${here}/summary-reporter.ts';
-    export default { test: { globals: true, reporters: [new SummaryReporter()] } };`;
+    export default { test: { globals: true, tags: [{ name: 'ci' }, { name: 'release' }], reporters: [new SummaryReporter()] } };`;
   await writeFile(join(directory, 'vitest.config.mjs'), config);
-  const imports = `import { needs, program } from '${here}/prerequisites.ts';`;
+  const imports = `import { needs, program } from '${here}/../kit/prerequisites.ts';`;
   await writeFile(join(directory, 'a.test.js'), `${imports}\n${body}`);
   const vitest = resolve(here, '../../node_modules/vitest/vitest.mjs');
   const options = { cwd: directory, reject: false, env: { CI: isCi ? 'true' : '' } } as const;
-  const { stdout, exitCode } = await execa(process.execPath, [vitest, 'run'], options);
+  const { stdout, exitCode } = await execa(process.execPath, [vitest, 'run', ...args], options);
   return { lines: stdout.split('\n'), exitCode };
 }
 
@@ -63,5 +63,15 @@ it('names the failures after the skips, and counts a failed hook as a failure, n
       'FAILED: a.test.js > broken: no (line 2)',
       '0 passed, 2 failed, 1 skipped',
     ],
+  });
+});
+
+it('does not count the tests of other tiers as skipped', async () => {
+  const tagged = (tag: string) => `it('${tag}', { tags: ['${tag}'] }, () => {});`;
+  const body = `it('unit', () => {}); ${tagged('ci')} ${tagged('release')}`;
+  const args = ['--mode', 'ci', '--tags-filter', 'ci && !release'];
+  expect(await run(body, { isCi: true, args })).toEqual({
+    exitCode: 0,
+    lines: ['1 passed, 0 failed, 0 skipped'],
   });
 });

@@ -1,0 +1,22 @@
+/**
+ * Orders the test files: those that failed in the last run, and then the others by their recorded duration. Vitest
+ * orders files by size, so a slow one could otherwise start last and run alone for minutes.
+ */
+import { relative } from 'node:path';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { tierOfRun } from './outcome.ts';
+import { ResultLog, readDurations } from './results.ts';
+
+export class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const { root } = this.ctx.config;
+    const tier = tierOfRun(this.ctx) ?? 'ci';
+    const [results, durations] = [new ResultLog(root).latest(tier), readDurations()[tier]];
+    const urgency = ({ moduleId }: TestSpecification): number => {
+      const path = relative(root, moduleId);
+      const result = results.get(path);
+      return result?.failures.length ? Number.MAX_SAFE_INTEGER : (result?.seconds ?? durations[path] ?? 0);
+    };
+    return (await super.sort(files)).sort((left, right) => urgency(right) - urgency(left));
+  }
+}
