@@ -1,6 +1,6 @@
 /** Creates an object, and leaves it unchanged if it already exists. */
 import type { Resource } from '../api/kinds/resources.ts';
-import { hasReason } from '../api/meta/api-error.ts';
+import { undefinedIf } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { Client, Draft } from './client.ts';
 
@@ -9,7 +9,5 @@ export async function createIfMissing<T extends KubeObject>(
   resource: Resource<T>,
   draft: Draft<T>,
 ): Promise<void> {
-  await client.create(resource, draft).catch((error: unknown) => {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  });
+  await client.create(resource, draft).catch(undefinedIf('AlreadyExists'));
 }

@@ -18,7 +18,7 @@
  * to expire. Because the Lease exists again, all candidates can notice if it is deleted a second time.
  */
 import { Lease } from '../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../api/meta/api-error.ts';
 import { microTimestamp } from '../api/meta/object-meta.ts';
 import { type Clock, systemClock, type Timer } from '../lib/clock.ts';
 import { LinkedAbort } from '../lib/linked-abort.ts';
@@ -253,12 +253,7 @@ export class LeaderElection {
   }
 
   async #read(signal: AbortSignal): Promise<Lease | undefined> {
-    try {
-      return await this.#options.client.get(Lease, this.#options.lease, { signal });
-    } catch (error) {
-      if (hasReason(error, 'NotFound')) return undefined;
-      throw error;
-    }
+    return this.#options.client.get(Lease, this.#options.lease, { signal }).catch(undefinedIfNotFound);
   }
 
   #observe(lease: Lease | undefined): void {

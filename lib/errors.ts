@@ -17,3 +17,15 @@ export function messageOf(error: unknown): string {
     return [...new Set(error.errors.map(messageOf))].join('; ');
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Returns whether a caught value is an error of Node.js or the operating system with one of the codes. */
+export function hasCode(error: unknown, ...codes: string[]): boolean {
+  return codes.includes((error as { code?: string } | null | undefined)?.code ?? '');
+}
+
+/** Returns a `catch` handler that turns an error with one of the codes into undefined, and rethrows others. */
+export function undefinedIfCode(...codes: string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasCode(error, ...codes)) throw error;
+  };
+}

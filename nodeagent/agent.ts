@@ -16,7 +16,7 @@ import { Task } from '../api/kinds/resources.ts';
 import { isGvisor } from '../api/kinds/tasks/gvisor.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
-import { hasReason } from '../api/meta/api-error.ts';
+import { undefinedIf } from '../api/meta/api-error.ts';
 import type { EventRecorder } from '../client/event-recorder.ts';
 import { Informer } from '../client/informer.ts';
 import { allDone } from '../lib/all-done.ts';
@@ -367,11 +367,9 @@ export class NodeAgent {
       const waits = task && !isTerminal(task.status.phase) && !task.metadata.deletionTimestamp;
       if (!waits || isAdmitted(task)) continue;
       const change = { type: 'merge' as const, body: {} };
-      try {
-        await this.#options.client.patch(Task, keyOfTask(task), change, { subresource: 'resize' });
-      } catch (error) {
-        if (!hasReason(error, 'NotFound', 'Invalid', 'Conflict')) throw error;
-      }
+      await this.#options.client
+        .patch(Task, keyOfTask(task), change, { subresource: 'resize' })
+        .catch(undefinedIf('NotFound', 'Invalid', 'Conflict'));
     }
   }
 }

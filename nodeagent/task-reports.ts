@@ -4,7 +4,7 @@
  */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
-import { hasReason, undefinedIfNotFound } from '../api/meta/api-error.ts';
+import { hasReason, undefinedIf, undefinedIfNotFound } from '../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
@@ -146,14 +146,12 @@ export class TaskReports {
 
   async #confirmEnd(task: Task): Promise<void> {
     const { uid } = task.metadata;
-    try {
-      await this.#options.client.delete(Task, keyOfTask(task), {
+    await this.#options.client
+      .delete(Task, keyOfTask(task), {
         gracePeriodSeconds: 0,
         ...(uid === undefined ? {} : { preconditions: { uid } }),
-      });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-    }
+      })
+      .catch(undefinedIf('NotFound', 'Conflict'));
   }
 }
 

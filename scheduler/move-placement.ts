@@ -14,7 +14,7 @@ import {
   VolumeMove,
 } from '../api/kinds/resources.ts';
 import { claimKeysOfMove, tasksFitCondition } from '../api/kinds/storage/move-rules.ts';
-import { hasReason } from '../api/meta/api-error.ts';
+import { undefinedIf } from '../api/meta/api-error.ts';
 import { withCondition } from '../api/meta/conditions.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { Informer } from '../client/informer.ts';
@@ -99,9 +99,7 @@ export class MovePlacer {
     const target = placement.node === undefined ? {} : { targetNode: placement.node };
     const status = { ...move.status, ...target, conditions };
     if (isDeepStrictEqual(status, move.status)) return;
-    await client.updateStatus(VolumeMove, { ...move, status }).catch((error: unknown) => {
-      if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
-    });
+    await client.updateStatus(VolumeMove, { ...move, status }).catch(undefinedIf('Conflict', 'NotFound'));
   }
 }
 

@@ -198,15 +198,14 @@ export function hasReason(error: unknown, ...wanted: Reason[]): error is ApiErro
   return error instanceof ApiError && wanted.includes(error.reason);
 }
 
-/** A `catch` handler that turns NotFound into undefined and rethrows other errors. */
-export function undefinedIfNotFound(error: unknown): undefined {
-  if (!hasReason(error, 'NotFound')) throw error;
+/** Returns a `catch` handler that turns an ApiError with one of the reasons into undefined, and rethrows others. */
+export function undefinedIf(...expected: Reason[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasReason(error, ...expected)) throw error;
+  };
 }
 
-export function undefinedIfForbidden(error: unknown): undefined {
-  if (hasReason(error, 'Forbidden')) return undefined;
-  throw error;
-}
+export const undefinedIfNotFound = undefinedIf('NotFound');
 
 function isReason(word: string | undefined): word is Reason {
   return word !== undefined && Object.hasOwn(reasons, word);

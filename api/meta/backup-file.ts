@@ -12,6 +12,7 @@ import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gunzip } from 'node:zlib';
+import { hasCode } from '../../lib/errors.ts';
 import { ApiError } from './api-error.ts';
 
 const format = 'gantry-backup';
@@ -106,7 +107,7 @@ async function decompress(file: Buffer): Promise<Buffer> {
   try {
     return await promisify(gunzip)(file, { maxOutputLength: maxTextBytes });
   } catch (error) {
-    const isCut = (error as NodeJS.ErrnoException).code === 'Z_BUF_ERROR';
+    const isCut = hasCode(error, 'Z_BUF_ERROR');
     throw invalidBackup(isCut ? 'it is truncated' : `it is damaged (${(error as Error).message})`, error);
   }
 }

@@ -1,6 +1,6 @@
 /** Lists the members of an etcd cluster, checks their health, and removes or promotes them. */
 import type { IMember } from 'etcd3';
-import { hasReason } from '../meta/api-error.ts';
+import { undefinedIfNotFound } from '../meta/api-error.ts';
 import type { EtcdEndpoints } from './etcd-endpoints.ts';
 
 export interface KnownMember {
@@ -89,11 +89,9 @@ export function hasQuorum(store: EtcdEndpoints): Promise<boolean> {
 }
 
 export async function removeById(store: EtcdEndpoints, ID: string): Promise<void> {
-  try {
-    await store.write((client, options) => client.cluster.memberRemove({ ID }, options));
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
+  await store
+    .write((client, options) => client.cluster.memberRemove({ ID }, options))
+    .catch(undefinedIfNotFound);
 }
 
 /** Promotes a learner to a voting member. etcd rejects this until the learner has caught up. */

@@ -12,7 +12,7 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
-import { ApiError, hasReason } from '../meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../meta/api-error.ts';
 import { KeySpace } from './etcd-codec.ts';
 import { diskShortage } from './etcd-disk.ts';
 import { EtcdEndpoints, type EtcdTls } from './etcd-endpoints.ts';
@@ -216,13 +216,9 @@ export class EtcdStore implements Store {
   }
 
   async revokeLease(leaseId: number): Promise<void> {
-    try {
-      await this.#endpoints.write((client, options) =>
-        client.leaseClient.leaseRevoke({ ID: String(leaseId) }, options),
-      );
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    await this.#endpoints
+      .write((client, options) => client.leaseClient.leaseRevoke({ ID: String(leaseId) }, options))
+      .catch(undefinedIfNotFound);
   }
 
   async compact(revision: Revision): Promise<void> {

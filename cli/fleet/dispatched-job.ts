@@ -1,6 +1,6 @@
 /** Finds the member cluster that has the logs of a job. */
 import { Job } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import type { CommandContext } from '../command.ts';
 
@@ -12,10 +12,7 @@ export async function clusterOfJob(
 ): Promise<string | undefined> {
   const { client, namespace, namespaceFlag = '' } = await session();
   const key = { namespace, name };
-  let job = await client.get(Job, key).catch((error: unknown) => {
-    if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
-    return undefined;
-  });
+  let job = await client.get(Job, key).catch(undefinedIf('NotFound', 'Forbidden'));
   if (!job?.spec.placement) return undefined;
   const options = { clock, signal, timeoutMs: Infinity, waitingFor: `job ${name} to start` };
   const hasStarted = (each: Job | undefined): boolean =>

@@ -5,7 +5,7 @@ import {
   certificateAnnotation,
 } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, Secret, Service } from '../../api/kinds/resources.ts';
-import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -70,10 +70,7 @@ async function exposeOne(
  * flag refers to that Secret and does not request an automatic certificate.
  */
 async function isSecret(key: ObjectKey, client: Client): Promise<boolean> {
-  const found = await client.get(Secret, key).catch((error: unknown) => {
-    if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
-    return undefined;
-  });
+  const found = await client.get(Secret, key).catch(undefinedIf('NotFound', 'Forbidden'));
   return found !== undefined;
 }
 

@@ -9,7 +9,7 @@ import { Node, Task } from '../../api/kinds/resources.ts';
 import { expectedNodeUsage, reclaimedResourceNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import {
   addAmounts,
@@ -85,10 +85,7 @@ async function tasksByNode(
 ): Promise<Map<string, Task[]> | undefined> {
   const ofNode = node === undefined ? [] : [`spec.nodeName=${node}`];
   const fieldSelector = [...ofNode, 'status.phase!=Succeeded', 'status.phase!=Failed'].join();
-  const list = await client.list(Task, { fieldSelector }).catch((error: unknown) => {
-    if (hasReason(error, 'Forbidden')) return undefined;
-    throw error;
-  });
+  const list = await client.list(Task, { fieldSelector }).catch(undefinedIf('Forbidden'));
   if (!list) return undefined;
   const tasks = new Map<string, Task[]>();
   for (const task of list.items) {

@@ -4,7 +4,7 @@
  */
 import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../client.ts';
 
 export async function readCredentialsRecord(
@@ -27,8 +27,6 @@ export async function writeCredentialsRecord(
   const body = { data: Object.fromEntries(texts) };
   const patch = (): Promise<unknown> => client.patch(ConfigMap, credentialsRecord, { type: 'merge', body });
   if (await patch().catch(undefinedIfNotFound)) return;
-  await client.create(ConfigMap, { metadata: { ...credentialsRecord } }).catch((error: unknown) => {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  });
+  await client.create(ConfigMap, { metadata: { ...credentialsRecord } }).catch(undefinedIf('AlreadyExists'));
   await patch();
 }

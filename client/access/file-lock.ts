@@ -5,6 +5,7 @@
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { hasCode } from '../../lib/errors.ts';
 
 /**
  * Runs `act` while holding the lock. Throws ApiError Timeout if the lock does not become free within 5 s. A
@@ -30,7 +31,7 @@ async function take(path: string, clock: Clock): Promise<void> {
       await (await open(path, 'wx')).close();
       return;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      if (!hasCode(error, 'EEXIST')) throw error;
     }
     await sleep(clock, 100);
   }

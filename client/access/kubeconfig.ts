@@ -12,7 +12,7 @@ import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import { kubernetesYaml } from '../../api/meta/yaml-options.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { hasCode, messageOf } from '../../lib/errors.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
@@ -123,7 +123,7 @@ async function readOne(path: string): Promise<Kubeconfig | undefined> {
   try {
     text = decodeText(await readFile(path));
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    if (hasCode(error, 'ENOENT')) return undefined;
     throw new ApiError('BadRequest', `kubeconfig ${path} cannot be read: ${messageOf(error)}`, {}, error);
   }
   const file = checked(await parse(text, path), path);

@@ -7,7 +7,7 @@
  * Invariant: only the worker that failed skips an object. All others, such as the garbage collector, go on.
  */
 import { Lease, type Resource } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { groupBy } from '../../lib/group-by.ts';
@@ -250,9 +250,7 @@ export class Quarantine implements WorkGuard {
       const [record, nowMs] = [recordOf(lease), this.#clock.now()];
       if (record?.component !== component || isRecent(record, nowMs)) continue;
       if (await holdsCurrentObject(client, record, nowMs)) continue;
-      await client.delete(Lease, lease.metadata).catch((error: unknown) => {
-        if (!hasReason(error, 'NotFound')) throw error;
-      });
+      await client.delete(Lease, lease.metadata).catch(undefinedIfNotFound);
     }
   }
 }

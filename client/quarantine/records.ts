@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import type { Lease, Resource } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Failure } from '../../lib/heartbeat.ts';
@@ -110,10 +110,9 @@ export async function readObject(
   const namespace = namespaceOf({ resource, key });
   const name = namespace ? key.slice(namespace.length + 1) : key;
   if (name === '' || name.includes('/') || (resource.namespaced && !namespace)) return undefined;
-  return client.get(resource, namespace ? { namespace, name } : { name }).catch((error: unknown) => {
-    if (hasReason(error, 'NotFound', 'BadRequest')) return undefined;
-    throw error;
-  });
+  return client
+    .get(resource, namespace ? { namespace, name } : { name })
+    .catch(undefinedIf('NotFound', 'BadRequest'));
 }
 
 /** Returns whether the record still holds its object. An object that cannot be read counts as unchanged. */

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Provider } from '../../client/access/provider-login.ts';
+import { hasCode } from '../../lib/errors.ts';
 
 interface AuthenticationConfiguration {
   jwt?: { issuer?: { url?: string }; login?: { clientSecret?: string } }[];
@@ -24,7 +25,7 @@ export async function withClientSecrets(
       clientSecret: jwt.find(({ issuer }) => issuer?.url === provider.url)?.login?.clientSecret,
     }));
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return providers;
+    if (hasCode(error, 'ENOENT')) return providers;
     // Anonymous users see this message, and a YAML error quotes the file.
     throw new ApiError(
       'ServiceUnavailable',

@@ -12,7 +12,7 @@ import {
   type Resource,
   StatefulSet,
 } from '../../api/kinds/resources.ts';
-import { ApiError, undefinedIfForbidden } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { AnyObject, KubeObject, ObjectList } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -30,7 +30,7 @@ const maxRows = 50;
 export async function clusterRows(client: Client, namespace: string | undefined): Promise<ClusterRow[]> {
   const [members, objects] = await Promise.all([
     listMembers(client, namespace),
-    client.list(MemberCluster).catch(undefinedIfForbidden),
+    client.list(MemberCluster).catch(undefinedIf('Forbidden')),
   ]);
   return members.map((member) => {
     const object = objects?.items.find(({ metadata }) => metadata.name === member.name);
@@ -74,7 +74,7 @@ async function listIn(
   const path = withQuery(`${clustersPath}/${name}${collectionPath(resource, namespace)}`, {
     limit: maxListed,
   });
-  const list = (await client.raw(path).catch(undefinedIfForbidden)) as ObjectList<AnyObject> | undefined;
+  const list = (await client.raw(path).catch(undefinedIf('Forbidden'))) as ObjectList<AnyObject> | undefined;
   const what = `${typeOf(resource)} in ${namespace}`;
   if (!list) return { items: [], note: `You do not have permission to list ${what}.` };
   // Kubernetes omits the type from the items of a list.

@@ -5,7 +5,7 @@
 
 import type { Resource } from '../../api/kinds/resources.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import { type ApiError, asApiError, hasReason, reasons } from '../../api/meta/api-error.ts';
+import { type ApiError, asApiError, reasons, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf, splitKey } from '../../api/meta/object-meta.ts';
 import type { BindResult, Client, Draft, ObjectKey } from '../../client/client.ts';
 import { originOf } from '../tasks/origin.ts';
@@ -46,12 +46,7 @@ export async function bindTasks(client: Client, tasks: readonly Task[]): Promise
 }
 
 export async function findTask(client: Client, key: string): Promise<Task | undefined> {
-  try {
-    return await client.get(Task, objectKey(key));
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+  return client.get(Task, objectKey(key)).catch(undefinedIfNotFound);
 }
 
 /**

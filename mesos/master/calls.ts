@@ -3,7 +3,7 @@
  * HTTP response has been sent. The scheduler's `Session` decides which handlers may run concurrently.
  */
 import { Task } from '../../api/kinds/resources.ts';
-import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { type ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import type { Filters, Operation, SchedulerCall, TaskInfo, TaskState } from '../../client/mesos/messages.ts';
@@ -292,9 +292,7 @@ async function kill(context: CallContext, session: Session, { kill: call }: Sche
   const { namespace, name, uid } = task.metadata;
   const grace = call.kill_policy?.grace_period?.nanoseconds;
   const gracePeriodSeconds = grace === undefined ? {} : { gracePeriodSeconds: Math.ceil(grace / 1e9) };
-  try {
-    await context.client.delete(Task, { namespace, name }, { ...gracePeriodSeconds, preconditions: { uid } });
-  } catch (error) {
-    if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-  }
+  await context.client
+    .delete(Task, { namespace, name }, { ...gracePeriodSeconds, preconditions: { uid } })
+    .catch(undefinedIf('NotFound', 'Conflict'));
 }

@@ -3,7 +3,7 @@
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Change } from '../../client/informer.ts';
 import type { SchedulerCall, SchedulerEvent, Value } from '../../client/mesos/messages.ts';
@@ -35,11 +35,9 @@ export async function shutDownExecutor(
   const executor = shutdown && ownExecutor(cluster, framework, shutdown);
   if (!executor) return;
   const { namespace, name, uid } = executor.metadata;
-  try {
-    await client.delete(Task, { namespace, name }, { preconditions: { uid } });
-  } catch (error) {
-    if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-  }
+  await client
+    .delete(Task, { namespace, name }, { preconditions: { uid } })
+    .catch(undefinedIf('NotFound', 'Conflict'));
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { Framework } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { FrameworkInfo } from '../../client/mesos/messages.ts';
@@ -74,14 +74,12 @@ export class Frameworks {
   }
 
   async remove(framework: Framework): Promise<void> {
-    try {
-      await this.#options.client.delete(Framework, framework.metadata, {
+    await this.#options.client
+      .delete(Framework, framework.metadata, {
         propagationPolicy: 'Background',
         preconditions: { uid: framework.metadata.uid },
-      });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-    }
+      })
+      .catch(undefinedIf('NotFound', 'Conflict'));
   }
 
   /** Updates the status of every framework, and deletes those whose failover timeout has expired. */
@@ -153,11 +151,9 @@ export class Frameworks {
       ? { registeredTime: status.registeredTime ?? now, reregisteredTime: now, disconnectedTime: null }
       : { disconnectedTime: now };
     const body = { metadata: { uid: metadata.uid }, status: { connected, tasks, ...(isNew ? times : {}) } };
-    try {
-      await client.patch(Framework, framework.metadata, { type: 'merge', body }, { subresource: 'status' });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-    }
+    await client
+      .patch(Framework, framework.metadata, { type: 'merge', body }, { subresource: 'status' })
+      .catch(undefinedIf('NotFound', 'Conflict'));
   }
 }
 

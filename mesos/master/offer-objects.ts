@@ -7,7 +7,7 @@
  * get a response sooner, and cause no API write.
  */
 import { Offer } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type ObjectMeta, ownerReference } from '../../api/meta/object-meta.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
@@ -73,11 +73,7 @@ export class OfferObjects {
   }
 
   async #remove(name: string, { namespace }: ObjectMeta): Promise<void> {
-    try {
-      await this.#options.client.delete(Offer, { namespace, name });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    await this.#options.client.delete(Offer, { namespace, name }).catch(undefinedIfNotFound);
     this.#shown?.delete(name);
   }
 }

@@ -12,6 +12,7 @@ import { replaceFile } from '../../client/access/shared-file.ts';
 import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
@@ -42,7 +43,7 @@ export class CredentialsWatch {
     try {
       watch.#data = JSON.parse(await readFile(watch.#file, 'utf8'));
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+      if (!hasCode(error, 'ENOENT'))
         options.logger.warn({ err: error }, 'failed to read the cached list of revoked certificates');
     }
     return watch;

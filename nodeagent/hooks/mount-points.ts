@@ -5,11 +5,11 @@
  */
 import { stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, relative, resolve } from 'node:path';
+import { undefinedIfCode } from '../../lib/errors.ts';
 import { isAtOrBelow } from '../runtime/oci/node-files.ts';
 import type { BindMount } from '../runtime/runtime.ts';
 import { pinDirectories } from '../volumes/projected-files.ts';
 import { handlePath, openBelow } from '../volumes/safe-path.ts';
-import { hasCode } from '../volumes/system-errors.ts';
 import type { StartHook } from './hook.ts';
 
 export const mountPointsHook: StartHook = async ({ spec }) => {
@@ -24,10 +24,10 @@ export const mountPointsHook: StartHook = async ({ spec }) => {
     const isDirectory = (await stat(mount.source)).isDirectory();
     if (parent.volume === 'projected')
       await pinDirectories(parent.source, isDirectory ? path : dirname(path));
-    await createMountPoint(parent.source, path, isDirectory).catch((error: unknown) => {
-      // Something is in the way. The runtime either mounts over it or reports why it cannot.
-      if (!hasCode(error, 'EEXIST', 'ELOOP', 'ENOTDIR')) throw error;
-    });
+    // Something is in the way. The runtime either mounts over it or reports why it cannot.
+    await createMountPoint(parent.source, path, isDirectory).catch(
+      undefinedIfCode('EEXIST', 'ELOOP', 'ENOTDIR'),
+    );
   }
   return undefined;
 };

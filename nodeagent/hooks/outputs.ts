@@ -12,11 +12,10 @@ import {
   type TaskOutputs,
   tooLarge,
 } from '../../api/kinds/tasks/output-values.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { handlePath, openBelow } from '../volumes/safe-path.ts';
-import { hasCode } from '../volumes/system-errors.ts';
 import { taskDirectory, taskVolumeDirectory } from '../volumes/task-directory.ts';
 import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 

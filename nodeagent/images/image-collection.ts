@@ -11,7 +11,7 @@
 import { randomUUID } from 'node:crypto';
 import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode } from '../volumes/system-errors.ts';
+import { hasCode } from '../../lib/errors.ts';
 import { readPreloaded } from './archives/preload.ts';
 import { removeBases } from './base-cache.ts';
 import { downloadRecords } from './blob-access.ts';

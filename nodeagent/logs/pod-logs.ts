@@ -25,10 +25,10 @@ import {
 } from 'node:fs';
 import { cp, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { podLogsPath } from '../volumes/host-root.ts';
-import { hasCode } from '../volumes/system-errors.ts';
 
 export interface PodLogsOptions {
   hostRoot: string;

@@ -5,7 +5,7 @@
  */
 
 import { Job } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
@@ -66,11 +66,9 @@ export class Demand {
    */
   async report(jobs: readonly string[]): Promise<void> {
     for (const key of jobs) {
-      try {
-        await this.#client.raw(objectPath(Job, splitKey(key), 'demand'), { method: 'POST', body: {} });
-      } catch (error) {
-        if (!hasReason(error, 'NotFound')) throw error;
-      }
+      await this.#client
+        .raw(objectPath(Job, splitKey(key), 'demand'), { method: 'POST', body: {} })
+        .catch(undefinedIfNotFound);
     }
   }
 

@@ -14,6 +14,7 @@ import type { Renewal } from '../../client/access/certificate-renewal.ts';
 import { nodeCertificates } from '../../client/access/certificate-request.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
@@ -75,7 +76,7 @@ async function read(path: string): Promise<string> {
   try {
     return await readPolledFile(path);
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
+    const isMissing = hasCode(error, 'ENOENT');
     throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);
   }
 }

@@ -15,7 +15,7 @@ import {
   announcingAnnotation,
   linksAnnotation,
 } from '../../api/kinds/services/load-balancer.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { microTimestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -150,12 +150,7 @@ export class NodeLease {
 
   async #read(signal: AbortSignal): Promise<Lease | undefined> {
     const key = { namespace: nodeLeaseNamespace, name: this.#options.node };
-    try {
-      return await this.#options.client.get(Lease, key, { signal });
-    } catch (error) {
-      if (hasReason(error, 'NotFound')) return undefined;
-      throw error;
-    }
+    return this.#options.client.get(Lease, key, { signal }).catch(undefinedIfNotFound);
   }
 
   #mayRenew(lease: Lease | undefined): boolean {

@@ -11,7 +11,7 @@ import { Node, Task } from '../../api/kinds/resources.ts';
 import { hasDedicatedCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import { type ControllerDefinition, controller } from '../../client/controller.ts';
 import { newMargin } from '../overcommit/margin.ts';
@@ -70,9 +70,7 @@ export const simulatedOvercommit: ControllerDefinition = controller(Node)
     const { cpu = '0', memory = '0' } = node.status.reclaimable ?? {};
     if (loan['cpu'] === cpu && loan['memory'] === memory) return;
     const body = { status: { reclaimable: loan } };
-    try {
-      await client.patch(Node, { name }, { type: 'merge', body }, { subresource: 'status' });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    await client
+      .patch(Node, { name }, { type: 'merge', body }, { subresource: 'status' })
+      .catch(undefinedIfNotFound);
   });

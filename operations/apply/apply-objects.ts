@@ -4,7 +4,7 @@
  * requires it.
  */
 import { type Job, type Resource, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -164,10 +164,7 @@ async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerS
   if (!object.metadata.name)
     throw new UsageError('apply requires metadata.name; use `gantry create` for objects with generateName');
   const modified = withLastApplied(object);
-  const live = await client.get(resource, object.metadata).catch((error: unknown) => {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  });
+  const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   if (asked || needsServer(modified, live)) {
     const how = asked ?? serverSideFallback;
     const write = applyWrite(wanted, how);

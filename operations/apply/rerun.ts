@@ -11,7 +11,7 @@ import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, asApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { ApiError, asApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client, WriteParameters } from '../../client/client.ts';
@@ -105,11 +105,7 @@ export async function validateNewRun(
   { resource, object }: DesiredObject,
   parameters: WriteParameters,
 ): Promise<void> {
-  try {
-    await client.create(resource, object, { ...parameters, dryRun: true });
-  } catch (error) {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  }
+  await client.create(resource, object, { ...parameters, dryRun: true }).catch(undefinedIf('AlreadyExists'));
 }
 
 /** Returns the new job as the API server would store it. The dry run needs a name that is free. */
@@ -152,14 +148,12 @@ async function deleteIfIdle(client: Client, { metadata }: Job): Promise<boolean>
     if (!job || job.metadata.uid !== metadata.uid) return true;
     if (job.metadata.deletionTimestamp !== undefined || (await isRunning(client, job))) return false;
     const { uid = '', resourceVersion = '' } = job.metadata;
-    try {
-      await client.delete(Job, metadata, {
+    await client
+      .delete(Job, metadata, {
         preconditions: { uid, resourceVersion },
         propagationPolicy: 'Background',
-      });
-    } catch (error) {
-      if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
-    }
+      })
+      .catch(undefinedIf('Conflict', 'NotFound'));
   }
 }
 

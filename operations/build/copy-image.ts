@@ -6,7 +6,7 @@ import { storedImageName } from '../../api/kinds/images/image-versions.ts';
 import { repositoryOf } from '../../api/kinds/images/registry-names.ts';
 import { StoredImage } from '../../api/kinds/resources.ts';
 import { formatReference } from '../../api/kinds/tasks/image-reference.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { skopeo, type ToolRequest } from './build-tools.ts';
 import { findOnNodes, findStored, requireReference } from './cluster-images.ts';
 import { hasContent, preparePush, qualifiedName, withRegistryLogin } from './registry-access.ts';
@@ -37,9 +37,7 @@ export async function copyImage(request: CopyRequest): Promise<{ copied: boolean
   // Create the object first. One that the push created would count as the namespace's own image.
   const created = await client
     .create(StoredImage, { metadata, repository, mirror: true })
-    .catch((error: unknown) => {
-      if (!hasReason(error, 'AlreadyExists')) throw error;
-    });
+    .catch(undefinedIf('AlreadyExists'));
   // A digest may be that of a multi-platform image, and stays valid only if all platforms are copied.
   const exact = name.digest === undefined ? [] : ['--all', '--preserve-digests'];
   try {

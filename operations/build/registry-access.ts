@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { credentialsOf } from '../../client/access/credentials.ts';
 import { knownServers } from '../../client/access/known-servers.ts';
@@ -106,9 +106,7 @@ export async function preparePush(request: ToolRequest, name: ImageName): Promis
 
 /** Fails at once on a rootless or simulated cluster, where the registry would never start. */
 async function requireVolumes({ client, signal }: ToolRequest): Promise<void> {
-  const nodes = await client.list(Node, { limit: 20, signal }).catch((error: unknown) => {
-    if (!hasReason(error, 'Forbidden')) throw error;
-  });
+  const nodes = await client.list(Node, { limit: 20, signal }).catch(undefinedIf('Forbidden'));
   if (!nodes || nodes.metadata.continue || nodes.items.some(({ status }) => status.volumeDirectory)) return;
   throw new ApiError(
     'BadRequest',

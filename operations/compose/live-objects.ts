@@ -10,7 +10,7 @@ import {
   Service,
   Task,
 } from '../../api/kinds/resources.ts';
-import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
@@ -100,9 +100,7 @@ async function checkRenames(
     labelSelector: `${projectLabel}=${project.name}`,
   });
   const labelSelector = `${jobNameLabel},${jobNameLabel} notin (${project.serviceNames.map(objectName).join()})`;
-  const tasks = await client.list(Task, { namespace, labelSelector }).catch((error: unknown) => {
-    if (!hasReason(error, 'Forbidden')) throw error;
-  });
+  const tasks = await client.list(Task, { namespace, labelSelector }).catch(undefinedIf('Forbidden'));
   const stopping = (tasks?.items ?? []).filter(({ metadata }) => metadata.deletionTimestamp);
   const live = { namespace, jobs, stopping };
   refuseSecondWriters(objects, project, live);

@@ -4,7 +4,7 @@
  */
 import { from, lastValueFrom, mergeMap, toArray } from 'rxjs';
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
-import { undefinedIfForbidden } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
@@ -139,7 +139,7 @@ async function changesOf(
     const located = { resource, key: { name, ...(namespace === undefined ? {} : { namespace }) } };
     let after: Version | undefined;
     // A user may read the timeline without being allowed to read every object in it.
-    const versions = await recordedVersions(access.client, located).catch(undefinedIfForbidden);
+    const versions = await recordedVersions(access.client, located).catch(undefinedIf('Forbidden'));
     for (const version of versions ?? []) {
       const edit = after?.edit;
       const entry =

@@ -2,7 +2,7 @@
  * Restores an earlier version of an object. For a job, the ConfigMaps and Secrets that it used at the time
  * are restored too.
  */
-import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -165,9 +165,7 @@ async function chosenVersion(client: Client, located: Located, text: string): Pr
       `${text} is not a valid version; run 'gantry history' and use a value from its VERSION column, such as v3, or its REVISION column, such as 1234`,
     );
   if (generation === undefined) {
-    const exact = await objectAt(client, located, text).catch((error: unknown) => {
-      if (!hasReason(error, 'Expired', 'Gone')) throw error;
-    });
+    const exact = await objectAt(client, located, text).catch(undefinedIf('Expired', 'Gone'));
     if (exact) return exact;
   }
   for await (const { object, edit } of versionsOf(client, located)) {

@@ -15,7 +15,7 @@ import {
   Task,
 } from '../../api/kinds/resources.ts';
 import { isServing, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { formatLabelSelector } from '../../api/meta/label-selector.ts';
 import type { Client } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -139,11 +139,7 @@ function isTask(name: string, { client, namespace }: NamespaceScope): Promise<bo
 
 /** Throws ApiError NotFound if the job does not exist. Skips the check if the user may not read jobs. */
 async function checkJobExists(name: string, { client, namespace }: NamespaceScope): Promise<void> {
-  try {
-    await client.get(Job, { namespace, name });
-  } catch (error) {
-    if (!hasReason(error, 'Forbidden')) throw error;
-  }
+  await client.get(Job, { namespace, name }).catch(undefinedIf('Forbidden'));
 }
 
 async function listTasks(labelSelector: string, { client, namespace }: NamespaceScope): Promise<Task[]> {

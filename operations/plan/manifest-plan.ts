@@ -39,7 +39,7 @@ import {
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -137,10 +137,7 @@ export function affectsPlan(object: KubeObject): boolean {
 
 export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
   const { client, clock, wanted, onWarning } = options;
-  const whole = await readClusterSnapshot(client).catch((error: unknown) => {
-    if (hasReason(error, 'Forbidden')) return undefined;
-    throw error;
-  });
+  const whole = await readClusterSnapshot(client).catch(undefinedIf('Forbidden'));
   const namespaces = new Set(wanted.flatMap(({ object }) => object.metadata.namespace ?? []));
   const live = whole ?? (await readNamespaces(client, [...namespaces]));
   const dryRuns = new DryRuns(client, wanted, live);

@@ -1,6 +1,6 @@
 /** Creates the Upload objects of a packed directory that the namespace does not have yet. */
 import { Upload } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { collectionPath } from '../../client/resource-path.ts';
@@ -39,9 +39,7 @@ export async function sendUpload(
     const content = 'data' in part ? { data: part.data.toString('base64') } : { parts: part.parts };
     await client
       .create(Upload, { metadata: { namespace, name: part.name }, ...content }, { signal })
-      .catch((error: unknown) => {
-        if (!hasReason(error, 'AlreadyExists')) throw error;
-      });
+      .catch(undefinedIf('AlreadyExists'));
     sentBytes += bytesOf(part);
   }
   return sentBytes;

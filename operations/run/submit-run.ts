@@ -2,7 +2,7 @@
 import { realpath } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { Job, Namespace, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type PackedUpload, packUpload } from './pack-upload.ts';
@@ -83,9 +83,7 @@ export async function submitRun(
 export async function cancelRun(client: Client, { metadata }: Job): Promise<void> {
   await client
     .delete(Job, metadata, { preconditions: { uid: metadata.uid }, propagationPolicy: 'Background' })
-    .catch((error: unknown) => {
-      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-    });
+    .catch(undefinedIf('NotFound', 'Conflict'));
 }
 
 async function filesOf({ directory, home }: UploadRequest): Promise<ProjectFiles> {

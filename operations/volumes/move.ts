@@ -1,7 +1,7 @@
 /** Moves the local volume of a claim: creates a VolumeMove, follows it, and deletes it when it has ended. */
 import { VolumeMove } from '../../api/kinds/resources.ts';
 import { claimKeysOfMove, isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 
@@ -72,7 +72,5 @@ export async function refreshMove(client: Client, move: VolumeMove): Promise<Vol
 }
 
 export async function deleteMove(client: Client, { metadata }: VolumeMove): Promise<void> {
-  await client.delete(VolumeMove, metadata).catch((error: unknown) => {
-    if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
-  });
+  await client.delete(VolumeMove, metadata).catch(undefinedIf('NotFound', 'Forbidden'));
 }

@@ -36,7 +36,7 @@ import {
   VolumeRestore,
   Workflow,
 } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -206,9 +206,5 @@ export function customKinds(served: readonly ApiResource[], namespace: string | 
 
 /** A misspelt namespace must not look like a healthy one. */
 async function checkNamespace(client: Client, name: string): Promise<void> {
-  try {
-    await client.get(Namespace, { name });
-  } catch (error) {
-    if (!hasReason(error, 'Forbidden')) throw error;
-  }
+  await client.get(Namespace, { name }).catch(undefinedIf('Forbidden'));
 }

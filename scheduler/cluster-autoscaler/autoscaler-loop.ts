@@ -24,7 +24,7 @@ import {
 } from '../../api/kinds/resources.ts';
 import { leavesOnScaleDown } from '../../api/kinds/storage/move-rules.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
@@ -213,12 +213,10 @@ export class AutoscalerLoop {
     const isKnown = status.wanted === wanted && areEqual(status.leaving ?? [], leaving);
     if (isKnown && (reason === undefined || reason === status.reason)) return;
     const body = { status: { wanted, leaving, ...(reason === undefined ? {} : { reason }) } };
-    try {
-      await client.patch(NodePool, { name }, { type: 'merge', body }, { subresource: 'status' });
-    } catch (error) {
-      // Ignore a node pool that was deleted in the meantime.
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    // Ignore a node pool that was deleted in the meantime.
+    await client
+      .patch(NodePool, { name }, { type: 'merge', body }, { subresource: 'status' })
+      .catch(undefinedIfNotFound);
     if (reason !== undefined && reason !== status.reason)
       events.record(pool, {
         type: 'Normal',

@@ -3,6 +3,7 @@
  * it presents to node agents.
  */
 import { join } from 'node:path';
+import { hasCode } from '../../../lib/errors.ts';
 import { readPolledFile } from '../../../lib/polled-file.ts';
 import { ApiError } from '../../meta/api-error.ts';
 
@@ -30,7 +31,7 @@ export async function readPki(directory: string, name: string): Promise<string> 
   try {
     return await readPolledFile(path);
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
+    const isMissing = hasCode(error, 'ENOENT');
     throw new ApiError('BadRequest', `${path} ${isMissing ? 'does not exist' : 'cannot be read'}`, {}, error);
   }
 }

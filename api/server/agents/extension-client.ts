@@ -13,7 +13,7 @@ import { request as httpsRequest } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { Clock } from '../../../lib/clock.ts';
-import { messageOf } from '../../../lib/errors.ts';
+import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { sendOutbound } from '../../../lib/outbound/request.ts';
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
@@ -131,7 +131,7 @@ async function postToUrl(url: URL, request: Post, pool: ConnectionPool): Promise
     return await sendOutbound(url, { ...request, pool, onRequest });
   } catch (error) {
     // Retry on a new connection if the server closed the keep-alive connection just before it was reused.
-    if (!sent?.reusedSocket || (error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
+    if (!sent?.reusedSocket || !hasCode(error, 'ECONNRESET')) throw error;
     return sendOutbound(url, request);
   }
 }

@@ -11,7 +11,7 @@
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
-import { ApiError, hasReason } from '../../meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../meta/api-error.ts';
 import { freeBytesIn } from '../../store/etcd-disk.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import { type MemberStatus, type ProbedMember, probeMembers } from '../../store/etcd-members.ts';
@@ -149,13 +149,11 @@ export class EtcdMaintenance {
     const { header } = await etcd.read((client, options) =>
       client.kv.range({ key: Buffer.from('health'), count_only: true }, options),
     );
-    try {
-      await etcd.write((client, options) =>
+    await etcd
+      .write((client, options) =>
         client.kv.compact({ revision: header.revision, physical: true }, { ...options, ...this.#deadline() }),
-      );
-    } catch (error) {
-      if (!hasReason(error, 'Expired')) throw error;
-    }
+      )
+      .catch(undefinedIf('Expired'));
   }
 
   async #defragment({ endpoint, sizeBytes, usedBytes }: MemberStatus): Promise<void> {

@@ -7,7 +7,7 @@ import { type ImageVersion, maxVersions, type StoredImage } from '../../kinds/im
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { containerStatusesOf } from '../../kinds/tasks/container-health.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { ApiError, hasReason } from '../../meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
 import { currentPin, setImagePins } from '../admission/stored-images.ts';
@@ -123,11 +123,7 @@ export async function pinWaitingTasks(
     }
   };
   for (const { key } of [...cache.kind(served.kind).list({ namespace })].filter(pinned))
-    try {
-      await objects.changeAfter(served.kind, key, decide, { dryRun: false });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    await objects.changeAfter(served.kind, key, decide, { dryRun: false }).catch(undefinedIfNotFound);
 }
 
 /** Returns whether one of the task's containers already runs or ran the image. */

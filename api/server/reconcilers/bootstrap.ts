@@ -27,7 +27,7 @@ import {
   localClassName,
   localProvisioner,
 } from '../../kinds/storage/volume-names.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { undefinedIf } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import {
   autoUpdateAnnotation,
@@ -152,10 +152,6 @@ export async function ensureObject(
   if (cache.kind(served.kind).get(keyOf(object))) return;
   validateObject(served, object);
   stampObject(object, { nowMs: clock.now(), random });
-  try {
-    await objects.create(served.kind, object, { dryRun: false });
-  } catch (error) {
-    // Ignore AlreadyExists: another API server may have created the object concurrently.
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  }
+  // Ignore AlreadyExists: another API server may have created the object concurrently.
+  await objects.create(served.kind, object, { dryRun: false }).catch(undefinedIf('AlreadyExists'));
 }

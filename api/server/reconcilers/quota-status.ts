@@ -9,7 +9,7 @@ import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
 import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { undefinedIfNotFound } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindCache } from '../watch/kind-cache.ts';
@@ -66,11 +66,7 @@ export class QuotaStatus {
       if (signal.aborted || !kind) return;
       const decide = (current: CachedObject): Change => this.#withStatus(current);
       if (sameJson(quota.parse(), this.#withStatus(quota).object)) continue;
-      try {
-        await objects.change(kind, quota.key, decide, { dryRun: false });
-      } catch (error) {
-        if (!hasReason(error, 'NotFound')) throw error;
-      }
+      await objects.change(kind, quota.key, decide, { dryRun: false }).catch(undefinedIfNotFound);
     }
   }
 

@@ -8,7 +8,7 @@
 import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
 import { unusedUploadMs } from '../../kinds/tasks/upload-volume.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { undefinedIfNotFound } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { partsOfUpload } from '../access/node-references.ts';
 import type { Backend } from '../call.ts';
@@ -81,11 +81,10 @@ export class UnusedUploads {
     const { kinds, objects } = this.#backend;
     const { group, version, plural } = names.Upload;
     const kind = kinds.byPlural(group, version, plural)?.kind;
-    try {
-      if (kind) await objects.change(kind, key, () => ({ type: 'remove' }), { dryRun: false });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    if (kind)
+      await objects
+        .change(kind, key, () => ({ type: 'remove' }), { dryRun: false })
+        .catch(undefinedIfNotFound);
   }
 }
 

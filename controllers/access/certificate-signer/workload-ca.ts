@@ -6,7 +6,7 @@
 import { webcrypto } from 'node:crypto';
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { ConfigMap, Secret } from '../../../api/kinds/resources.ts';
-import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import { ApiError, undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import {
   backdateMs,
   certificatesIn,
@@ -130,7 +130,5 @@ async function publish(
   );
   const data = { 'ca.crt': [certificate, ...unexpired.map((pem) => `${pem}\n`)].join('') };
   if (known) return void (await client.update(ConfigMap, { ...known, data }));
-  await client.create(ConfigMap, { metadata: record, data }).catch((error: unknown) => {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  });
+  await client.create(ConfigMap, { metadata: record, data }).catch(undefinedIf('AlreadyExists'));
 }

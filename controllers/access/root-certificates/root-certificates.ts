@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { credentialsRecord } from '../../../api/kinds/access/credentials-record.ts';
 import { rootCertificates } from '../../../api/kinds/names.ts';
 import { ConfigMap, Namespace } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 
@@ -58,10 +58,8 @@ async function publishCertificate(
   const known = cache(ConfigMap).get(`${namespace}/${rootCertificates}`);
   if (known && isDeepStrictEqual(known.data, data)) return;
   if (known) return ignoringChanges(() => client.update(ConfigMap, { ...known, data }));
-  try {
-    await client.create(ConfigMap, { metadata: { name: rootCertificates, namespace }, data });
-  } catch (error) {
-    // Ignore the errors that mean that the ConfigMap already exists or that its namespace is being deleted.
-    if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
-  }
+  // Ignore the errors that mean that the ConfigMap already exists or that its namespace is being deleted.
+  await client
+    .create(ConfigMap, { metadata: { name: rootCertificates, namespace }, data })
+    .catch(undefinedIf('AlreadyExists', 'NotFound', 'Forbidden'));
 }

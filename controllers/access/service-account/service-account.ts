@@ -4,7 +4,7 @@
  */
 import { defaultAccount } from '../../../api/kinds/names.ts';
 import { Namespace, ServiceAccount } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
 
 export const serviceAccountController = controller(Namespace)
@@ -21,10 +21,8 @@ export async function reconcileNamespace(
   { client, cache }: Pick<ReconcileContext, 'client' | 'cache'>,
 ): Promise<undefined> {
   if (deletionTimestamp !== undefined || cache(ServiceAccount).get(`${namespace}/${defaultAccount}`)) return;
-  try {
-    await client.create(ServiceAccount, { metadata: { name: defaultAccount, namespace } });
-  } catch (error) {
-    // Ignore errors that mean that the ServiceAccount already exists or that the namespace is being deleted.
-    if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
-  }
+  // Ignore errors that mean that the ServiceAccount already exists or that the namespace is being deleted.
+  await client
+    .create(ServiceAccount, { metadata: { name: defaultAccount, namespace } })
+    .catch(undefinedIf('AlreadyExists', 'NotFound', 'Forbidden'));
 }

@@ -8,7 +8,7 @@ import { machineLabel, poolLabel } from '../../../api/kinds/nodes/node-labels.ts
 import { Node, type NodePool, PersistentVolume, Task, VolumeMove } from '../../../api/kinds/resources.ts';
 import { scaleDownMoveName } from '../../../api/kinds/storage/move-rules.ts';
 import { nodeWithDataOf } from '../../../api/kinds/storage/volume-names.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { evictTask } from '../../../client/evict-task.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
@@ -125,10 +125,10 @@ async function moveVolume(
     uid: node.metadata.uid,
   };
   const metadata = { namespace, name: scaleDownMoveName(volume), ownerReferences: [owner] };
-  await context.client.create(VolumeMove, { metadata, spec: { claimName } }).catch((error: unknown) => {
-    // A namespace that is being deleted accepts no new objects, and its volumes are about to go.
-    if (!hasReason(error, 'AlreadyExists', 'Forbidden')) throw error;
-  });
+  // A namespace that is being deleted accepts no new objects, and its volumes are about to go.
+  await context.client
+    .create(VolumeMove, { metadata, spec: { claimName } })
+    .catch(undefinedIf('AlreadyExists', 'Forbidden'));
 }
 
 /**

@@ -12,7 +12,7 @@
  */
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { HorizontalPodAutoscaler, Job, LimitRange, Node, Task } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import {
   type ControllerDefinition,
   controller,
@@ -127,10 +127,5 @@ function recommended(
 
 /** Writes the job's status. Returns undefined if the job was changed or deleted in the meantime. */
 async function writeStatus(job: Job, { client }: ReconcileContext): Promise<Job | undefined> {
-  try {
-    return await client.updateStatus(Job, job);
-  } catch (error) {
-    if (hasReason(error, 'Conflict', 'NotFound')) return undefined;
-    throw error;
-  }
+  return client.updateStatus(Job, job).catch(undefinedIf('Conflict', 'NotFound'));
 }

@@ -3,7 +3,7 @@
  * event for that slice triggers another reconcile of the slice's owner.
  */
 import { EndpointSlice } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { type KubeObject, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Action } from './decide.ts';
@@ -24,11 +24,7 @@ export interface SliceWriter {
  */
 export async function writeSlices(writer: SliceWriter, actions: readonly Action[]): Promise<void> {
   for (const action of actions) {
-    try {
-      await write(writer, action);
-    } catch (error) {
-      if (!hasReason(error, 'AlreadyExists', 'NotFound')) throw error;
-    }
+    await write(writer, action).catch(undefinedIf('AlreadyExists', 'NotFound'));
   }
 }
 

@@ -9,7 +9,7 @@ import { nodeLeaseNamespace } from '../../../api/kinds/names.ts';
 import { taints } from '../../../api/kinds/nodes/taints.ts';
 import { Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition } from '../../../api/kinds/tasks/task-phase.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import { withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -146,11 +146,9 @@ async function fence(
     if (hasObservedRenewal && isAtMostOnce(task)) continue;
     const { metadata } = task;
     const preconditions = metadata.uid === undefined ? {} : { uid: metadata.uid };
-    try {
-      await client.delete(Task, metadata, { gracePeriodSeconds: 0, preconditions });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-    }
+    await client
+      .delete(Task, metadata, { gracePeriodSeconds: 0, preconditions })
+      .catch(undefinedIf('NotFound', 'Conflict'));
   }
 }
 

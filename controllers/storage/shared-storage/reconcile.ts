@@ -21,7 +21,7 @@ import {
   sharedStorage,
   statusLease,
 } from '../../../api/kinds/storage/shared-storage.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext } from '../../../client/controller.ts';
@@ -90,7 +90,5 @@ async function converge<T extends KubeObject>(
         client.delete(resource, metadata, { preconditions: { uid: metadata.uid } }),
       );
   for (const draft of wanted.filter(({ metadata }) => !existingNames.has(metadata.name)))
-    await client.create(resource, draft).catch((error: unknown) => {
-      if (!hasReason(error, 'AlreadyExists')) throw error;
-    });
+    await client.create(resource, draft).catch(undefinedIf('AlreadyExists'));
 }

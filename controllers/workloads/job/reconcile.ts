@@ -20,7 +20,7 @@ import {
   Secret,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { ApiError, asApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, asApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../../api/meta/conditions.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -343,12 +343,7 @@ export function isOnlyProgress(job: Job, status: Job['status']): boolean {
  * case, the watch event for that change triggers another reconcile.
  */
 async function writeStatus(job: Job, client: Client): Promise<Job | undefined> {
-  try {
-    return await client.updateStatus(Job, statusBody(job, job.status));
-  } catch (error) {
-    if (hasReason(error, 'Conflict', 'NotFound')) return undefined;
-    throw error;
-  }
+  return client.updateStatus(Job, statusBody(job, job.status)).catch(undefinedIf('Conflict', 'NotFound'));
 }
 
 function reportEnd(job: Job, events: ReconcileContext['events']): void {

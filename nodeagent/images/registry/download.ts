@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs';
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
-import { hasCode } from '../../volumes/system-errors.ts';
+import { hasCode } from '../../../lib/errors.ts';
 import type { Descriptor } from '../image-manifest.ts';
 
 export interface Download {

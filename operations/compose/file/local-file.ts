@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { relative } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { messageOf } from '../../../lib/errors.ts';
+import { hasCode, messageOf } from '../../../lib/errors.ts';
 import type { Value } from './value.ts';
 
 export interface SourceFile {
@@ -22,7 +22,7 @@ export function readLocalFile(path: string, reference?: Value): SourceFile {
     if (stats.size > maxBytes) throw new Error('it is larger than 10 MiB');
     return { file, bytes: readFileSync(path) };
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
+    const isMissing = hasCode(error, 'ENOENT');
     const message = `cannot read ${file}: ${isMissing ? 'no such file' : messageOf(error)}`;
     throw reference?.error(message) ?? new ApiError('BadRequest', message);
   }

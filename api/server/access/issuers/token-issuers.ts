@@ -3,7 +3,7 @@ import { decodeJwt, errors, jwtVerify } from 'jose';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { LoginSettings } from '../../../../lib/login-settings.ts';
-import { ApiError, hasReason } from '../../../meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../../meta/api-error.ts';
 import type { User } from '../../user.ts';
 import type { Authenticator } from '../authenticate.ts';
 import { tokenAudience } from '../service-account-tokens.ts';
@@ -142,10 +142,7 @@ export async function withIssuerToken(
   issuers: TokenIssuers,
   authorization: string | undefined,
 ): Promise<Authenticator> {
-  const user = await issuers.userOf(authorization)?.catch((error: unknown) => {
-    if (hasReason(error, 'Unauthorized')) return undefined;
-    throw error;
-  });
+  const user = await issuers.userOf(authorization)?.catch(undefinedIf('Unauthorized'));
   if (!user) return authenticator;
   return {
     authenticate: (credentials) =>

@@ -5,7 +5,7 @@
  */
 import { Job, type Service } from '../../../../api/kinds/resources.ts';
 import { wokenJobs } from '../../../../api/kinds/services/service-labels.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { splitKey } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
 import { objectPath } from '../../../../client/resource-path.ts';
@@ -54,10 +54,8 @@ export class DemandReporter {
    * zero. Does not throw if the job has been deleted.
    */
   async #report(job: string): Promise<void> {
-    try {
-      await this.#options.client.raw(objectPath(Job, splitKey(job), 'demand'), { method: 'POST', body: {} });
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    await this.#options.client
+      .raw(objectPath(Job, splitKey(job), 'demand'), { method: 'POST', body: {} })
+      .catch(undefinedIfNotFound);
   }
 }

@@ -13,7 +13,7 @@ import {
 import { bytesOf } from '../../../../api/kinds/storage/local-volume.ts';
 import { isSharedVolume, sharedProvisioner } from '../../../../api/kinds/storage/shared-storage.ts';
 import { volumeProtection } from '../../../../api/kinds/storage/volume-names.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../../api/meta/api-error.ts';
 import { conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
 import { keyOf } from '../../../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../../../api/meta/quantity.ts';
@@ -179,9 +179,7 @@ async function provision(
         draft: sharedVolume(claim, storageClass, { path, monitors }),
       },
     ])
-    .catch((error: unknown) => {
-      if (!hasReason(error, 'AlreadyExists')) throw error;
-    });
+    .catch(undefinedIf('AlreadyExists'));
 }
 
 async function expand(

@@ -15,7 +15,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import type { StepJobSpec, WorkflowStep } from '../../../../api/kinds/workflows/definition.ts';
 import { definitionOf, jobSpecOf, stepsOf } from '../../../../api/kinds/workflows/workflow-state.ts';
-import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
@@ -107,9 +107,7 @@ async function startCleanup(workflow: Workflow, context: ReconcileContext): Prom
   for (const spec of await cleanupJobs(workflow, await releaseDirectories(workflow, context))) {
     const jobName = `${name.slice(0, 30)}-cleanup-${digestOf([uid, spec]).slice(0, 8)}`;
     const metadata = { namespace, name: jobName, labels: { [cleanupLabel]: name }, ...owners };
-    await client.create(Job, { metadata, spec }).catch((error) => {
-      if (!hasReason(error, 'AlreadyExists')) throw error;
-    });
+    await client.create(Job, { metadata, spec }).catch(undefinedIf('AlreadyExists'));
   }
 }
 

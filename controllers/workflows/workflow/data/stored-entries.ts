@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { workflowLabel } from '../../../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap } from '../../../../api/kinds/resources.ts';
-import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { mapInSlices, TimeSlice } from '../../../../lib/in-turns.ts';
 import { type Entries, splitEntries } from '../../../toolkit/config-map-chunks.ts';
@@ -48,11 +48,9 @@ export async function storeEntries(
   const names: string[] = [];
   for (const data of splitEntries(entries, chunkBytes)) {
     const name = `${workflowName}-${purpose}-${digestOf([uid, data]).slice(0, 16)}`;
-    try {
-      await client.create(ConfigMap, { metadata: { namespace, name, ...owned }, data, immutable: true });
-    } catch (error) {
-      if (!hasReason(error, 'AlreadyExists')) throw error;
-    }
+    await client
+      .create(ConfigMap, { metadata: { namespace, name, ...owned }, data, immutable: true })
+      .catch(undefinedIf('AlreadyExists'));
     names.push(name);
   }
   return names;

@@ -1,5 +1,6 @@
 /** The process that evaluates expensive workflow expressions, one request at a time (see evaluation-process.ts). */
 import { runInNewContext } from 'node:vm';
+import { hasCode } from '../../../../lib/errors.ts';
 import { type EvaluationRequest, type EvaluationResult, evaluateRequest, tooCostly } from './evaluation.ts';
 
 /** Stops an operation that takes far longer than its cost says, even if the controllers have exited meanwhile. */
@@ -13,7 +14,7 @@ function evaluateInTime(request: EvaluationRequest): EvaluationResult {
       { timeout: timeoutMs },
     );
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
+    if (!hasCode(error, 'ERR_SCRIPT_EXECUTION_TIMEOUT')) throw error;
     return tooCostly(`more than ${timeoutMs / 1000} seconds`);
   }
 }
