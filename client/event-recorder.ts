@@ -10,7 +10,6 @@
  *
  * An Event's name is a hash of its contents. It is therefore safe to retry a write whose outcome is unknown.
  */
-import { createHash } from 'node:crypto';
 import { defaultNamespace } from '../api/kinds/names.ts';
 import { Event } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -19,6 +18,7 @@ import { type Clock, sleep, systemClock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import { RecentMap } from '../lib/recent-map.ts';
+import { sha256Hex } from '../lib/sha256.ts';
 import { stderrLogger } from '../lib/stderr-logger.ts';
 import { TokenBuckets } from '../lib/token-buckets.ts';
 import type { Client, ObjectKey } from './client.ts';
@@ -356,7 +356,7 @@ function identityOf({ kind, metadata }: KubeObject): string[] {
 
 function eventKey({ metadata }: KubeObject, id: string) {
   const { name, namespace = defaultNamespace } = metadata;
-  const digest = createHash('sha256').update(id).digest('hex').slice(0, 16);
+  const digest = sha256Hex(id, 16);
   return { namespace, name: `${name.slice(0, 236)}.${digest}` };
 }
 

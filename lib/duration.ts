@@ -2,6 +2,7 @@
  * Formats durations as kubectl does (`5s`, `3m20s`, `4d2h`), and parses durations such as `1m30s`, `1.5h` and
  * `250ms`.
  */
+import { sumBy } from './sum.ts';
 
 const minute = 60;
 const hour = 60 * minute;
@@ -58,10 +59,7 @@ const term = /(?<!\d)(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
  * unit, so the caller must validate the syntax.
  */
 export function sumDurationMs(text: string): number {
-  return [...text.matchAll(term)].reduce(
-    (sum, [, amount, unit = '']) => sum + Number(amount) * (unitMs[unit] ?? 0),
-    0,
-  );
+  return sumBy([...text.matchAll(term)], ([, amount, unit = '']) => Number(amount) * (unitMs[unit] ?? 0));
 }
 
 function isTerms(text: string): boolean {

@@ -1,13 +1,24 @@
-/** Stands in for `Map.groupBy`, which Node.js 20 lacks. */
+/** Groups and counts items by a key. `groupBy` stands in for `Map.groupBy`, which Node.js 20 lacks. */
 
 /** Groups items by a key. The items of each group keep their order. */
 export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, T[]> {
   const groups = new Map<K, T[]>();
+  for (const item of items) addToGroup(groups, keyOf(item), item);
+  return groups;
+}
+
+/** Appends an item to the group with the key, and creates the group if needed. */
+export function addToGroup<T, K>(groups: Map<K, T[]>, key: K, item: T): void {
+  const group = groups.get(key);
+  if (group) group.push(item);
+  else groups.set(key, [item]);
+}
+
+export function countByKey<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, number> {
+  const counts = new Map<K, number>();
   for (const item of items) {
     const key = keyOf(item);
-    const group = groups.get(key);
-    if (group) group.push(item);
-    else groups.set(key, [item]);
+    counts.set(key, (counts.get(key) ?? 0) + 1);
   }
-  return groups;
+  return counts;
 }

@@ -16,13 +16,17 @@ export function copyJson<T>(value: T): T {
   return copy;
 }
 
+/** Returns a deep copy with the keys of every object sorted. Stored hashes depend on this order. */
+export function withSortedKeys<T>(value: T): T {
+  if (Array.isArray(value)) return value.map(withSortedKeys) as T;
+  if (!isJsonObject(value)) return value;
+  const keys = Object.keys(value).sort();
+  return Object.fromEntries(keys.map((key) => [key, withSortedKeys(value[key])])) as T;
+}
+
 /** Returns JSON with sorted keys, so that equal values have the same text. */
 export function sortedJson(value: unknown): string {
-  return JSON.stringify(value, (_field, member: unknown) =>
-    isJsonObject(member)
-      ? Object.fromEntries(Object.entries(member).sort(([left], [right]) => (left < right ? -1 : 1)))
-      : member,
-  );
+  return JSON.stringify(withSortedKeys(value));
 }
 
 /** Returns whether two JSON values are equal, ignoring key order and undefined fields. */

@@ -15,16 +15,17 @@ export interface Backoff {
   maxMs: number;
 }
 
+/** Returns `baseMs` after the first failure, and twice as much after each further one, up to `maxMs`. */
+export function exponentialDelayMs({ baseMs, maxMs }: Backoff, failures: number): number {
+  return Math.min(maxMs, baseMs * 2 ** (failures - 1));
+}
+
 /**
- * Returns the exponential backoff after `failures` failures. Half of the delay is fixed and half random
- * ("equal jitter" in AWS's "Exponential Backoff And Jitter").
+ * Returns a random delay between half and all of `exponentialDelayMs()`, so that clients that failed together do
+ * not retry together ("equal jitter" in AWS's "Exponential Backoff And Jitter").
  */
-export function backoffMs(
-  { baseMs, maxMs }: Backoff,
-  failures: number,
-  random: Random = systemRandom,
-): number {
-  const ceiling = Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30));
+export function backoffMs(backoff: Backoff, failures: number, random: Random = systemRandom): number {
+  const ceiling = exponentialDelayMs(backoff, failures);
   return ceiling / 2 + (random.next() * ceiling) / 2;
 }
 

@@ -2,7 +2,7 @@
  * Pure functions that derive valid object names from Mesos framework names and task IDs, changing them as
  * little as possible.
  */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../lib/sha256.ts';
 
 /**
  * The maximum length of a framework name. Task names start with the framework name, and must stay short
@@ -22,7 +22,7 @@ export function frameworkName(given: string): string {
 export function taskName(framework: string, taskId: string): string {
   const name = `${framework}-${taskId}`;
   if (name.length <= maxTaskLength && sanitizeName(taskId) === taskId) return name;
-  const digest = createHash('sha256').update(taskId).digest('hex').slice(0, 8);
+  const digest = sha256Hex(taskId, 8);
   const maxLength = maxTaskLength - framework.length - digest.length - 2;
   // Many Mesos task IDs already start with the framework name. Strip that prefix, so that the framework name
   // does not appear twice in the Task object's name.

@@ -9,6 +9,7 @@ import { hasReason } from '../api/meta/api-error.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
 import type { Bind, BindResult, Client, Eviction, Plan } from '../client/client.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
+import { groupBy } from '../lib/group-by.ts';
 import type { Displacement, Placed } from './batch.ts';
 import type { Resident } from './core/snapshot/residents.ts';
 
@@ -221,12 +222,7 @@ function preemptionMessage({ gang }: Resident, { by, node }: { by: string; node:
 function byGang<Decided extends { gang?: string }>(
   decided: readonly Decided[],
 ): Map<string | undefined, Decided[]> {
-  const gangs = new Map<string | undefined, Decided[]>();
-  for (const one of decided) {
-    const members = gangs.get(one.gang);
-    if (members) members.push(one);
-    else gangs.set(one.gang, [one]);
-  }
+  const gangs = groupBy(decided, (one) => one.gang);
   return gangs;
 }
 

@@ -21,6 +21,7 @@
  * Invariant: a task is in exactly one state, and `take` never returns a removed task.
  */
 import type { Clock } from '../lib/clock.ts';
+import { exponentialDelayMs } from '../lib/loop.ts';
 import type { ClusterEvent } from './core/plugin.ts';
 import type { QueueSort } from './core/profile.ts';
 import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
@@ -81,7 +82,7 @@ export interface QueueOptions {
   longWaitMs?: number;
 }
 
-const maxBackoffMs = 10_000;
+const retryBackoff = { baseMs: 1000, maxMs: 10_000 };
 const parkedForMs = 5 * 60_000;
 /**
  * How many of a group of equivalent unschedulable tasks to retry when a cluster event may have made room for
@@ -368,7 +369,7 @@ export class SchedulingQueue {
   }
 
   #countFailure(queued: QueuedTask): void {
-    const backoffMs = Math.min(maxBackoffMs, 1000 * 2 ** queued.attempts++);
+    const backoffMs = exponentialDelayMs(retryBackoff, ++queued.attempts);
     queued.dueMs = this.#clock.monotonicMs() + backoffMs;
   }
 

@@ -13,6 +13,7 @@ import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gunzip } from 'node:zlib';
 import { hasCode } from '../../lib/errors.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { ApiError } from './api-error.ts';
 
 const format = 'gantry-backup';
@@ -83,7 +84,7 @@ export async function readBackup(file: Buffer): Promise<Backup> {
     );
   const body = text.subarray(0, lastAt);
   if (last['sha256'] === undefined) throw invalidBackup('it is truncated');
-  if (last['sha256'] !== createHash('sha256').update(body).digest('hex'))
+  if (last['sha256'] !== sha256Hex(body))
     throw invalidBackup('its checksum does not match, so it was modified or corrupted');
   const { cluster, time, revision } = head as BackupHead;
   return { cluster, time, revision, entries: [...entriesIn(body, headEnd + 1)] };

@@ -207,6 +207,12 @@ export function addAmounts(sum: ResourceAmounts, amounts: ResourceAmounts, times
   for (const name in amounts) sum[name] = (sum[name] ?? 0) + amounts[name]! * times;
 }
 
+export function sumAmounts(parts: readonly ResourceAmounts[]): ResourceAmounts {
+  const sum: ResourceAmounts = {};
+  for (const part of parts) addAmounts(sum, part);
+  return sum;
+}
+
 /**
  * Returns whether every resource amount in `amounts` is within its limit in `most`. A missing limit counts as
  * 0.

@@ -1,5 +1,5 @@
 /** Registry credentials, and the matching of credentials to images. Pure functions. */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { defaultRegistry, type ImageName } from '../kinds/tasks/image-reference.ts';
 import { matchesHost } from './host-pattern.ts';
 
@@ -99,5 +99,5 @@ export function fingerprint(
   { registry }: Pick<ImageName, 'registry'>,
 ): string {
   const secret = auth ?? JSON.stringify({ identityToken, registryToken });
-  return createHash('sha256').update(`${registry}\0${secret}`).digest('hex');
+  return sha256Hex(`${registry}\0${secret}`);
 }

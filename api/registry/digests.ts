@@ -1,11 +1,12 @@
 /** Computes the digests by which a registry addresses content. */
 import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../lib/sha256.ts';
 
 /** The size limit for a manifest and for an image configuration, both of which are read into memory. */
 export const maxManifestBytes = 4 * 1024 * 1024;
 
 export function sha256(bytes: Buffer): string {
-  return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
+  return `sha256:${sha256Hex(bytes)}`;
 }
 
 /**

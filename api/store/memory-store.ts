@@ -1,5 +1,6 @@
 /** The in-memory store for tests and simulations, with full MVCC semantics. */
 import { systemClock } from '../../lib/clock.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import type { LogPosition } from './key-index.ts';
 import { type MvccOptions, MvccStore, nothingRecovered } from './mvcc-store.ts';
@@ -25,9 +26,7 @@ class MemoryLog implements RevisionLog {
 
   async append({ entries }: LogBatch): Promise<void> {
     for (const entry of entries) {
-      const siblings = this.#revisions.get(entry.revision);
-      if (siblings) siblings.push(entry);
-      else this.#revisions.set(entry.revision, [entry]);
+      addToGroup(this.#revisions, entry.revision, entry);
       this.#sizeBytes += sizeOf(entry);
     }
   }

@@ -1,6 +1,7 @@
 /** `gantry doctor`: prints the findings for this machine and the cluster, and fails if any is a failure. */
 import { type Diagnosis, type DoctorFlags, diagnose } from '../../cluster/doctor/commands.ts';
 import type { Finding } from '../../cluster/doctor/finding.ts';
+import { counted } from '../../lib/plural.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { CommandFunction } from '../command.ts';
 import { jsonText, wantsJson } from '../output/report.ts';
@@ -40,5 +41,3 @@ function table(title: string, findings: readonly Finding[]): string {
   ]);
   return `${formatTable([[title, 'STATUS', ''], ...rows])}\n`;
 }
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -8,6 +8,7 @@ import { ConfigMap, Event, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, whyCell } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable, header } from '../../lib/terminal/table.ts';
@@ -94,9 +95,7 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   const byUid = new Map(lists.flat().map((node) => [node.object.metadata.uid, node]));
   for (const node of byUid.values()) {
     for (const { uid } of node.object.metadata.ownerReferences ?? []) {
-      const siblings = owned.get(uid);
-      if (siblings) siblings.push(node);
-      else owned.set(uid, [node]);
+      addToGroup(owned, uid, node);
     }
   }
   return owned;

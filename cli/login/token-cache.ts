@@ -3,13 +3,13 @@
  * several commands run concurrently, only one of them refreshes the tokens. This matters because many
  * providers invalidate a refresh token after its first use.
  */
-import { createHash } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { withFileLock } from '../../client/access/file-lock.ts';
 import type { Provider, Tokens } from '../../client/access/provider-login.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 
 /** A token that expires within this time is treated as expired. */
 const expiryMarginMs = 30_000;
@@ -23,7 +23,7 @@ export class TokenCache {
   readonly #file: string;
 
   constructor({ url, clientId }: Provider, env: Readonly<Record<string, string | undefined>>) {
-    const name = createHash('sha256').update(`${url} ${clientId}`).digest('hex').slice(0, 16);
+    const name = sha256Hex(`${url} ${clientId}`, 16);
     const root = env['GANTRY_HOME'] ? join(env['GANTRY_HOME'], 'cache') : join(homedir(), '.cache', 'gantry');
     this.#file = join(root, 'login', `${name}.json`);
   }

@@ -1,8 +1,8 @@
 /** Parses the `-o` flag, and prints objects in every output format except tables. */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import { withSortedKeys } from '../../lib/json.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { sorted } from '../../operations/apply/canonical-json.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { fullName } from '../../operations/objects/resource-names.ts';
 
@@ -44,7 +44,7 @@ export async function printObjects(
       for (const { resource, object } of fetched) io.out(`${fullName(resource, object.metadata.name)}\n`);
       return;
     case 'json':
-      io.out(`${JSON.stringify(sorted(value), null, 4)}\n`);
+      io.out(`${JSON.stringify(withSortedKeys(value), null, 4)}\n`);
       return;
     case 'yaml': {
       const { toYaml } = await import('../../operations/apply/yaml-text.ts');

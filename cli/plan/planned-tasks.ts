@@ -4,6 +4,7 @@
  */
 
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { sumBy } from '../../lib/sum.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { PlannedTask } from '../../operations/plan/manifest-plan.ts';
 
@@ -49,10 +50,7 @@ export function plannedAsData(planned: readonly PlannedTask[]): object[] {
  */
 export function problemCounts(planned: readonly PlannedTask[]): string[] {
   const pending = planned.filter(({ node }) => node === undefined).length;
-  const displaced = planned.reduce(
-    (sum, one) => sum + (one.node === undefined ? 0 : one.displaces.length),
-    0,
-  );
+  const displaced = sumBy(planned, (one) => (one.node === undefined ? 0 : one.displaces.length));
   return [
     ...(pending > 0 ? [`${pending} would stay pending`] : []),
     ...(displaced > 0 ? [`${displaced} would be preempted`] : []),

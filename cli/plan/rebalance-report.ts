@@ -1,5 +1,6 @@
 /** The output of `gantry rebalance` and `gantry plan rebalance`. */
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { counted } from '../../lib/plural.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type {
   MoveOutcome,
@@ -49,7 +50,7 @@ function summary(count: number, { objectives, atMost }: Goals, someStay: boolean
   if (count === 0 && !someStay)
     return `nothing to move: moving tasks would not improve placement for the objectives ${aims} (see --for)`;
   const more = count >= atMost ? '; the --moves limit was reached, so more moves may be possible' : '';
-  return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
+  return `${counted(count, 'move')} (${aims})${more}`;
 }
 
 function heldText(held: readonly SkippedJob[]): string {

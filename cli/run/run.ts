@@ -5,6 +5,7 @@ import { Job } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
+import { counted } from '../../lib/plural.ts';
 import type { ReplayableInput } from '../../lib/replayable-input.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { followRun, type RunEvent } from '../../operations/run/follow-run.ts';
@@ -181,7 +182,7 @@ function filesText(files: ProjectFiles): string {
   const ignored = [...files.ignored.keys()];
   const more = ignored.length > maxNamed ? ` and ${ignored.length - maxNamed} more` : '';
   const without = ignored.length === 0 ? '' : `, without ${ignored.slice(0, maxNamed).join(', ')}${more}`;
-  return `${count} ${count === 1 ? 'file' : 'files'} (${sizeText(totalBytes(files))}) from ${files.directory}${without}`;
+  return `${counted(count, 'file')} (${sizeText(totalBytes(files))}) from ${files.directory}${without}`;
 }
 
 function skippedWarnings(files: ProjectFiles | undefined): string[] {

@@ -12,12 +12,13 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import {
-  addAmounts,
   formatMebibytes,
   type ResourceAmounts,
   resourceAmounts,
+  sumAmounts,
 } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
@@ -90,7 +91,7 @@ async function tasksByNode(
   const tasks = new Map<string, Task[]>();
   for (const task of list.items) {
     const { nodeName } = task.spec;
-    if (nodeName !== undefined) tasks.set(nodeName, [...(tasks.get(nodeName) ?? []), task]);
+    if (nodeName !== undefined) addToGroup(tasks, nodeName, task);
   }
   return tasks;
 }
@@ -145,7 +146,7 @@ function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions
   const running = all.filter((container) => used.some((each) => each.name === container.name));
   const lead = options.allNamespaces ? [namespace, name] : [name];
   if (!options.containers) {
-    const usage = total(used.map((each) => each.usage));
+    const usage = sumAmounts(used.map((each) => each.usage));
     return [{ name, usage, cells: [...lead, ...shares(usage, running)] }];
   }
   return used.map(({ name: container, usage }) => {
@@ -155,11 +156,11 @@ function taskLines(metrics: Metrics, task: Task | undefined, options: TopOptions
 }
 
 function shares(usage: ResourceAmounts, containers: readonly Container[]): string[] {
-  const requests = total(containers.map(({ resources }) => resourceAmounts(resources.requests)));
+  const requests = sumAmounts(containers.map(({ resources }) => resourceAmounts(resources.requests)));
   const limits = containers.map(({ resources }) => resourceAmounts(resources.limits));
   return ['cpu', 'memory'].flatMap((resource) => {
     // If any container has no limit, the task as a whole has none.
-    const limit = limits.every((each) => each[resource]) ? total(limits)[resource] : undefined;
+    const limit = limits.every((each) => each[resource]) ? sumAmounts(limits)[resource] : undefined;
     return [
       amountText(resource, usage),
       shareText(usage[resource], requests[resource]),
@@ -226,12 +227,6 @@ function print(context: CommandContext, titles: string[], measured: Line[], opti
   const rows = sorted.map(({ cells }) => cells);
   context.io.out(formatTable(options.headers === false ? rows : [header, ...rows]));
   return 0;
-}
-
-function total(parts: readonly ResourceAmounts[]): ResourceAmounts {
-  const sum: ResourceAmounts = {};
-  for (const part of parts) addAmounts(sum, part);
-  return sum;
 }
 
 /** Formats an amount as kubectl does: `12m`, `34Mi`. */

@@ -1,4 +1,5 @@
 /** Formats the details of a diagnosis, which depend on the object's kind. */
+import { counted } from '../../lib/plural.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Details } from '../../operations/why/details.ts';
 import type { IngressExplanation } from '../../operations/why/ingress-why.ts';
@@ -81,6 +82,6 @@ function queuedJobText({ job, message, position, notes = [], ideas }: QueueExpla
   if (!ideas) return head;
   if (ideas.length === 0)
     return `${head}\nNone of the simulated changes would, on its own, let the queue admit more tasks.\n`;
-  const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} ${tasks === 1 ? 'task' : 'tasks'}`]);
+  const rows = ideas.map(({ text, tasks }) => [`  ${text}`, counted(tasks, 'task')]);
   return `${head}\nChanges that would let the queue admit more tasks (simulated with the queue controller)\n${formatTable(rows)}`;
 }

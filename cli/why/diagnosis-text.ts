@@ -1,5 +1,6 @@
 /** Formats a diagnosis and the list of problems. A diagnosis starts with the cause and ends with the best command. */
 import { isProblem } from '../../api/meta/health.ts';
+import { counted } from '../../lib/plural.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Details } from '../../operations/why/details.ts';
@@ -65,7 +66,7 @@ export function problemsText({ problems, namespace }: ProblemList, nowMs: number
   const { length } = problems;
   if (length === 0) return `No problems found in ${place}.\n`;
   const sections = [
-    `${length} ${length === 1 ? 'problem' : 'problems'} in ${place}`,
+    `${counted(length, 'problem')} in ${place}`,
     ...problems.slice(0, maxProblems).map((problem) => problemText(problem, namespace, nowMs)),
     ...(length > maxProblems ? [`and ${length - maxProblems} more; -o json lists all`] : []),
   ];

@@ -5,7 +5,6 @@
  * A record holds one version of one object, so editing the object releases it without any write. The record then
  * remains for an hour, and counts towards the limit of its namespace.
  */
-import { createHash } from 'node:crypto';
 import { systemNamespace } from '../../api/kinds/names.ts';
 import type { Lease, Resource } from '../../api/kinds/resources.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
@@ -13,6 +12,7 @@ import { jsonAnnotation } from '../../api/meta/json-annotation.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Failure } from '../../lib/heartbeat.ts';
 import { sortedJson } from '../../lib/json.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import type { Client, Draft } from '../client.ts';
 
 /** The Lease's label, whose value is the object's namespace, and its annotation, which holds the record. */
@@ -50,7 +50,7 @@ export function contentOf(object: KubeObject | undefined): string {
 }
 
 function digestOf(value: unknown): string {
-  return createHash('sha256').update(sortedJson(value)).digest('hex').slice(0, 16);
+  return sha256Hex(sortedJson(value), 16);
 }
 
 export function namespaceOf({ resource, key }: Pick<QuarantineRecord, 'resource' | 'key'>): string {

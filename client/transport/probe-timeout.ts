@@ -11,6 +11,7 @@
  *
  * A client that knows only one server has nowhere to fail over to, so it always uses the longest timeout.
  */
+import { exponentialDelayMs } from '../../lib/loop.ts';
 import type { Random } from '../../lib/random.ts';
 
 const shortestMs = 2_000;
@@ -44,7 +45,8 @@ export class ProbeTimeout {
     if (this.hasOneServer) return longestMs;
     const doublings = this.#misses - this.#serverCount() + 1;
     if (doublings <= 0) return shortestMs;
-    return Math.min(longestMs, shortestMs * 2 ** doublings) * (1 - this.#random.next() / 4);
+    const timeoutMs = exponentialDelayMs({ baseMs: shortestMs, maxMs: longestMs }, doublings + 1);
+    return timeoutMs * (1 - this.#random.next() / 4);
   }
 
   missed(): void {

@@ -13,6 +13,7 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Change } from '../../client/informer.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import type { Random } from '../../lib/random.ts';
 import { Allocator } from '../allocator/allocator.ts';
 import type { OfferedNode, OfferedResources } from '../allocator/offered-resources.ts';
@@ -103,9 +104,7 @@ export class Offers {
     for (const offered of this.#allocator.allocate()) {
       const offer = this.#offer(offered);
       if (!offer) continue;
-      const offers = byFramework.get(offered.framework);
-      if (offers) offers.push(offer);
-      else byFramework.set(offered.framework, [offer]);
+      addToGroup(byFramework, offered.framework, offer);
     }
     for (const [framework, offers] of byFramework)
       this.#options.sessionOf(framework)?.send({ type: 'OFFERS', offers: { offers } });

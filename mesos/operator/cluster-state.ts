@@ -5,7 +5,7 @@
 import { defaultMesosRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { addAmounts, type ResourceAmounts, resourceAmounts, sumAmounts } from '../../api/meta/quantity.ts';
 import type { Range, TaskStatus } from '../../client/mesos/messages.ts';
 import type { OfferedResources } from '../allocator/offered-resources.ts';
 import { reportsOf } from '../master/task-reports.ts';
@@ -83,8 +83,8 @@ export function stateOf(master: MasterView): ClusterState {
         tasks,
         offers: own,
         isConnected: master.speakerOf(uid).session !== undefined,
-        used: sumOf(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
-        offered: sumOf(own.map(({ offered }) => offered.amounts)),
+        used: sumAmounts(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
+        offered: sumAmounts(own.map(({ offered }) => offered.amounts)),
       };
     });
   const agents = cluster.nodes.cache.list().map((node): AgentState => {
@@ -98,7 +98,7 @@ export function stateOf(master: MasterView): ClusterState {
       room,
       used,
       reserved: cluster.reservedOn(name),
-      offered: sumOf(there.map((offer) => offer.offered.amounts)),
+      offered: sumAmounts(there.map((offer) => offer.offered.amounts)),
       isActive: isOffered(node),
     };
   });
@@ -148,10 +148,4 @@ function rolesOf(frameworks: readonly FrameworkState[], queues: readonly Queue[]
     for (const { role, amounts, isOver } of tasks) if (!isOver) addAmounts(roleOf(role).used, amounts);
   }
   return [...roles.values()].sort((left, right) => (left.name < right.name ? -1 : 1));
-}
-
-export function sumOf(amounts: readonly ResourceAmounts[]): ResourceAmounts {
-  const sum: ResourceAmounts = {};
-  for (const one of amounts) addAmounts(sum, one);
-  return sum;
 }

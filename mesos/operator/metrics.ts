@@ -1,6 +1,7 @@
 /** Computes the Mesos metrics that can be derived from the cluster's state. */
+import { sumAmounts } from '../../api/meta/quantity.ts';
 import { scalarsOf } from '../../client/mesos/amounts.ts';
-import { type ClusterState, sumOf } from './cluster-state.ts';
+import type { ClusterState } from './cluster-state.ts';
 import { taskCounts } from './legacy-state.ts';
 
 export function metricsOf(state: ClusterState, uptimeSeconds: number): Record<string, number> {
@@ -29,9 +30,12 @@ export function metricsOf(state: ClusterState, uptimeSeconds: number): Record<st
 }
 
 function resourceMetrics({ agents }: ClusterState): Record<string, number> {
-  const totals = scalarsOf(sumOf(agents.map(({ room }) => room.total)));
+  const totals = scalarsOf(sumAmounts(agents.map(({ room }) => room.total)));
   const used = new Map(
-    scalarsOf(sumOf(agents.map((agent) => agent.used))).map(({ name, scalar }) => [name, scalar?.value ?? 0]),
+    scalarsOf(sumAmounts(agents.map((agent) => agent.used))).map(({ name, scalar }) => [
+      name,
+      scalar?.value ?? 0,
+    ]),
   );
   const metrics: Record<string, number> = {};
   for (const { name, scalar } of totals) {

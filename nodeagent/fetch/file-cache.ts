@@ -4,10 +4,10 @@
  *
  * Invariant: a cached file is always complete, even with concurrent downloads.
  */
-import { createHash } from 'node:crypto';
 import { readdir, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../lib/clock.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { download } from './download.ts';
 
 export interface CacheOptions {
@@ -22,7 +22,7 @@ export interface CacheOptions {
  */
 export async function cachedCopy(from: string, own: string, options: CacheOptions): Promise<string> {
   const { directory, clock } = options;
-  const path = join(directory, createHash('sha256').update(from).digest('hex'));
+  const path = join(directory, sha256Hex(from));
   if (await stat(path).catch(() => undefined)) {
     const used = new Date(clock.now());
     // Mark the cached file as recently used. Ignore a failure, which happens if another user owns the file.

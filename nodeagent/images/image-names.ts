@@ -6,9 +6,9 @@
  * Invariant: a name always refers to a complete image, because the name's file is written atomically after
  * the image is stored.
  */
-import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { writeStoreFile } from './atomic-file.ts';
 
 /**
@@ -68,9 +68,7 @@ async function readEntry(
 
 function fileOf(name: string): string {
   const escaped = encodeURIComponent(name);
-  return escaped.length <= maxFileNameLength
-    ? escaped
-    : `.${createHash('sha256').update(name).digest('hex')}`;
+  return escaped.length <= maxFileNameLength ? escaped : `.${sha256Hex(name)}`;
 }
 
 function isHash(file: string): boolean {

@@ -17,6 +17,7 @@ import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { type Credential, credentialsFor, fingerprint } from '../../api/registry/credentials.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { exponentialDelayMs } from '../../lib/loop.ts';
 import { readAccess } from './image-access.ts';
 import { lookUpImageName } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';
@@ -57,8 +58,7 @@ type Pull = { image: string } & (
 );
 
 const pullsAtOnce = 3;
-const baseBackoffMs = 10_000;
-const maxBackoffMs = 300_000;
+const pullBackoff = { baseMs: 10_000, maxMs: 300_000 };
 /** How long a container shows ErrImagePull before it changes to ImagePullBackOff. */
 const failureShownMs = 2000;
 const recheckMs = 10_000;
@@ -265,7 +265,7 @@ export class ImagePuller {
 }
 
 export function backoffMs(failures: number): number {
-  return Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures - 1, 20));
+  return exponentialDelayMs(pullBackoff, failures);
 }
 
 function notReference(image: string): string {

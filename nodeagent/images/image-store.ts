@@ -16,6 +16,7 @@ import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { readJson, writeStoreFile } from './atomic-file.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';
@@ -53,8 +54,7 @@ export async function inScratch<T>(directory: string, work: (scratch: string) =>
  */
 export async function listImages(directory: string): Promise<Image[]> {
   const named = new Map<string, string[]>();
-  for (const [name, { digest }] of await readNames(directory))
-    named.set(digest, [...(named.get(digest) ?? []), name]);
+  for (const [name, { digest }] of await readNames(directory)) addToGroup(named, digest, name);
   const images = await Promise.all(
     [...named].map(async ([digest, names]): Promise<Image[]> => {
       const meta = await readMeta(directory, digest);

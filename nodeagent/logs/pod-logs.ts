@@ -10,7 +10,6 @@
  * Invariant: no failure here keeps a task from running, and an interrupted step can be repeated. The calls
  * are synchronous, so that no other part of the agent runs between a move and its link.
  */
-import { createHash } from 'node:crypto';
 import {
   existsSync,
   lstatSync,
@@ -27,6 +26,7 @@ import { cp, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { hasCode } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { podLogsPath } from '../volumes/host-root.ts';
 
@@ -186,7 +186,7 @@ function linksOf({ uid, task: { metadata }, containers }: TaskRecord): Map<strin
   for (const { name, starts } of containers) {
     for (let start = Math.max(0, starts - 2); start < starts; start++) {
       // Collectors parse the name, and require an ID of 64 hexadecimal digits.
-      const id = createHash('sha256').update(`${uid}/${name}/${start}`).digest('hex');
+      const id = sha256Hex(`${uid}/${name}/${start}`);
       const suffix = `_${metadata.namespace}_${name}-${id}.log`;
       links.set(metadata.name.slice(0, maxNameLength - suffix.length) + suffix, `${name}/${start}.log`);
     }

@@ -13,8 +13,8 @@
  *   reach those ports only through a Service address.
  * - `unreachable` immediately rejects connections to Services without endpoints.
  */
-import { createHash } from 'node:crypto';
 import { hostAndPort } from '../../lib/ip-address.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { type FamilySyntax, familySyntax } from './ip-family.ts';
 import { useOfServices } from './service-use.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
@@ -208,7 +208,7 @@ function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]
 }
 
 function idOf(service: string, target: string): string {
-  return createHash('sha256').update(`${service} ${target}`).digest('hex').slice(0, 16);
+  return sha256Hex(`${service} ${target}`, 16);
 }
 
 function translation({ targets, limited = [], clients, fromNode, ...rule }: ServicePortRule): string[] {

@@ -1,5 +1,6 @@
 /** Decides whether and when to restart a container that has exited. Pure functions. */
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
+import { exponentialDelayMs } from '../../lib/loop.ts';
 import type { ContainerRecord, Termination } from './task-record.ts';
 
 const baseMs = 10_000;
@@ -49,7 +50,7 @@ export function decideRestart(
 
 /** Returns the backoff delay after this many consecutive failures. */
 export function retryDelayMs(failures: number): number {
-  return Math.min(longestDelayMs, baseMs * 2 ** Math.min(failures - 1, 20));
+  return exponentialDelayMs({ baseMs, maxMs: longestDelayMs }, failures);
 }
 
 /**
@@ -57,5 +58,5 @@ export function retryDelayMs(failures: number): number {
  * shorter than the crash backoff.
  */
 export function preparationDelayMs(failures: number): number {
-  return Math.min(30_000, 1000 * 2 ** Math.min(failures - 1, 20));
+  return exponentialDelayMs({ baseMs: 1000, maxMs: 30_000 }, failures);
 }

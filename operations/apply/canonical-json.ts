@@ -1,5 +1,5 @@
 /** Serializes JSON deterministically, with keys sorted as Go's encoder (and thus kubectl) sorts map keys. */
-import { isJsonObject } from '../../lib/json.ts';
+import { withSortedKeys } from '../../lib/json.ts';
 
 export type Json = Record<string, unknown>;
 
@@ -10,19 +10,10 @@ export function sameJson(left: unknown, right: unknown): boolean {
 
 /** Returns single-line JSON with Go's escaping, byte-for-byte identical to kubectl's output. */
 export function canonicalJson(value: unknown): string {
-  return (JSON.stringify(sorted(value)) ?? '').replace(
+  return (JSON.stringify(withSortedKeys(value)) ?? '').replace(
     /[<>&\u2028\u2029]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
-}
-
-/** Returns a deep copy with the keys of every object sorted. */
-export function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted);
-  if (!isJsonObject(value)) return value;
-  const result: Json = {};
-  for (const key of Object.keys(value).sort()) setValue(result, key, sorted(value[key]));
-  return result;
 }
 
 /** Sets an own property. Unlike assignment, this is safe for the key `__proto__`. */

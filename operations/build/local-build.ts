@@ -4,11 +4,12 @@
  *
  * Invariant: whatever a step reads is part of its text or of a copied file, and so of buildah's cache key.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import type { BuildFiles, BuildSource } from './build-files.ts';
 import { buildStage, type StageRequest } from './build-stage.ts';
 import { buildah, type Runner, withPrivateDirectory } from './build-tools.ts';
@@ -63,12 +64,7 @@ async function generationOf({
   context,
   noCache,
 }: LocalBuildRequest): Promise<string | undefined> {
-  const path = join(
-    cacheDirectory,
-    'tmp',
-    'generations',
-    createHash('sha256').update(resolve(context)).digest('hex'),
-  );
+  const path = join(cacheDirectory, 'tmp', 'generations', sha256Hex(resolve(context)));
   if (!noCache) return readFile(path, 'utf8').catch(() => undefined);
   const generation = randomBytes(8).toString('hex');
   await mkdir(dirname(path), { recursive: true });

@@ -1,5 +1,5 @@
 /** Reads and derives images in the build cache. */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { buildah, type Runner } from './build-tools.ts';
 import type { LocalImage } from './stage.ts';
 
@@ -47,9 +47,7 @@ export async function changedImage(
   flags: readonly string[],
 ): Promise<string> {
   if (flags.length === 0) return id;
-  const name = `localhost/changed:${createHash('sha256')
-    .update(JSON.stringify([id, flags]))
-    .digest('hex')}`;
+  const name = `localhost/changed:${sha256Hex(JSON.stringify([id, flags]))}`;
   const known = await inspectImage(runner, name).catch(() => undefined);
   if (known) return known.id;
   const run = (...args: string[]): Promise<string> =>

@@ -1,7 +1,7 @@
 /** Rewrites steps into forms in which buildah gives BuildKit's result. buildah-differences.ts says why. Pure functions. */
-import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { groupBy } from '../../lib/group-by.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { errorAtLine, type Heredoc } from './dockerfile.ts';
 import {
   isStage,
@@ -75,7 +75,7 @@ export function withHashedId(mount: Mount): Mount {
   const key = JSON.stringify([id || target, withinRoot(source), uid, gid, mode]);
   const lock: Mount['options'] =
     sharing === undefined ? {} : { sharing: sharing === 'private' ? 'locked' : sharing };
-  return { ...mount, options: { ...options, ...lock, id: createHash('sha256').update(key).digest('hex') } };
+  return { ...mount, options: { ...options, ...lock, id: sha256Hex(key) } };
 }
 
 export function withKnownOptions(mount: Mount): Mount {

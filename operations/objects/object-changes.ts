@@ -1,8 +1,8 @@
 /** Computes the field-by-field differences between two versions of an object. Pure functions. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { isJsonObject } from '../../lib/json.ts';
-import { type Json, sameJson, sorted } from '../apply/canonical-json.ts';
+import { isJsonObject, sortedJson } from '../../lib/json.ts';
+import { type Json, sameJson } from '../apply/canonical-json.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
 import { withSettingsApart } from '../jobs/job-settings.ts';
 import { secretSizes } from './secret-sizes.ts';
@@ -91,7 +91,7 @@ export function changeLine({ path, before, after }: Change, longest = 40): strin
 
 function formatValue(value: unknown): string {
   if (value === undefined) return 'none';
-  return typeof value === 'string' ? value.replaceAll('\n', '\\n') : JSON.stringify(sorted(value));
+  return typeof value === 'string' ? value.replaceAll('\n', '\\n') : sortedJson(value);
 }
 
 function commonStart(left: string, right: string): number {

@@ -13,6 +13,7 @@ import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { counted } from '../../lib/plural.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { unbound } from '../../scheduler/placed-task.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
@@ -208,8 +209,6 @@ function heldBack({ jobs, podBudgets }: ClusterSnapshot, ending: readonly Task[]
     const count = ending.filter(isOurs).length;
     if (count <= allowed) return [];
     const pace = allowed === 0 ? 'allows no evictions now' : `allows evicting ${allowed} at a time`;
-    return [
-      `${name} limits the disruption of ${count} ${count === 1 ? 'task' : 'tasks'} on these nodes, and ${pace}`,
-    ];
+    return [`${name} limits the disruption of ${counted(count, 'task')} on these nodes, and ${pace}`];
   });
 }

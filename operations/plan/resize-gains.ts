@@ -9,6 +9,7 @@ import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { sumBy } from '../../lib/sum.ts';
 
 export interface ResizeGain {
   job: Job;
@@ -86,9 +87,8 @@ function gainOf(job: Job, allocatable: ResourceAmounts): ResizeGain {
   const frees: ResourceAmounts = {};
   addAmounts(frees, requests, tasks);
   addAmounts(frees, target, -tasks);
-  const share = sizedResources.reduce(
-    (sum, name) => sum + (allocatable[name] ? (frees[name] ?? 0) / allocatable[name] : 0),
-    0,
+  const share = sumBy(sizedResources, (name) =>
+    allocatable[name] ? (frees[name] ?? 0) / allocatable[name] : 0,
   );
   return { job, name: workloadName(job), tasks, requests, target, frees, share };
 }

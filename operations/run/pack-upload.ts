@@ -4,7 +4,6 @@
  * The archive is cut at places that depend only on the nearby files, and each part is compressed on its own.
  * A change to one file therefore changes few parts, and the next run sends only those.
  */
-import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,6 +12,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { maxPartBytes } from '../../api/kinds/tasks/upload-volume.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { type ProjectEntry, type ProjectFiles, unreadable } from './project-files.ts';
 
 export type UploadPart = { name: string; data: Buffer } | { name: string; parts: string[] };
@@ -86,5 +86,5 @@ export async function contentOf(files: ProjectFiles, { path, bytes }: ProjectEnt
 }
 
 function nameOf(content: Buffer | string): string {
-  return createHash('sha256').update(content).digest('hex').slice(0, 32);
+  return sha256Hex(content, 32);
 }

@@ -12,6 +12,7 @@ import {
   type SharedHealth,
 } from '../../controllers/storage/shared-storage/spare-nodes.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 
 export { readSharedHealth, type SharedHealth };
 
@@ -39,7 +40,7 @@ export function unusedNodes({ status, nodes }: SharedHealth): string[] {
   const byReason = new Map<string, string[]>();
   for (const node of status ? nodes : []) {
     const reason = members.has(node.metadata.name) ? undefined : exclusionReason(node);
-    if (reason !== undefined) byReason.set(reason, [...(byReason.get(reason) ?? []), node.metadata.name]);
+    if (reason !== undefined) addToGroup(byReason, reason, node.metadata.name);
   }
   return [...byReason].map(([reason, [first, ...more]]) => {
     const others = more.length > 0 ? ` (and ${more.length} more)` : '';

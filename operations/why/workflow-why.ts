@@ -14,6 +14,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { counted } from '../../lib/plural.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import { type Forecast, forecast, usualDurations } from '../workflows/forecast.ts';
@@ -146,7 +147,7 @@ function jobProgress(job: Job): string {
   const admitted = conditionOf(conditions, 'Admitted');
   return [
     completions > 1 && `${succeeded} of ${completions} done`,
-    failed > 0 && `${failed} failed ${failed === 1 ? 'attempt' : 'attempts'}`,
+    failed > 0 && counted(failed, 'failed attempt'),
     pending > 0 && `${pending} ${pending === 1 ? 'task is' : 'tasks are'} pending`,
     admitted?.status === 'False' && admitted.message,
     replicaFailureOf(job),
@@ -175,7 +176,7 @@ function expectedFinish(
   if (unmeasured.length > 0) return { basis: `no earlier run completed ${someNames(unmeasured)}` };
   const approvals = steps.filter((step) => step.type === 'Approval' && !isOver(step)).map(({ name }) => name);
   const basis = [
-    `based on ${runs} earlier ${runs === 1 ? 'run' : 'runs'}`,
+    `based on ${counted(runs, 'earlier run')}`,
     approvals.length > 0 && `plus the wait for approval of ${someNames(approvals)}`,
     overdue.length > 0 && `or later, because ${someNames(overdue)} already ran longer than usual`,
   ];

@@ -5,6 +5,7 @@
 import type { Workflow } from '../../api/kinds/resources.ts';
 import { elapsedMs, type StepSummary } from '../../api/kinds/workflows/step-summaries.ts';
 import { isOver } from '../../api/kinds/workflows/workflow-state.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 
 /** The usual duration of steps in milliseconds, by step name. */
 export type Durations = ReadonlyMap<string, number>;
@@ -27,7 +28,7 @@ export function usualDurations(runs: readonly Workflow[]): Durations {
     if (step.cached) continue;
     const ms =
       step.phase === 'Complete' ? elapsedMs(step, 0) : step.reason === 'ConditionNotMet' ? 0 : undefined;
-    if (ms !== undefined && ms >= 0) samples.set(step.name, [...(samples.get(step.name) ?? []), ms]);
+    if (ms !== undefined && ms >= 0) addToGroup(samples, step.name, ms);
   }
   const median = (values: number[]): number => values.sort((a, b) => a - b)[values.length >> 1] ?? 0;
   return new Map([...samples].map(([name, values]) => [name, median(values)]));

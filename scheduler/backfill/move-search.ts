@@ -11,6 +11,7 @@
 import { bandOf, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
+import { sumBy } from '../../lib/sum.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { Preemption } from '../core/preemption-index.ts';
@@ -130,9 +131,9 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
   if (there.some(({ ports }) => ports.some((port) => task.ports.some((own) => hostPortsConflict(own, port)))))
     return undefined;
   const sizeOf = ({ requests }: PlacedTask): number =>
-    Object.keys(missing).reduce(
-      (sum, resource) => sum + (requests[resource] ?? 0) * (snapshot.resource(resource)?.inverse[slot] ?? 0),
-      0,
+    sumBy(
+      Object.keys(missing),
+      (resource) => (requests[resource] ?? 0) * (snapshot.resource(resource)?.inverse[slot] ?? 0),
     );
   const use = new BudgetUse(budgets);
   const evictable = there
@@ -141,7 +142,7 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
     .sort((left, right) => sizeOf(left) - sizeOf(right) || (left.key < right.key ? -1 : 1))
     .filter((placed) => use.spares(placed));
   const leaving = fewestOf(evictable, missing);
-  return leaving && { slot, leaving, size: leaving.reduce((sum, placed) => sum + sizeOf(placed), 0) };
+  return leaving && { slot, leaving, size: sumBy(leaving, sizeOf) };
 }
 
 /**
@@ -179,8 +180,7 @@ function fewestOf(
 ): readonly PlacedTask[] | undefined {
   const suffices = (leaving: readonly PlacedTask[]): boolean =>
     Object.entries(missing).every(
-      ([resource, amount]) =>
-        leaving.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), 0) >= amount,
+      ([resource, amount]) => sumBy(leaving, ({ requests }) => requests[resource]) >= amount,
     );
   const single = ascending.find((placed) => suffices([placed]));
   if (single) return [single];

@@ -32,6 +32,7 @@ import type { Change, Informer } from '../../client/informer.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { counted } from '../../lib/plural.ts';
 import type { Random } from '../../lib/random.ts';
 import type { Profile } from '../core/profile.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
@@ -221,7 +222,7 @@ export class AutoscalerLoop {
       events.record(pool, {
         type: 'Normal',
         reason: 'Scaled',
-        message: `${wanted} ${wanted === 1 ? 'machine' : 'machines'}: ${reason}`,
+        message: `${counted(wanted, 'machine')}: ${reason}`,
       });
   }
 

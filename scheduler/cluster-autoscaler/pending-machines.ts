@@ -2,13 +2,14 @@
  * Tracks machines that were requested but have not joined yet, and backs off node pools whose machines fail
  * to join.
  */
+import { exponentialDelayMs } from '../../lib/loop.ts';
+import { counted } from '../../lib/plural.ts';
 import type { Pool } from './pool.ts';
 
 /**
  * The initial backoff of a node pool whose machines failed to join. Doubles with each consecutive failure.
  */
-const initialBackoffMs = 5 * 60_000;
-const maxBackoffMs = 60 * 60_000;
+const poolBackoff = { baseMs: 5 * 60_000, maxMs: 60 * 60_000 };
 
 interface Expected {
   /** The time at which each pending machine was requested, oldest first. */
@@ -48,9 +49,9 @@ export class PendingMachines {
     // controller already pauses between its attempts to provision a machine.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
-    expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;
+    expected.late = `${counted(sinceMs.length, 'machine')} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
-    expected.backoffUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
+    expected.backoffUntilMs = nowMs + exponentialDelayMs(poolBackoff, ++expected.failures);
   }
 
   /** Records that `count` more machines were requested from the pool. */

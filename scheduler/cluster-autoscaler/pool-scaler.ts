@@ -12,6 +12,7 @@
  * Invariant: each iteration leaves the copy of the cluster unchanged.
  */
 import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
+import { counted } from '../../lib/plural.ts';
 import type { Profile } from '../core/profile.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import type { ClusterCopy } from './cluster-copy.ts';
@@ -222,15 +223,13 @@ function reasonOf({
   late: string | undefined;
 }): string {
   return [
-    ...(fetched > 0
-      ? [`adding ${fetched} ${fetched === 1 ? 'machine' : 'machines'} for unschedulable tasks`]
-      : []),
+    ...(fetched > 0 ? [`adding ${counted(fetched, 'machine')} for unschedulable tasks`] : []),
     ...(more > 0
       ? [
-          `adding ${more} ${more === 1 ? 'machine' : 'machines'} to keep the pool's minimum size (spec.min) and its idle spare machines (spec.warm)`,
+          `adding ${counted(more, 'machine')} to keep the pool's minimum size (spec.min) and its idle spare machines (spec.warm)`,
         ]
       : []),
-    ...(removing > 0 ? [`removing ${removing} unneeded ${removing === 1 ? 'machine' : 'machines'}`] : []),
+    ...(removing > 0 ? [`removing ${counted(removing, 'unneeded machine')}`] : []),
     ...(late === undefined ? [] : [late]),
   ].join('; ');
 }

@@ -5,6 +5,7 @@
  * Some tasks may remain unplaced, because the estimate cannot express all scheduling constraints. Both steps
  * are repeated for those tasks.
  */
+import { countByKey } from '../../lib/group-by.ts';
 import { classesOf, machinesFor, type Supply, simulatedNode, type TaskClass } from './demand.ts';
 import type { PlacementSimulation, UnplacedTask } from './placement-simulation.ts';
 
@@ -91,8 +92,7 @@ class PlannedMachines {
    * already planned.
    */
   left(): Supply[] {
-    const planned = new Map<string, number>();
-    for (const pool of this.machines.values()) planned.set(pool, (planned.get(pool) ?? 0) + 1);
+    const planned = countByKey(this.machines.values(), (pool) => pool);
     return this.#supplies.map((supply) => ({
       ...supply,
       atMost: supply.atMost - (planned.get(supply.pool) ?? 0),

@@ -4,6 +4,7 @@
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { countByKey } from '../../lib/group-by.ts';
 import type { ClusterCopy } from './cluster-copy.ts';
 import type { DrainSimulation } from './drain-simulation.ts';
 import type { PlacementSimulation } from './placement-simulation.ts';
@@ -172,8 +173,7 @@ function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: 
   );
   if (balancedBy === undefined) return byAge;
   const domainOf = ({ name }: PoolNode): string => fork.facts(name)?.labels[balancedBy] ?? '';
-  const left = new Map<string, number>();
-  for (const node of nodes) left.set(domainOf(node), (left.get(domainOf(node)) ?? 0) + 1);
+  const left = countByKey(nodes, domainOf);
   const ordered: Candidate[] = [];
   while (byAge.length > 0) {
     const most = Math.max(...byAge.map((node) => left.get(domainOf(node)) ?? 0));

@@ -13,6 +13,7 @@ import type { Offer } from '../../client/framework/offer.ts';
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import type { Batch } from '../batch.ts';
 import { ClusterState } from '../cluster-state.ts';
 import type { Explanation } from '../core/explain.ts';
@@ -127,9 +128,7 @@ class OfferScheduler implements TaskScheduler {
     const byNode = new Map<string, Task[]>();
     for (const { queued, node } of placed) {
       this.#nodes.setRunning(queued.task, node);
-      const there = byNode.get(node);
-      if (there) there.push(taskOf(queued));
-      else byNode.set(node, [taskOf(queued)]);
+      addToGroup(byNode, node, taskOf(queued));
     }
     const assignments = assignmentsOf(byNode, (node) => this.#nodes.takeOffers(this.#nodes.get(node)));
     const short = refused.map(({ queued }) => queued.task);

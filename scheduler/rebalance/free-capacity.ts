@@ -6,6 +6,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import type { Movable } from './movable.ts';
 import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
@@ -60,9 +61,7 @@ function byNode(cluster: MoveSimulation): Movable[][] {
   for (const movable of cluster.movables) {
     if (!cluster.mayMove(movable)) continue;
     const node = cluster.placeOf(movable.task);
-    const there = nodes.get(node);
-    if (there) there.push(movable);
-    else nodes.set(node, [movable]);
+    addToGroup(nodes, node, movable);
   }
   const emptiest = [...nodes].map(([node, there]) => ({ node, there, fullness: cluster.fullness(node) }));
   emptiest.sort((left, right) => left.fullness - right.fullness || (left.node < right.node ? -1 : 1));

@@ -10,6 +10,7 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { unbound } from '../placed-task.ts';
 import type { WhatIfCluster } from '../what-if/what-if-cluster.ts';
 import type { Movable } from './movable.ts';
@@ -41,9 +42,7 @@ export class MoveSimulation {
     this.movables = [...movables].sort((left, right) => (keyOf(left.task) < keyOf(right.task) ? -1 : 1));
     for (const movable of this.movables) {
       const key = keyOf(movable.job);
-      const members = this.jobs.get(key);
-      if (members) members.push(movable);
-      else this.jobs.set(key, [movable]);
+      addToGroup(this.jobs, key, movable);
     }
     const capacities = cluster.nodes.map((node) => {
       const allocatable = resourceAmounts(node.status.allocatable);

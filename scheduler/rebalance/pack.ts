@@ -3,6 +3,7 @@
  * use.
  */
 import type { Task } from '../../api/kinds/resources.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import type { Movable } from './movable.ts';
 import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
@@ -20,7 +21,7 @@ export function pack(tasks: readonly Task[]): Objective {
       const used = new Map<string, (Movable | undefined)[]>();
       for (const task of tasks) {
         const name = cluster.placeOf(task) || (task.spec.nodeName ?? '');
-        used.set(name, [...(used.get(name) ?? []), movables.get(task)]);
+        addToGroup(used, name, movables.get(task));
       }
       const candidates = [...used].sort(([left, few], [right, many]) =>
         few.length === many.length ? (left < right ? -1 : 1) : few.length - many.length,

@@ -6,6 +6,8 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { addToGroup } from '../../lib/group-by.ts';
+import { counted } from '../../lib/plural.ts';
 import { stateTaintPrefix } from '../core/plugins/taint-toleration.ts';
 import type { Idea } from './counterfactual.ts';
 import { reservationIdeas } from './reservation-ideas.ts';
@@ -95,15 +97,13 @@ function jobEndings({ tasks }: WhatIfCluster, { metadata, spec }: Task): Idea[] 
     const name = task.spec.job ?? task.metadata.labels?.[jobNameLabel];
     if (name === undefined || (name === spec.job && task.metadata.namespace === metadata.namespace)) continue;
     const key = `${task.metadata.namespace}/${name}`;
-    const ofJob = jobs.get(key);
-    if (ofJob) ofJob.push(task);
-    else jobs.set(key, [task]);
+    addToGroup(jobs, key, task);
   }
   return [...jobs]
     .sort(([left, few], [right, many]) => few.length - many.length || (left < right ? -1 : 1))
     .map(([job, ended]) => ({
       kind: 'jobEnds',
-      text: `when job ${job} finishes (${ended.length} ${ended.length === 1 ? 'task' : 'tasks'})`,
+      text: `when job ${job} finishes (${counted(ended.length, 'task')})`,
       assumption: { ended },
     }));
 }

@@ -8,6 +8,8 @@ import type { Job, Node, NodePool, Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
+import { addToGroup } from '../../lib/group-by.ts';
+import { counted } from '../../lib/plural.ts';
 import { leftBeside, newMachine, perNodeJobsOn } from '../cluster-autoscaler/new-machine.ts';
 import { outageOf } from '../cluster-autoscaler/pool.ts';
 import { formatNameList } from './name-list.ts';
@@ -36,7 +38,7 @@ function lacksOf(cluster: WhatIfCluster, task: Task, pools: readonly NodePool[])
   const byLack = new Map<string, string[]>();
   for (const pool of pools) {
     const lack = lackOf(cluster, task, pool);
-    byLack.set(lack, [...(byLack.get(lack) ?? []), pool.metadata.name]);
+    addToGroup(byLack, lack, pool.metadata.name);
   }
   return [...byLack].map(([lack, names]) => `${formatNameList(names)} (${lack})`).join('; ');
 }
@@ -51,10 +53,9 @@ function statesOf(pools: readonly NodePool[], nowMs: number): string {
     .slice(0, statesAtMost)
     .map((pool) => stateOf(pool, nowMs));
   const more = pools.length - states.length;
-  return [
-    ...states,
-    ...(more > 0 ? [`${more} more node ${more === 1 ? 'pool' : 'pools'} could run this task`] : []),
-  ].join('; ');
+  return [...states, ...(more > 0 ? [`${counted(more, 'more node pool')} could run this task`] : [])].join(
+    '; ',
+  );
 }
 
 function isFull(pool: NodePool): boolean {

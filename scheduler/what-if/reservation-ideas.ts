@@ -13,6 +13,7 @@ import {
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import type { Idea } from './counterfactual.ts';
 import type { WhatIfCluster } from './what-if-cluster.ts';
 
@@ -21,9 +22,7 @@ export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
   for (const unit of tasks) {
     const key = reservationOf(unit);
     if (key === undefined || key === reservationOf(task) || key === reservationFor(task)) continue;
-    const units = reservations.get(key);
-    if (units) units.push(unit);
-    else reservations.set(key, [unit]);
+    addToGroup(reservations, key, unit);
   }
   return [...reservations].flatMap(([key, units]) => [
     ...usesOf(key, task),

@@ -9,6 +9,7 @@
 import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
+import { counted } from '../../lib/plural.ts';
 import { soonestFreeNode } from '../backfill/deadline-holds.ts';
 import { findMoves } from '../backfill/move-search.ts';
 import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
@@ -273,6 +274,6 @@ function jobOf(task: Task): string | undefined {
 /** Formats a start estimate, such as "in 10 to 60 minutes, when job/a finishes, on n1". */
 export function formatStartEstimate({ fromMs, toMs, event, node }: StartEstimate): string {
   const [from, to] = [Math.floor(fromMs / 60_000), Math.max(1, Math.ceil(toMs / 60_000))];
-  const minutes = `${to} ${to === 1 ? 'minute' : 'minutes'}`;
+  const minutes = counted(to, 'minute');
   return `${from > 0 && from < to ? `in ${from} to ${minutes}` : `within ${minutes}`}, when ${event}, on ${node}`;
 }

@@ -2,7 +2,7 @@
  * Revoked client certificates. Each revocation is an entry in the ConfigMap `kube-system/gantry-credentials`,
  * and is looked up for every request.
  */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { backdateMs } from '../../meta/certificates/certificate.ts';
 import { entriesIn, type RecordData } from './credentials-record.ts';
 
@@ -33,7 +33,7 @@ export interface PresentedCertificate {
 }
 
 export function revocationKey({ user, serial = '' }: Pick<Revocation, 'user' | 'serial'>): string {
-  return revocationPrefix + createHash('sha256').update(`${user}\n${serial}`).digest('hex').slice(0, 32);
+  return revocationPrefix + sha256Hex(`${user}\n${serial}`, 32);
 }
 
 /**

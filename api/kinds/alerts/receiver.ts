@@ -2,7 +2,7 @@
  * Helpers for the alert receivers in `spec.notify`. Separate from notify.ts, so that clients can use them
  * without loading the schema.
  */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { Notification, NotifyRule } from './notify.ts';
 
 /** One notification destination of a rule: a webhook, an email recipient list or an Alertmanager. */
@@ -48,5 +48,5 @@ export function hasUnsent(notifications: readonly Notification[] = []): boolean 
 
 /** Returns a 16-digit hexadecimal hash of a JSON-serializable value. */
 export function shortHash(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 16);
+  return sha256Hex(JSON.stringify(value), 16);
 }

@@ -1,5 +1,5 @@
 /** Looks up the other objects on which an object's health depends, such as the tasks behind a Service. */
-import { groupBy } from '../../../lib/group-by.ts';
+import { addToGroup, groupBy } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 import { annotatedWorkload } from '../pods/pod-owner.ts';
@@ -67,9 +67,7 @@ function indexOf(objects: readonly KubeObject[]): Map<string, KubeObject[]> {
   for (const object of objects)
     for (const term of termsOf(object)) {
       const key = `${object.metadata.namespace} ${term}`;
-      const known = index.get(key);
-      if (known) known.push(object);
-      else index.set(key, [object]);
+      addToGroup(index, key, object);
     }
   return index;
 }

@@ -1,5 +1,5 @@
 /** Looks up, adds and removes the versions of a StoredImage. A reference is a tag or a digest. Pure functions. */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { ImageVersion } from './stored-image.ts';
 
@@ -7,7 +7,7 @@ import type { ImageVersion } from './stored-image.ts';
 export function storedImageName(repository: string): string {
   if (dnsLabelError(repository) === undefined) return repository;
   const words = repository.slice(-50).match(/[a-z0-9]+/g) ?? [];
-  return `${words.join('-')}.${createHash('sha256').update(repository).digest('hex').slice(0, 32)}`;
+  return `${words.join('-')}.${sha256Hex(repository, 32)}`;
 }
 
 export function findVersion(

@@ -2,8 +2,8 @@
  * The `csi` source of a PersistentVolume, and the names that Kubernetes derives from it. Sidecars and drivers
  * compute the same names, so they cannot change. This file loads no schemas.
  */
-import { createHash } from 'node:crypto';
 import { isJsonObject } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { csiDriverNameError } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import type { Volume } from '../tasks/task-volumes.ts';
@@ -76,7 +76,7 @@ export function inlineCsiSource(
 }
 
 export function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
+  return sha256Hex(text);
 }
 
 /** Reports whether a volume must be attached before it is mounted. Without a CSIDriver object, it must. */

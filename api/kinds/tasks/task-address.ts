@@ -2,8 +2,8 @@
  * Computes the addresses and hostname at which a task is reachable. Shared by the endpoints
  * controller, which publishes them to clients, and the node agent, which passes them to the task itself.
  */
-import { createHash } from 'node:crypto';
 import { type Family, familyOf } from '../../../lib/ip-address.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { Task } from './task-schema.ts';
 
 /**
@@ -47,6 +47,6 @@ export function memberHostName({ hostname, job, index }: Task['spec']): string |
 
 function shortened(job: string, end: string): string {
   if (job.length + end.length <= maxLength) return job + end;
-  const digest = createHash('sha256').update(job).digest('hex').slice(0, 8);
+  const digest = sha256Hex(job, 8);
   return `${job.slice(0, maxLength - end.length - digest.length - 1)}-${digest}${end}`;
 }

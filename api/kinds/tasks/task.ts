@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { JsonMemo } from '../../../lib/memo.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
+import { sumBy } from '../../../lib/sum.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import { isProblem, whyCell } from '../../meta/health.ts';
@@ -63,8 +64,7 @@ export const taskKind = defineKind<Task>({
       name: 'Restarts',
       type: 'integer',
       description: 'The total number of container restarts.',
-      cell: ({ status }) =>
-        (status.containerStatuses ?? []).reduce((sum, { restartCount }) => sum + restartCount, 0),
+      cell: ({ status }) => sumBy(status.containerStatuses ?? [], ({ restartCount }) => restartCount),
     },
     {
       name: 'Node',

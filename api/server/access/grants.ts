@@ -4,6 +4,7 @@
  * rebuilt only when a role or a binding changes.
  */
 
+import { addToGroup } from '../../../lib/group-by.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import type { ClusterRole } from '../../kinds/access/role.ts';
 import type { ClusterRoleBinding, RoleBinding, Subject } from '../../kinds/access/role-binding.ts';
@@ -64,7 +65,7 @@ function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding
     const binding = { role: roleRef, namespace: metadata.namespace };
     for (const subject of subjects) {
       const key = within(subjectKey(subject, metadata.namespace), metadata.namespace);
-      bySubject.set(key, [...(bySubject.get(key) ?? []), binding]);
+      addToGroup(bySubject, key, binding);
     }
   }
   return bySubject;

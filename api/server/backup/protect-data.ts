@@ -4,6 +4,7 @@
  *
  * Invariant: no restore leads to the deletion of a volume's data or of a volume backup.
  */
+import { addToGroup } from '../../../lib/group-by.ts';
 import { scheduleLabel } from '../../kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../kinds/backups/retention-changes.ts';
 import { artifactOwnerUids, loweredRunLimit } from '../../kinds/jobs/run-retention.ts';
@@ -58,8 +59,7 @@ function inNamespace<T extends KubeObject>(all: readonly Placed<T>[]): (of: Kube
   const groups = new Map<string | undefined, T[]>();
   for (const { object } of all) {
     const { namespace } = object.metadata;
-    if (!groups.has(namespace)) groups.set(namespace, []);
-    groups.get(namespace)!.push(object);
+    addToGroup(groups, namespace, object);
   }
   return ({ metadata }) => groups.get(metadata.namespace) ?? [];
 }

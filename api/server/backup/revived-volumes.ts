@@ -5,7 +5,7 @@
  *
  * Invariant: a volume that is put back is neither reclaimed nor overwritten, because it may hold newer data.
  */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type {
   PersistentVolume,
@@ -87,7 +87,7 @@ function followPresentVolume(
 }
 
 function derivedUid(uid = ''): string {
-  const hex = createHash('sha256').update(uid).digest('hex');
+  const hex = sha256Hex(uid);
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }
 

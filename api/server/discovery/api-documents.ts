@@ -3,8 +3,8 @@
  * first request and cached until the set of served kinds changes.
  */
 
-import { createHash } from 'node:crypto';
 import { sameJson } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { metricsKinds } from '../../kinds/nodes/resource-metrics.ts';
@@ -152,5 +152,5 @@ function openApiAt(
 
 function bytesOf(content: object | Buffer): { body: Buffer; etag: string } {
   const body = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
-  return { body, etag: `"${createHash('sha256').update(body).digest('hex').slice(0, 32)}"` };
+  return { body, etag: `"${sha256Hex(body, 32)}"` };
 }

@@ -3,6 +3,7 @@
  * (/api, /apis, /apis/<group>, /apis/<group>/<version>); aggregated discovery has one each for /api and
  * /apis. Pure functions; api-documents.ts caches the serialized results.
  */
+import { addToGroup } from '../../../lib/group-by.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
@@ -293,9 +294,7 @@ function groupsOf(kinds: readonly Discovered[]): Map<string, Versions> {
   for (const resource of withVerbResources(kinds)) {
     let versions = groups.get(resource.group);
     if (!versions) groups.set(resource.group, (versions = new Map()));
-    const known = versions.get(resource.version);
-    if (known) known.push(resource);
-    else versions.set(resource.version, [resource]);
+    addToGroup(versions, resource.version, resource);
   }
   return groups;
 }

@@ -3,8 +3,9 @@
  * has one document per API group and version. OpenAPI v2 is a single document, which kubectl 1.27 and 1.28
  * use.
  */
-import { createHash } from 'node:crypto';
+import { groupBy } from '../../../lib/group-by.ts';
 import { isJsonObject } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import { gantryVersion } from '../../kinds/version.ts';
@@ -33,12 +34,7 @@ export function openApiV3Index(
   kinds: readonly AnyKind[],
   foreign: readonly Pick<AnyKind, 'group' | 'version'>[],
 ): object {
-  const byPath = new Map<string, AnyKind[]>();
-  for (const kind of kinds) {
-    const path = groupVersionPath(kind);
-    if (!byPath.has(path)) byPath.set(path, []);
-    byPath.get(path)!.push(kind);
-  }
+  const byPath = groupBy(kinds, groupVersionPath);
   const paths = [...byPath].map(([path, served]) => {
     const hash = hashOf(served, path);
     return [path, { serverRelativeURL: `/openapi/v3/${path}?hash=${hash}` }];
@@ -59,10 +55,7 @@ function hashOf(kinds: readonly AnyKind[], path: string): string {
   const known = hashes.get(kinds[0]!);
   if (known?.kinds.length === kinds.length && known.kinds.every((kind, at) => kind === kinds[at]))
     return known.hash;
-  const hash = createHash('sha256')
-    .update(JSON.stringify(openApiV3Document(kinds, path)))
-    .digest('hex')
-    .toUpperCase();
+  const hash = sha256Hex(JSON.stringify(openApiV3Document(kinds, path))).toUpperCase();
   hashes.set(kinds[0]!, { kinds, hash });
   return hash;
 }

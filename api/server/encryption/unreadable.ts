@@ -2,8 +2,8 @@
  * When a stored Secret cannot be decrypted, a placeholder object takes its place. The placeholder contains
  * only the Secret's name and the reason for the failure. Clients cannot create such an object.
  */
-import { createHash } from 'node:crypto';
 import { deflateRawSync } from 'node:zlib';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -17,7 +17,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 export function unreadableSecret(key: string, why: string): Buffer {
   const { namespace, name } = splitKey(key);
   // Derive the UID from the name, so that it stays stable while the Secret is unreadable.
-  const uid = createHash('sha256').update(key).digest('hex').slice(0, 32);
+  const uid = sha256Hex(key, 32);
   const metadata = { name, namespace, uid };
   return Buffer.from(
     JSON.stringify({ apiVersion: 'v1', kind: 'Secret', metadata, type: 'Opaque', unreadable: why }),

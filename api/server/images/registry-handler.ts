@@ -6,9 +6,9 @@
  * namespace that was authorized. A version is recorded only after docker-registry has all of it.
  */
 
-import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import {
   findVersion,
   isUntagged,
@@ -159,7 +159,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
       'BadRequest',
       `unsupported manifest type ${JSON.stringify(type)}; push an OCI or Docker v2 image`,
     );
-  const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`;
+  const digest = `sha256:${sha256Hex(body)}`;
   if (isDigest(reference) && reference !== digest)
     throw new ApiError('BadRequest', `the manifest has the digest ${digest}, not ${reference}`);
   const manifest = parseManifest(body, type);

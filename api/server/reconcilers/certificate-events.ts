@@ -2,8 +2,8 @@
  * Warns once an hour about certificates that will expire soon. Each warning is written to the log and
  * recorded as an Event. The Event refers to the affected Node or to the system namespace.
  */
-import { createHash } from 'node:crypto';
 import { Loop } from '../../../lib/loop.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { defaultNamespace, names, systemNamespace } from '../../kinds/names.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
@@ -36,7 +36,7 @@ export function certificateExpiryWarnings(backend: Backend): Loop {
 async function record(backend: Backend, certificate: string, message: string): Promise<void> {
   const time = timestamp(backend.clock.now());
   const node = nodeNameOf({ name: certificate, groups: [groupNames.nodes] });
-  const digest = createHash('sha256').update(message).digest('hex').slice(0, 16);
+  const digest = sha256Hex(message, 16);
   await ensureObject(backend, names.Event, {
     metadata: { namespace: defaultNamespace, name: `certificate.${digest}` },
     involvedObject:

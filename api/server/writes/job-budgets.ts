@@ -2,6 +2,7 @@
  * Checks the disruption budgets of jobs (`spec.disruption.maxUnavailable`) against the watch cache. A
  * concurrent disruption could invalidate the result of a check; disruption-guard.ts prevents that.
  */
+import { addToGroup } from '../../../lib/group-by.ts';
 import { anyKind } from '../../kinds/define-kind.ts';
 import { tasksWithReadyReplacement } from '../../kinds/disruptions/surge-replacement.ts';
 import { disruptionBudget } from '../../kinds/jobs/job-state.ts';
@@ -22,7 +23,7 @@ export function jobBudgetsOver(cache: WatchCache, disruptions: readonly Disrupti
   for (const disruption of disruptions) {
     const job = jobOf(cache, disruption.key);
     if (job === undefined || !setsBudget(cache.kind(names.Job).get(job))) continue;
-    ofJobs.set(job, [...(ofJobs.get(job) ?? []), disruption]);
+    addToGroup(ofJobs, job, disruption);
   }
   return [...ofJobs].map(([job, members]) => ({
     name: `${names.Job.plural}/${job}`,

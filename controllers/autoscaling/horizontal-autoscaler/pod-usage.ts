@@ -11,6 +11,7 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
+import { sum } from '../../../lib/sum.ts';
 
 export interface Sample {
   value: number;
@@ -118,10 +119,9 @@ interface Used {
   request: number;
 }
 
-const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
-const averageOf = (used: readonly Used[]): number => sumOf(used.map(({ value }) => value)) / used.length;
+const averageOf = (used: readonly Used[]): number => sum(used.map(({ value }) => value)) / used.length;
 const utilizationOf = (used: readonly Used[]): number =>
-  Math.floor((100 * sumOf(used.map(({ value }) => value))) / sumOf(used.map(({ request }) => request)));
+  Math.floor((100 * sum(used.map(({ value }) => value))) / sum(used.map(({ request }) => request)));
 
 function ratioOf(used: readonly Used[], goal: Goal): number {
   return 'average' in goal ? averageOf(used) / goal.average : utilizationOf(used) / goal.utilization;

@@ -14,6 +14,7 @@ import type { ReconcileContext } from '../../../client/controller.ts';
 import { objectPath } from '../../../client/resource-path.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { LinkedAbort } from '../../../lib/linked-abort.ts';
+import { sum } from '../../../lib/sum.ts';
 import { findMetric, parseExposition, type ScrapedMetric } from './exposition.ts';
 import type { PodValues } from './metrics.ts';
 
@@ -77,7 +78,7 @@ export class TaskMetricsScraper {
       const id = `${task.metadata.uid} ${name}`;
       const reading = metric.isCounter ? nextReading(before.get(id), metric.series, atMs) : undefined;
       if (reading) readings.set(id, reading);
-      const value = reading ? reading.rate : sumOf([...metric.series.values()]);
+      const value = reading ? reading.rate : sum([...metric.series.values()]);
       if (value === undefined) missing = 'the rate is not available until the counter has been scraped twice';
       else if (value >= 0 && Number.isFinite(value)) values.set(task.metadata.name, value);
       else
@@ -104,10 +105,8 @@ function nextReading(before: Reading | undefined, series: Series, atMs: number):
     if (last === undefined) return [];
     return [value < last ? value : value - last];
   });
-  return { series, atMs, ...(grown.length === 0 ? {} : { rate: (sumOf(grown) * 1000) / passedMs }) };
+  return { series, atMs, ...(grown.length === 0 ? {} : { rate: (sum(grown) * 1000) / passedMs }) };
 }
-
-const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
 interface ScrapeResults {
   scraped: ReadonlyMap<Task, ReadonlyMap<string, ScrapedMetric>>;

@@ -4,6 +4,7 @@
  */
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
 import { type Condition, type NewCondition, withCondition } from '../../../api/meta/conditions.ts';
+import { counted } from '../../../lib/plural.ts';
 
 export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arriving' | 'failure' | 'failures'> {
   machines: readonly Machine[];
@@ -44,7 +45,7 @@ function provisioned(max: number, summary: PoolSummary): NewCondition {
   if (lacking > 0 && machines.length >= max)
     return isNot(
       'AtMost',
-      `cannot add ${lacking} more ${lacking === 1 ? 'machine' : 'machines'}: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
+      `cannot add ${counted(lacking, 'more machine')}: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
     );
   return {
     type: 'Provisioned',

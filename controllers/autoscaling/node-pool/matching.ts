@@ -7,10 +7,10 @@
  *
  * A node that has only the pool label is treated as an additional machine, with the node's name as its id.
  */
-import { createHash } from 'node:crypto';
 import { machineLabel, poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Machine, Node, NodePool } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { isProvisioning, type ProviderResult } from './machine-step.ts';
 import type { PoolView } from './view.ts';
 
@@ -19,10 +19,7 @@ import type { PoolView } from './view.ts';
  * across pools and clusters.
  */
 export function idPrefix({ metadata }: NodePool): string {
-  const mark = createHash('sha256')
-    .update(metadata.uid ?? '')
-    .digest('hex')
-    .slice(0, 5);
+  const mark = sha256Hex(metadata.uid ?? '', 5);
   return `${metadata.name}-${mark}-`;
 }
 

@@ -1,4 +1,5 @@
 /** Divides the replicas of a FleetDeployment among its clusters. Pure functions. */
+import { sum } from '../../../lib/sum.ts';
 
 export interface Holder {
   /** 0 for a cluster that gets no share. */
@@ -8,8 +9,6 @@ export interface Holder {
   /** The available replicas that can be relied on. At most `current`. */
   available: number;
 }
-
-export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** Divides by the largest remainder method. Ties go to the earlier weight. */
 export function divide(total: number, weights: readonly number[]): number[] {

@@ -4,6 +4,7 @@ import type { ClusterStatus, FleetDeployment } from '../../../api/kinds/workload
 import { type NewCondition, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { sum } from '../../../lib/sum.ts';
 import { clusterStatusOf, type Outcome, problemOf } from './cluster-status.ts';
 import { templateHashOf } from './member-objects.ts';
 import {
@@ -14,7 +15,6 @@ import {
   takesPart,
   withIntendedTemplate,
 } from './rollout.ts';
-import { sum } from './shares.ts';
 
 type Finding = Omit<NewCondition, 'type'>;
 

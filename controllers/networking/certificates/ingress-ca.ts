@@ -1,9 +1,9 @@
 /**
  * The cluster's own ingress CA. It issues certificates for Ingress hosts when no ACME server is configured.
  */
-import { createHash } from 'node:crypto';
 import { ingressCaConfigMap } from '../../../api/kinds/certificates/certificate-names.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { type CaKeyPair, parseRequest, sign } from '../../access/certificate-signer/signing.ts';
 import { ensureCa } from '../../access/certificate-signer/workload-ca.ts';
 import { ownIssuer } from './decide.ts';
@@ -22,7 +22,7 @@ export async function ensureIngressCa(
   context: Pick<ReconcileContext, 'client' | 'clock'>,
 ): Promise<IngressCa> {
   const authority = await ensureCa({ record: ingressCaConfigMap, title: 'Gantry ingress' }, context);
-  const digest = createHash('sha256').update(authority.certificate).digest('hex').slice(0, 16);
+  const digest = sha256Hex(authority.certificate, 16);
   return { ...authority, id: `${ownIssuer}${digest}` };
 }
 

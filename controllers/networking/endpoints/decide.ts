@@ -7,11 +7,11 @@
  * Invariant: a slice's name is derived from its owner, its ports and a sequence number. Repeating a create
  * request therefore cannot produce a duplicate slice.
  */
-import { createHash } from 'node:crypto';
 import type { EndpointSlice } from '../../../api/kinds/resources.ts';
 import type { Endpoint } from '../../../api/kinds/services/endpoint-slice.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { sameJson } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { EndpointGroup } from './desired-endpoints.ts';
 
 export const maxEndpointsPerSlice = 100;
@@ -126,7 +126,7 @@ function* sliceNames(
   // For IPv4, leave the address type out of the hash. IPv4 EndpointSlices then get the same names as in
   // Gantry releases without IPv6 support.
   const hashInput = addressType === 'IPv4' ? ports : [addressType, ports];
-  const hash = createHash('sha256').update(JSON.stringify(hashInput)).digest('hex').slice(0, 8);
+  const hash = sha256Hex(JSON.stringify(hashInput), 8);
   const taken = new Set(slices.map((slice) => slice.metadata.name));
   for (let number = 0; ; number++) {
     const name = `${prefix}-${hash}-${number}`;

@@ -3,6 +3,7 @@ import type { ParentReference } from '../../../api/kinds/gateways/reference-shap
 import { names } from '../../../api/kinds/names.ts';
 import type { Gateway } from '../../../api/kinds/resources.ts';
 import { matchesLabels, requirementsOf } from '../../../api/meta/label-selector.ts';
+import { sumBy } from '../../../lib/sum.ts';
 import type { Problem } from '../ingress/routes.ts';
 import type { GatewayClusterState, Route } from './cluster-state.ts';
 import { commonHosts } from './hostnames.ts';
@@ -93,10 +94,7 @@ export function entryLimiter(): (attachments: Attachment[]) => Attachment[] {
     const { metadata, spec } = first.route.object;
     const { namespace = '' } = metadata;
     const rules: readonly object[] = spec.rules ?? [];
-    const matches = rules.reduce(
-      (sum, rule) => sum + ((rule as { matches?: unknown[] }).matches?.length || 1),
-      0,
-    );
+    const matches = sumBy(rules, (rule) => (rule as { matches?: unknown[] }).matches?.length || 1);
     const hosts = attachments
       .flatMap(({ listeners }) => listeners)
       .reduce((sum, each) => sum + each.hosts.length, 0);

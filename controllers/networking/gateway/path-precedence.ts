@@ -9,6 +9,7 @@
  * Each map entry points to the first rule that may match. If a request does not meet that rule's other
  * conditions, the request falls through to the next rule.
  */
+import { addToGroup } from '../../../lib/group-by.ts';
 import { byAge } from '../../toolkit/by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
 import { asPrefix } from '../ingress/request-path.ts';
@@ -65,9 +66,7 @@ export function addPathEntries(site: string, candidates: readonly MatchCandidate
   for (const candidate of candidates) {
     const { path, isExact } = candidate.match;
     const [group, place] = isExact ? [exactMatches, path] : [prefixMatches, asPrefix(path)];
-    const same = group.get(place);
-    if (same) same.push(candidate);
-    else group.set(place, [candidate]);
+    addToGroup(group, place, candidate);
   }
   const targets = new Map<string, Target>();
   const beyond = (path: string): Target | undefined => {

@@ -2,7 +2,6 @@
  * Builds the objects that run a Gateway: an HAProxy job, and a LoadBalancer Service that provides its
  * address. The job is created once and never updated, so operators can customize it. Pure functions.
  */
-import { createHash } from 'node:crypto';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { ingressProxy } from '../../../api/kinds/networking/ingress-names.ts';
 import type { Gateway, Job, Service, Task } from '../../../api/kinds/resources.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../../api/kinds/services/gateway-proxies.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { proxyPorts, proxyTemplate } from '../ingress/proxy-job.ts';
 
 const { namespace } = ingressProxy;
@@ -30,7 +30,7 @@ export function isProxy({ metadata }: Task): boolean {
  * deleted.
  */
 export function gatewayProxyIdentity(gateway: string): { name: string; namespace: string; label: string } {
-  const label = createHash('sha256').update(gateway).digest('hex').slice(0, 10);
+  const label = sha256Hex(gateway, 10);
   const readable = gateway
     .replace(/[^a-z0-9]+/g, '-')
     .slice(0, 40)

@@ -36,6 +36,7 @@ import { controller, type ReconcileContext, type Result } from '../../../client/
 import { byLabel } from '../../../client/object-cache.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { FairTurns } from '../../../lib/fair-turns.ts';
+import { groupBy } from '../../../lib/group-by.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { changesListeningPorts, closedPortProblem } from '../ingress/closed-ports.ts';
@@ -218,9 +219,7 @@ async function updateRouteStatuses(
   context: Context,
 ): Promise<void> {
   const nowMs = context.clock.now();
-  const byRoute = new Map<KubeObject, RouteParentResult[]>();
-  for (const verdict of verdicts)
-    byRoute.set(verdict.route.object, [...(byRoute.get(verdict.route.object) ?? []), verdict]);
+  const byRoute = groupBy(verdicts, (verdict) => verdict.route.object);
   for (const { kind, object } of routesIn(world)) {
     const { parents } = object.status;
     const others = parents.filter((each) => each.controllerName !== controllerName);

@@ -2,12 +2,13 @@
  * The `namespace/name` of the Secret that holds the bearer token for the ingress proxies' metrics. The
  * metrics require a token because they reveal route and Service names from every namespace.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { proxyMetricsSecret } from '../../../api/kinds/networking/ingress-names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 
 export const metricsSecretKey = keyOf({ metadata: proxyMetricsSecret });
@@ -42,5 +43,5 @@ export function metricsToken(secret: Secret | undefined): string {
 /** Returns the hex SHA-256 digest of the token. HAProxy's configuration contains only this digest. */
 export function metricsTokenDigest(secret: Secret | undefined): string | undefined {
   const token = metricsToken(secret);
-  return token === '' ? undefined : createHash('sha256').update(token).digest('hex');
+  return token === '' ? undefined : sha256Hex(token);
 }

@@ -9,7 +9,6 @@
  * Services may share their addresses (sharing.ts). One of them holds the reservation in the API server, and
  * another takes it over when that Service gives the addresses up.
  */
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
@@ -29,6 +28,7 @@ import {
   familyOf,
   isInRange,
 } from '../../../lib/ip-address.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { byAge } from '../../toolkit/by-age.ts';
 import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
 import { requestedAddress, sharingKey, sharingProblem } from './sharing.ts';
@@ -245,7 +245,7 @@ function chooseNode(
   const able = allowed.filter((node) => reach(node) === most).map(({ name }) => name);
   const before = services[0].metadata.annotations?.[announcingNodeAnnotation];
   if (before !== undefined && able.includes(before)) return before;
-  const rank = (name: string): string => createHash('sha256').update(`${name} ${addresses[0]}`).digest('hex');
+  const rank = (name: string): string => sha256Hex(`${name} ${addresses[0]}`);
   return able
     .map((name) => ({ name, rank: rank(name) }))
     .sort((left, right) => (left.rank < right.rank ? -1 : 1))[0]?.name;

@@ -21,6 +21,7 @@ import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.
 import { unschedulableReasons } from '../../../api/kinds/tasks/task-health.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import { exponentialDelayMs } from '../../../lib/loop.ts';
 import { surgeOf, type Unschedulable } from '../../workloads/job/admission.ts';
 import { releasedVersion } from '../../workloads/job/after/release.ts';
 import { templateHash } from '../../workloads/job/task-template.ts';
@@ -43,8 +44,7 @@ interface Observed {
 const timeoutMs = 5 * 60_000;
 /** The same for a task that only needs a free node. It doubles with each timeout, so that a large job gets its turn. */
 const capacityTimeoutMs = 60 * 60_000;
-const firstRetryMs = 10 * 60_000;
-const longestRetryMs = 24 * 60 * 60_000;
+const retryBackoff = { baseMs: 10 * 60_000, maxMs: 24 * 60 * 60_000 };
 const maxMessageLength = 500;
 
 /** Returns the next value of the job's `status.admission.unschedulable`. `tasks` are the job's tasks. */
@@ -81,7 +81,7 @@ export function unschedulableOf(
   const needed = wanted + Math.min(1, surgeOf(stored));
   if (placed.length >= needed && placed.length === live.length) return undefined;
   if (!isActive) return before;
-  const waitMs = Math.min(longestRetryMs, firstRetryMs * 2 ** (timeouts - 1));
+  const waitMs = exponentialDelayMs(retryBackoff, timeouts);
   return { ...before, keptTasks, retryTime: before.retryTime ?? timestamp(observed.nowMs + waitMs) };
 }
 

@@ -9,10 +9,10 @@ import { totalUsage } from '../../../api/kinds/scheduling/queue-usage.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
-  addAmounts,
   formatAmount,
   type ResourceAmounts,
   resourceAmounts,
+  sumAmounts,
 } from '../../../api/meta/quantity.ts';
 import { unschedulableText } from '../../workloads/job/admission.ts';
 import { applicantOf, prioritiesOf } from './applicants.ts';
@@ -73,7 +73,7 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   return {
     message: [
       `queue ${name} currently admits ${now} of the job's tasks`,
-      ...fullOf(tree, lineage.map(usageOf), sumOf(tree.queues.map(usedBy))),
+      ...fullOf(tree, lineage.map(usageOf), sumAmounts(tree.queues.map(usedBy))),
     ].join(', '),
     notes: [
       ...lineage.flatMap((level) => pastUsageOf(level, view.nowMs ?? 0)),
@@ -155,10 +155,9 @@ function largerQueues(view: QueueView, { queue, used, requests }: QueueUsage): S
   const enough = (resource: string): string =>
     formatAmount(resource, (used[resource] ?? 0) + (requests[resource] ?? 0));
   const none = Object.fromEntries(
-    Object.keys(sumOf(view.queues.map(({ spec }) => resourceAmounts(spec.guaranteed)))).map((resource) => [
-      resource,
-      0,
-    ]),
+    Object.keys(sumAmounts(view.queues.map(({ spec }) => resourceAmounts(spec.guaranteed)))).map(
+      (resource) => [resource, 0],
+    ),
   );
   const terms = {
     limit: resourceAmounts(queue.spec.limit),
@@ -239,7 +238,9 @@ function fullOf(tree: QueueTree, lineage: readonly QueueUsage[], usedByAll: Reso
             `${formatAmount(resource, left)} of ${text(`${resource} ${formatAmount(resource, all)}`)} is left`,
           ];
     });
-  const shared = sumOf(tree.queues.filter((one) => !tree.parentOf(one)).map((top) => tree.guaranteeOf(top)));
+  const shared = sumAmounts(
+    tree.queues.filter((one) => !tree.parentOf(one)).map((top) => tree.guaranteeOf(top)),
+  );
   return [
     ...lineage.flatMap(({ queue, used }, level) =>
       full(limitOf(queue), used, (all) =>
@@ -250,10 +251,4 @@ function fullOf(tree: QueueTree, lineage: readonly QueueUsage[], usedByAll: Reso
     ),
     ...full(shared, usedByAll, (all) => `the ${all} that all queues share`),
   ];
-}
-
-function sumOf(lists: readonly ResourceAmounts[]): ResourceAmounts {
-  const sum: ResourceAmounts = {};
-  for (const list of lists) addAmounts(sum, list);
-  return sum;
 }

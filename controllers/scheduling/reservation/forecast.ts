@@ -25,6 +25,7 @@ import {
   type ResourceAmounts,
   resourceAmounts,
 } from '../../../api/meta/quantity.ts';
+import { sumBy } from '../../../lib/sum.ts';
 
 export interface ForecastCluster {
   nodes: readonly Node[];
@@ -110,10 +111,9 @@ export function forecast(request: ForecastRequest, cluster: ForecastCluster, atM
     return taken;
   };
   const countAt = (ms: number, among: readonly MachineCapacity[] = capacities): number =>
-    among.reduce(
-      (sum, capacity) =>
-        sum + capacity.machines * fits(size, capacity.amounts, takenAt(capacity.staying, ms)),
-      0,
+    sumBy(
+      among,
+      (capacity) => capacity.machines * fits(size, capacity.amounts, takenAt(capacity.staying, ms)),
     );
   const ends = capacities
     .flatMap(({ staying }) => staying.map(cluster.endOf))

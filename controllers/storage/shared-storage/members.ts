@@ -1,5 +1,4 @@
 /** Decides which nodes hold shared data, and which three run the monitors. Pure functions. */
-import { createHash } from 'node:crypto';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import {
@@ -10,8 +9,9 @@ import {
   sharedVolumeType,
 } from '../../../api/kinds/storage/shared-storage.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 
-const digest = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 6);
+const digest = (text: string): string => sha256Hex(text, 6);
 
 /** Returns a form of the node's name that fits into the name of a job. */
 export function shortName(node: string): string {

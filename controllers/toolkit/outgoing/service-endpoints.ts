@@ -7,6 +7,7 @@ import { externalAddresses } from '../../../api/kinds/services/external-addresse
 import { balancedAddresses } from '../../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel, wokenJobs } from '../../../api/kinds/services/service-labels.ts';
 import type { Caches } from '../../../client/controller.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import { canonicalAddress } from '../../../lib/ip-address.ts';
 
 export interface AddressAndPort {
@@ -68,7 +69,7 @@ function portsByDestination(services: readonly Service[]): Map<string, ServicePo
         .filter((each) => each !== 'None')
         .map((each) => `${canonicalAddress(each)} ${port}`);
       for (const key of nodePort ? [...keys, `node ${nodePort}`] : keys)
-        index.set(key, [...(index.get(key) ?? []), { service, name }]);
+        addToGroup(index, key, { service, name });
     }
   }
   return index;

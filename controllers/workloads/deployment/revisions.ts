@@ -3,12 +3,12 @@
  * used. An annotation on the ReplicaSet holds its revision number. `kubectl rollout history` and `kubectl
  * rollout undo` read that annotation.
  */
-import { createHash } from 'node:crypto';
 import type { Deployment, ReplicaSet } from '../../../api/kinds/resources.ts';
 import { podHashLabel, revisionAnnotation } from '../../../api/kinds/workloads/revision-labels.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
 import { sameJson } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { desiredReplicasAnnotation, maxReplicasAnnotation, sizeAnnotations } from './sizes.ts';
 
 /** Lists the revision numbers that a ReplicaSet had before the Deployment was rolled back to it. */
@@ -65,7 +65,7 @@ export function newReplicaSet(
   const { metadata, spec, status } = deployment;
   const { template, selector, minReadySeconds } = spec;
   const hashed = `${JSON.stringify(template)}${status.collisionCount || ''}`;
-  const hash = createHash('sha256').update(hashed).digest('hex').slice(0, 10);
+  const hash = sha256Hex(hashed, 10);
   const labels = { ...template.metadata.labels, [podHashLabel]: hash };
   const annotations = {
     ...copiedAnnotations(deployment),

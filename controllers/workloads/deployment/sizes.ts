@@ -4,6 +4,7 @@
  */
 import type { Deployment, ReplicaSet } from '../../../api/kinds/resources.ts';
 import { resolveCount } from '../../../lib/percent.ts';
+import { sumBy } from '../../../lib/sum.ts';
 
 /** The Deployment's `spec.replicas` at the time when it last scaled the ReplicaSet. */
 export const desiredReplicasAnnotation = 'deployment.kubernetes.io/desired-replicas';
@@ -41,10 +42,6 @@ export function sizeAnnotations(deployment: Deployment): Record<string, string> 
 
 export const allOf = ({ current, old }: ReplicaSets): ReplicaSet[] =>
   current ? [...old, current] : [...old];
-
-export function sumOf(sets: readonly ReplicaSet[], count: (set: ReplicaSet) => number | undefined): number {
-  return sets.reduce((sum, set) => sum + (count(set) ?? 0), 0);
-}
 
 const sizeOf = ({ spec }: ReplicaSet): number => spec.replicas;
 const isActive = (set: ReplicaSet): boolean => sizeOf(set) > 0;
@@ -94,7 +91,7 @@ const keepSizes = (sets: readonly ReplicaSet[]): Sizes => sets.map((set) => [set
 function scaleProportionally(deployment: Deployment, active: readonly ReplicaSet[]): Sizes {
   const { replicas } = deployment.spec;
   const allowed = replicas === 0 ? 0 : replicas + limitsOf(deployment).surge;
-  const change = allowed - sumOf(active, sizeOf);
+  const change = allowed - sumBy(active, sizeOf);
   const ordered = (change > 0 ? [...active].reverse() : [...active]).sort(
     (left, right) => sizeOf(right) - sizeOf(left),
   );
@@ -121,7 +118,7 @@ export function grownSize(deployment: Deployment, sets: ReplicaSets): number {
   const { replicas, strategy } = deployment.spec;
   if (strategy.type === 'Recreate') return replicas;
   // A ReplicaSet that was just scaled down still has its pods.
-  const used = sumOf(allOf(sets), (set) => Math.max(sizeOf(set), set.status.replicas));
+  const used = sumBy(allOf(sets), (set) => Math.max(sizeOf(set), set.status.replicas));
   const free = replicas + limitsOf(deployment).surge - used;
   return Math.min(replicas, (sets.current?.spec.replicas ?? 0) + Math.max(0, free));
 }
@@ -139,14 +136,14 @@ export function rollForward(
   const grown = grownSize(deployment, { current, old });
   if (grown !== sizeOf(current)) return [[current, grown]];
   const fewest = fewestAvailable(deployment, admitted);
-  let removable = sumOf(old, sizeOf) + availableIn(current) - fewest;
+  let removable = sumBy(old, sizeOf) + availableIn(current) - fewest;
   if (removable <= 0) return [];
   const healed = old.map((set): [ReplicaSet, number] => {
     const removed = Math.min(removable, sizeOf(set) - availableIn(set));
     removable -= removed;
     return [set, sizeOf(set) - removed];
   });
-  let spare = Math.max(0, sumOf([...old, current], availableIn) - fewest);
+  let spare = Math.max(0, sumBy([...old, current], availableIn) - fewest);
   return healed.flatMap(([set, size]): Sizes => {
     const removed = Math.min(size, spare);
     spare -= removed;
@@ -175,8 +172,8 @@ export function rollToStage(
   ]);
   const all = allOf(sets).reverse();
   let free =
-    total + limitsOf(deployment).surge - sumOf(all, (set) => Math.max(sizeOf(set), set.status.replicas));
-  let spare = sumOf(all, availableIn) - fewestAvailable(deployment, admitted);
+    total + limitsOf(deployment).surge - sumBy(all, (set) => Math.max(sizeOf(set), set.status.replicas));
+  let spare = sumBy(all, availableIn) - fewestAvailable(deployment, admitted);
   return all.flatMap((set): Sizes => {
     const target = targets.get(set) ?? 0;
     if (target === 0 && !isActive(set)) return [];

@@ -4,8 +4,9 @@ import { releasingCondition } from '../../../api/kinds/jobs/release-state.ts';
 import type { Deployment } from '../../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import { sumBy } from '../../../lib/sum.ts';
 import { replicaFailureType, withReplicaFailure } from '../kubernetes/replica-failure.ts';
-import { allOf, limitsOf, type ReplicaSets, sumOf } from './sizes.ts';
+import { allOf, limitsOf, type ReplicaSets } from './sizes.ts';
 
 type Status = Deployment['status'];
 type Conditions = NonNullable<Status['conditions']>;
@@ -95,13 +96,13 @@ type Counts = Record<'replicas' | `${'updated' | 'ready' | 'available' | 'unavai
 
 function countsOf(sets: ReplicaSets): Counts {
   const all = allOf(sets);
-  const availableReplicas = sumOf(all, ({ status }) => status.availableReplicas);
+  const availableReplicas = sumBy(all, ({ status }) => status.availableReplicas);
   return {
-    replicas: sumOf(all, ({ status }) => status.replicas),
+    replicas: sumBy(all, ({ status }) => status.replicas),
     updatedReplicas: sets.current?.status.replicas ?? 0,
-    readyReplicas: sumOf(all, ({ status }) => status.readyReplicas),
+    readyReplicas: sumBy(all, ({ status }) => status.readyReplicas),
     availableReplicas,
-    unavailableReplicas: Math.max(0, sumOf(all, ({ spec }) => spec.replicas) - availableReplicas),
+    unavailableReplicas: Math.max(0, sumBy(all, ({ spec }) => spec.replicas) - availableReplicas),
   };
 }
 

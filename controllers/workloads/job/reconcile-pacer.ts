@@ -11,6 +11,7 @@
  * The rate limiter's state affects only timing. If the state is lost, the only cost is a few extra
  * reconciles.
  */
+import { exponentialDelayMs } from '../../../lib/loop.ts';
 
 /**
  * The pause between two reconciles of a job, per task in the job. A job with 1,000 tasks is reconciled at
@@ -24,7 +25,7 @@ const pausePerTaskMs = 0.05;
  */
 const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
-const noOpDelayMs = { least: 40, most: 640 };
+const noOpBackoff = { baseMs: 40, maxMs: 640 };
 /**
  * How long the controller waits for the watch event of its own write to a job's status. The wait is limited,
  * because the event may never arrive if the store was restored from an earlier backup.
@@ -79,7 +80,7 @@ export class ReconcilePacer {
     const noOpReads = isNoOp ? (this.#paces.get(key)?.noOpReads ?? 0) + 1 : 0;
     const countMs = isQuiet ? Math.min(tasks * countingMs.perTask, countingMs.most) : 0;
     const gatherMs = Math.max(tasks * pausePerTaskMs, countMs);
-    const lagMs = noOpReads === 0 ? 0 : Math.min(noOpDelayMs.most, noOpDelayMs.least * 2 ** (noOpReads - 1));
+    const lagMs = noOpReads === 0 ? 0 : exponentialDelayMs(noOpBackoff, noOpReads);
     const pauseMs = Math.max(gatherMs, lagMs);
     if (pauseMs < shortestPauseMs) this.#paces.delete(key);
     else this.#paces.set(key, { noOpReads, notBeforeMs: nowMs + pauseMs });

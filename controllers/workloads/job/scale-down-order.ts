@@ -6,6 +6,7 @@
 
 import { surplusLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
+import { countByKey } from '../../../lib/group-by.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /** The pod annotation with which users rank pods for a scale-down. Pods with a lower cost are deleted first. */
@@ -23,8 +24,7 @@ export function inOrderOfKeeping<T extends Candidate>(
   candidates: readonly T[],
   related: readonly Candidate[],
 ): T[] {
-  const onNode = new Map<string | undefined, number>();
-  for (const { task } of related) onNode.set(task.spec.nodeName, (onNode.get(task.spec.nodeName) ?? 0) + 1);
+  const onNode = countByKey(related, ({ task }) => task.spec.nodeName);
   const ranked = candidates.map((candidate) => {
     const { task, ready, available } = candidate;
     const { nodeName, index = 0 } = task.spec;

@@ -6,6 +6,7 @@
  * includes terminated tasks, and tasks of an earlier job with the same name. If no task is left at an index,
  * numbering restarts at 0. The new task may then reuse an earlier task's name, but it has a different uid.
  */
+import { exponentialDelayMs } from '../../../lib/loop.ts';
 import { type CreateTask, earlier } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
@@ -49,8 +50,7 @@ export interface RetryPolicy {
   countsDisruptions?: boolean;
 }
 
-const firstDelayMs = 10_000;
-const longestDelayMs = 6 * 60_000;
+const retryBackoff = { baseMs: 10_000, maxMs: 6 * 60_000 };
 
 export function slotsOf(facts: readonly TaskFacts[]): Map<number, Slot> {
   const slots = new Map<number, Slot>();
@@ -85,7 +85,7 @@ function bestFirst(left: TaskFacts, right: TaskFacts): number {
  * `failures` starts at 1.
  */
 export function retryDelayMs(failures: number): number {
-  return Math.min(longestDelayMs, firstDelayMs * 2 ** Math.min(failures - 1, 30));
+  return exponentialDelayMs(retryBackoff, failures);
 }
 
 export interface Retry {

@@ -2,7 +2,6 @@
  * Builds a task from a job's template. The result depends only on the job, index, attempt and failure count,
  * so two controllers that make the same decision create the same task with the same name.
  */
-import { createHash } from 'node:crypto';
 import { sizedSpec } from '../../../api/kinds/autoscaling/apply-recommendation.ts';
 import { awayFromAnnotation, withNodeExclusion } from '../../../api/kinds/disruptions/node-exclusion.ts';
 import { withClaims } from '../../../api/kinds/jobs/claim-names.ts';
@@ -21,8 +20,9 @@ import { annotatedWorkload, workloadAnnotationValue } from '../../../api/kinds/p
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { controllerOf, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
+import { sortedJson } from '../../../lib/json.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
-import { withSortedKeys } from '../../toolkit/sort-keys.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
 import { outputFieldsOf } from './batch/job-outputs.ts';
 import { memberFields } from './distributed/member-spec.ts';
@@ -67,8 +67,8 @@ function hashOf(spec: Job['spec']): string {
   const { [podAnnotation]: podOnlyFields, ...annotations } = whole?.annotations ?? {};
   const metadata = podOnlyFields === undefined ? whole : { ...whole, annotations };
   const priorityClassName = taskSpec.priorityClassName ?? spec.priorityClassName;
-  const text = JSON.stringify(withSortedKeys({ metadata, spec: { ...taskSpec, priorityClassName } }));
-  return createHash('sha256').update(text).digest('hex').slice(0, 10);
+  const text = sortedJson({ metadata, spec: { ...taskSpec, priorityClassName } });
+  return sha256Hex(text, 10);
 }
 
 export function taskDraft(job: Job, action: CreateTask): Draft<Task> {

@@ -5,7 +5,6 @@
  * Pods have different defaults than tasks: a pod gets its own network if all nodes support that, and uses the
  * `default` service account.
  */
-import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../../api/kinds/jobs/job-labels.ts';
 import { followAnnotation, podAnnotation, workloadAnnotation } from '../../../api/kinds/names.ts';
 import { defaultPodSpec } from '../../../api/kinds/pods/pod-defaults.ts';
@@ -21,6 +20,7 @@ import { settingsAnnotation } from '../../../api/kinds/tasks/config-pins.ts';
 import type { PodTemplate } from '../../../api/kinds/workloads/pod-template.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { pinnedToNode } from '../job/node-fit.ts';
 
 export { podHashLabel } from '../../../api/kinds/workloads/revision-labels.ts';
@@ -47,7 +47,7 @@ export function jobNamesOf({ kind, name }: { kind: string; name: string }): [str
  */
 function jobNameOf(name: string): string {
   if (name.length <= maxJobNameLength && !name.includes('.')) return name;
-  const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
+  const hash = sha256Hex(name, 8);
   return `${name.replaceAll('.', '-').slice(0, maxJobNameLength - 9)}-${hash}`;
 }
 

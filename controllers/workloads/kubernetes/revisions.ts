@@ -2,12 +2,12 @@
  * Revision history for DaemonSets and StatefulSets. Each pod template gets a ControllerRevision with the
  * name, labels and number that `kubectl rollout history` and `kubectl rollout undo` expect.
  */
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, type Resource } from '../../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../../api/kinds/workloads/pod-template.ts';
 import { type KubeObject, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { withSortedKeys } from '../../toolkit/sort-keys.ts';
 import { createOwned } from './owned.ts';
@@ -122,5 +122,5 @@ function asGoWrites({ spec: { template } }: RevisionData): RevisionData {
 
 function hashOf(owner: Versioned, collisionCount: number): string {
   const text = `${JSON.stringify(dataOf(owner))}${collisionCount || ''}`;
-  return createHash('sha256').update(text).digest('hex').slice(0, 10);
+  return sha256Hex(text, 10);
 }

@@ -4,6 +4,7 @@
  */
 import { gpuLabels, gpusHealthyCondition, mixedProduct, nvidiaGpu } from '../../../api/kinds/nodes/gpus.ts';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
+import { countByKey } from '../../../lib/group-by.ts';
 import type { Device } from '../cdi-spec.ts';
 import type { Gpu } from './nvidia-smi.ts';
 
@@ -156,8 +157,7 @@ export function gpuCondition({ inventory, described, ofPlugins }: GpuFindings): 
 const maxListed = 8;
 
 function summaryOf(gpus: readonly Gpu[]): string {
-  const counts = new Map<string, number>();
-  for (const { product } of unitsOf(gpus)) counts.set(product, (counts.get(product) ?? 0) + 1);
+  const counts = countByKey(unitsOf(gpus), ({ product }) => product);
   const unsplit = gpus.filter(({ instances }) => instances?.length === 0);
   return [
     [...counts].map(([product, count]) => `${count} ${product}`).join(', '),

@@ -2,12 +2,12 @@
  * Builds an image from the host's busybox binary, so that examples and tests can run without a registry. The
  * image is assembled in memory, because `gantry up` waits for it, and umoci and skopeo would take a second.
  */
-import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { type MemoryEntry, tarOf } from '../../../lib/archive/pack.ts';
 import { systemClock } from '../../../lib/clock.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { runCommand } from '../../command.ts';
 import { architecture } from '../../node/machine.ts';
 import { pathInImage, sharedLibrariesOf } from '../../shared-libraries.ts';
@@ -41,7 +41,7 @@ export async function buildBusyboxImage({
   const files = await tarOf(withParents(await rootfsOf(binary)));
   const blobs: MemoryEntry[] = [];
   const addBlob = (type: string, content: Buffer) => {
-    const hex = sha256(content);
+    const hex = sha256Hex(content);
     blobs.push({ name: `blobs/sha256/${hex}`, content });
     return { mediaType: `application/vnd.oci.image.${type}`, digest: `sha256:${hex}`, size: content.length };
   };
@@ -51,7 +51,7 @@ export async function buildBusyboxImage({
     os: 'linux',
     architecture: architecture(),
     config: { Cmd: ['sh'], Env: ['PATH=/bin:/sbin:/usr/bin:/usr/sbin'] },
-    rootfs: { type: 'layers', diff_ids: [`sha256:${sha256(files)}`] },
+    rootfs: { type: 'layers', diff_ids: [`sha256:${sha256Hex(files)}`] },
     history: [{ created }],
   };
   const config = addBlob('config.v1+json', jsonOf(settings));
@@ -65,7 +65,6 @@ export async function buildBusyboxImage({
   await writeFile(archive, await tarOf(withParents([...layout, ...blobs])));
 }
 
-const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
 const jsonOf = (value: object): Buffer => Buffer.from(JSON.stringify(value));
 const directory = (name: string, mode = 0o755): MemoryEntry => ({ name, type: 'directory', mode });
 

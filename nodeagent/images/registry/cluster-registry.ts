@@ -5,7 +5,6 @@
  * its namespace, and has a name that no other image can have.
  */
 
-import { createHash } from 'node:crypto';
 import { type ImagePin, imagePinsOf } from '../../../api/kinds/images/image-pins.ts';
 import { registryRoot, repositoryOf } from '../../../api/kinds/images/registry-names.ts';
 import { formatReference, type ImageName, parseReference } from '../../../api/kinds/tasks/image-reference.ts';
@@ -13,6 +12,7 @@ import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { RegistryClient } from '../../../api/registry/registry-client.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import { requestServer } from '../../../client/transport/server-request.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { ResolvedImage } from '../image-resolve.ts';
 
 /** What the API server recorded about an image of a task, and the task's namespace. */
@@ -42,7 +42,7 @@ export function storedName(name: ImageName, { namespace, digest }: StoredSource)
 
 /** Stands for the namespace in an image's access list. The prefix keeps it apart from those of credentials. */
 export function namespaceFingerprint({ namespace, namespaceUid }: StoredSource): string {
-  return `namespace-${createHash('sha256').update(`${namespace}/${namespaceUid}`).digest('hex')}`;
+  return `namespace-${sha256Hex(`${namespace}/${namespaceUid}`)}`;
 }
 
 /** `name` is a result of `storedName`. */

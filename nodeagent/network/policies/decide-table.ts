@@ -5,7 +5,6 @@
  * its rules, so tasks with identical rules share one chain. Rules that select the same pods share one address
  * set.
  */
-import { createHash } from 'node:crypto';
 import { blockRanges, mergeRanges } from '../../../api/kinds/networking/policies/address-block.ts';
 import {
   type Allowance,
@@ -19,6 +18,7 @@ import {
 import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../../api/kinds/resources.ts';
 import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { type FamilySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 
 export interface AddressSet {
@@ -68,7 +68,7 @@ export function decideTable(
     const isolation = isolationOf(task, direction, policiesIn(task.metadata.namespace ?? ''));
     if (!isolation) return undefined;
     const rules = rulesOf(isolation, direction, words);
-    const chain = `may_${createHash('sha256').update(rules.join('\n')).digest('hex').slice(0, 16)}`;
+    const chain = `may_${sha256Hex(rules.join('\n'), 16)}`;
     table.chains.set(chain, rules);
     for (const { peers = [] } of isolation.allowances)
       for (const peer of peers)

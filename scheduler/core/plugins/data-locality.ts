@@ -2,6 +2,7 @@
  * Prefers the nodes that hold replicas of the task's shared volumes, because some of their reads and writes then
  * stay on the node. The gain is small, so the score is too: it decides between nodes that are otherwise similar.
  */
+import { counted } from '../../../lib/plural.ts';
 import type { Plugin } from '../plugin.ts';
 
 /** The nodes that hold replicas, for each of the task's claims that has any. */
@@ -26,7 +27,7 @@ export const dataLocality = {
   },
 
   explainScore: (replicas, { names }, slot) =>
-    `this node holds replicas of ${countOn(replicas, names[slot])} of the task's ${replicas.length} shared volume${replicas.length === 1 ? '' : 's'}`,
+    `this node holds replicas of ${countOn(replicas, names[slot])} of the task's ${counted(replicas.length, 'shared volume')}`,
 
   scoreSlot: (replicas, { names }, slot) => scoreOf(replicas, names[slot]),
 } satisfies Plugin<never, Replicas>;

@@ -4,6 +4,7 @@
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
+import { addToGroup } from '../../../lib/group-by.ts';
 import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
@@ -16,7 +17,7 @@ export function poolsOf(nodes: readonly Node[]): SimPool[] {
     const { [hostnameLabel]: _name, ...labels } = node.metadata.labels ?? {};
     const { allocatable, devices = [] } = node.status;
     const key = JSON.stringify([allocatable, labels, devices.length, node.spec.taints]);
-    kinds.set(key, [...(kinds.get(key) ?? []), node]);
+    addToGroup(kinds, key, node);
   }
   const costs = costsOf([...kinds.values()].map(([first]) => first!));
   return [...kinds.values()].map(([first], at) => ({

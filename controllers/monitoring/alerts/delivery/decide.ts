@@ -6,13 +6,13 @@
  */
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
+import { exponentialDelayMs } from '../../../../lib/loop.ts';
 import type { ObjectNotification } from './message.ts';
 
 /** How long to wait before sending, so that related alerts are batched into one message. */
 const gatherMs = 5_000;
 const pauseMs = 60_000;
-const firstRetryMs = 10_000;
-const maxRetryMs = 600_000;
+const retryBackoff = { baseMs: 10_000, maxMs: 600_000 };
 const giveUpMs = 24 * 3_600_000;
 /**
  * The maximum number of attempts to deliver a notification. Retries normally stop after 24 hours, but a wrong
@@ -44,7 +44,7 @@ export function decideDelivery(all: readonly ObjectNotification[], nowMs: number
     Math.max(0, ...notifications.map(({ notification }) => past(notification.lastAttemptTime)));
   const sent = all.filter(({ notification }) => notification.state === 'Sent');
   const attempts = Math.max(0, ...pending.map(({ notification }) => notification.attempts ?? 0));
-  const retryMs = attempts === 0 ? 0 : Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1));
+  const retryMs = attempts === 0 ? 0 : exponentialDelayMs(retryBackoff, attempts);
   const dueMs = Math.max(first + gatherMs, lastMs(sent) + pauseMs, lastMs(pending) + retryMs);
   return { pending, waitMs: Math.max(0, dueMs - nowMs) };
 }

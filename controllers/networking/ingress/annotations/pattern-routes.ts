@@ -3,8 +3,8 @@
  * wins. The patterns and prefixes of such a host therefore become one chain of plans, in which each plan falls
  * back to the next shorter path. Pure functions.
  */
-import { createHash } from 'node:crypto';
 import type { PathProgram } from '../../../../api/kinds/networking/nginx/path-pattern.ts';
+import { sha256Hex } from '../../../../lib/sha256.ts';
 import { type Plan, planName } from '../plans.ts';
 import { fallback, forbidden } from '../routes.ts';
 
@@ -24,8 +24,7 @@ export interface RouteTables {
 }
 
 /** Returns a plan name that is short and stays the same for a route. */
-export const planNameFor = (route: string): string =>
-  planName(createHash('sha256').update(route).digest('hex').slice(0, 32));
+export const planNameFor = (route: string): string => planName(sha256Hex(route, 32));
 
 interface Link {
   name: string;

@@ -1,6 +1,6 @@
 /** Defines the locations of the ingress proxy's files and sockets, and its listen addresses. */
-import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
+import { sha256Hex } from '../../../../lib/sha256.ts';
 
 /** The directory that HAProxy and `gantry-ingress` share, and the addresses that HAProxy listens on. */
 export interface ProxyLayout {
@@ -71,6 +71,6 @@ export type ProxyPaths = ReturnType<typeof pathsIn>;
  * appended.
  */
 function fileNameOf(secret: string): string {
-  const digest = createHash('sha256').update(secret).digest('hex').slice(0, 16);
+  const digest = sha256Hex(secret, 16);
   return `${secret.replace('/', '_').slice(0, 200)}_${digest}`;
 }

@@ -10,8 +10,9 @@ import { ConfigMap } from '../../../../api/kinds/resources.ts';
 import { undefinedIf, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { mapInSlices, TimeSlice } from '../../../../lib/in-turns.ts';
+import { sortedJson } from '../../../../lib/json.ts';
+import { sha256Hex } from '../../../../lib/sha256.ts';
 import { type Entries, splitEntries } from '../../../toolkit/config-map-chunks.ts';
-import { withSortedKeys } from '../../../toolkit/sort-keys.ts';
 import { maxItems } from '../expressions/evaluation.ts';
 import type { StepContext } from '../step-context.ts';
 import { StepError } from '../step-error.ts';
@@ -21,9 +22,7 @@ export type EntriesContext = Pick<StepContext, 'workflow' | 'client' | 'cache'>;
 export const chunkBytes = 256 * 1024;
 
 export function digestOf(value: unknown): string {
-  return createHash('sha256')
-    .update(JSON.stringify(withSortedKeys(value)))
-    .digest('hex');
+  return sha256Hex(sortedJson(value));
 }
 
 /** Returns `digestOf` for the object with these entries, whose keys are indexes, without blocking for long. */

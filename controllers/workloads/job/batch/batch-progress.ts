@@ -6,6 +6,7 @@ import { parseRanges, sizeOfRanges } from '../../../../api/kinds/jobs/index-rang
 import { desiredTaskCount, isWorkQueue } from '../../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { invalidOutputReason } from '../../../../api/kinds/tasks/output-values.ts';
+import { counted } from '../../../../lib/plural.ts';
 import type { Outcome } from '../plan.ts';
 import { failuresOf, type RetryPolicy, slotsOf } from '../slots.ts';
 import type { TaskFacts } from '../task-facts.ts';
@@ -88,7 +89,7 @@ export function outcomeOf(job: Job, progress: BatchProgress, times: Times): Outc
     return { type: 'Failed', reason: invalidOutputReason, message: progress.invalidOutput };
   if (failures + failedRuns > backoffLimit) {
     const failed = failures + failedRuns;
-    const message = `${failed} task ${failed === 1 ? 'attempt' : 'attempts'} failed, which exceeds the job's backoffLimit of ${backoffLimit}.`;
+    const message = `${counted(failed, 'task attempt')} failed, which exceeds the job's backoffLimit of ${backoffLimit}.`;
     return { type: 'Failed', reason: 'BackoffLimitExceeded', message };
   }
   return deadlineOutcome(job, times) ?? indexOutcome(job, progress) ?? earlySuccess(job, progress);
@@ -103,7 +104,7 @@ export function deadlineOutcome({ spec }: Job, { deadlineMs, nowMs }: Times): Ou
 function indexOutcome(job: Job, { completed, givenUp, invalidOutput }: BatchProgress): Outcome | undefined {
   if (givenUp.size === 0) return undefined;
   const example = invalidOutput === undefined ? '' : ` For example, ${invalidOutput}`;
-  const failed = `${givenUp.size} ${givenUp.size === 1 ? 'index' : 'indexes'} failed`;
+  const failed = `${counted(givenUp.size, 'index', 'indexes')} failed`;
   const { maxFailedIndexes } = job.spec;
   if (maxFailedIndexes !== undefined && givenUp.size > maxFailedIndexes) {
     const message = `${failed}; the limit is ${maxFailedIndexes}.${example}`;

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { assignReplicas, divide, sum } from '../../../../controllers/fleet/deployment/shares.ts';
+import { assignReplicas, divide } from '../../../../controllers/fleet/deployment/shares.ts';
+import { sum } from '../../../../lib/sum.ts';
 
 it('shares add up to the total, and are within one replica of the exact proportion', () => {
   for (const weights of [[1], [1, 1, 1], [3, 0, 1], [1000, 7, 2]])
