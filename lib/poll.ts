@@ -45,3 +45,8 @@ export async function poll<T>(
 export function growingInterval(minimumMs: number): (waitedMs: number) => number {
   return (waitedMs) => Math.max(minimumMs, Math.min(waitedMs / 20, 2000));
 }
+
+/** An interval that starts at `firstMs` and doubles with each check, up to `longestMs`. */
+export function doublingInterval(firstMs: number, longestMs: number): (waitedMs: number) => number {
+  return (waitedMs) => Math.min(firstMs + waitedMs, longestMs);
+}

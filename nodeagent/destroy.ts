@@ -4,8 +4,9 @@
  * stopped, so that a later agent can resume from them.
  */
 import { dirname, join } from 'node:path';
-import { sleep, systemClock } from '../lib/clock.ts';
+import { systemClock } from '../lib/clock.ts';
 import { silentLogger } from '../lib/logger.ts';
+import { poll } from '../lib/poll.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
 import { endGuard } from './fence/guard.ts';
@@ -106,12 +107,15 @@ async function terminateGracefully(
   cids: readonly string[],
   graceMs: number,
 ): Promise<void> {
-  const untilMs = systemClock.monotonicMs() + graceMs;
   const isRunning = async (cid: string): Promise<boolean> => (await runtime.state(cid)).status === 'running';
   const running = async (): Promise<string[]> => {
     const found = await Promise.all(cids.map(isRunning));
     return cids.filter((_cid, index) => found[index]);
   };
   await Promise.all((await running()).map((cid) => runtime.signal(cid, 'TERM')));
-  while (systemClock.monotonicMs() < untilMs && (await running()).length > 0) await sleep(systemClock, 100);
+  await poll(async () => (await running()).length === 0, {
+    clock: systemClock,
+    intervalMs: 100,
+    timeoutMs: graceMs,
+  });
 }

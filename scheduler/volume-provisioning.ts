@@ -15,7 +15,8 @@ import { ApiError } from '../api/meta/api-error.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
 import type { ObjectReader } from '../client/object-cache.ts';
-import { type Clock, sleep } from '../lib/clock.ts';
+import type { Clock } from '../lib/clock.ts';
+import { poll } from '../lib/poll.ts';
 import type { Displacement, Placed } from './batch.ts';
 import type { ClaimTable } from './core/snapshot/claim-table.ts';
 
@@ -111,17 +112,20 @@ export class VolumeProvisioning {
   async #untilBound(members: readonly Placed[], selections: readonly Selection[]): Promise<void> {
     const { clock, tasks } = this.#options;
     const { signal } = this.#stopped;
-    const untilMs = clock.monotonicMs() + timeoutMs;
-    while (!signal.aborted) {
+    const areBound = (): boolean => {
+      if (signal.aborted)
+        throw new ApiError(
+          'ServiceUnavailable',
+          'the scheduler stopped while a volume was being provisioned',
+        );
       for (const { key, uid } of members.map(({ queued }) => queued.task)) {
         if (tasks.get(key)?.metadata.uid !== uid) throw new ApiError('NotFound', `task ${key} was deleted`);
         if (this.#isPreempted.get(uid)) throw new ApiError('Conflict', `task ${key} was preempted`);
       }
-      if (selections.filter((selection) => !this.#isBound(selection)).length === 0) return;
-      if (clock.monotonicMs() >= untilMs) throw new ApiError('Timeout', 'no volume was provisioned in time');
-      await sleep(clock, checkMs, signal);
-    }
-    throw new ApiError('ServiceUnavailable', 'the scheduler stopped while a volume was being provisioned');
+      return selections.filter((selection) => !this.#isBound(selection)).length === 0;
+    };
+    if (!(await poll(areBound, { clock, intervalMs: checkMs, timeoutMs, signal })))
+      throw new ApiError('Timeout', 'no volume was provisioned in time');
   }
 
   /** Throws if the claim will get no volume on the node. A provisioner says so by removing the annotation. */

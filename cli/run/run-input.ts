@@ -12,6 +12,7 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { type Clock, sleep, waitAtMost } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignore } from '../../lib/logger.ts';
+import { poll } from '../../lib/poll.ts';
 import { ReplayableInput } from '../../lib/replayable-input.ts';
 import type { RunEvent } from '../../operations/run/follow-run.ts';
 import { containerName } from '../../operations/run/run-job.ts';
@@ -136,17 +137,18 @@ export class RunInput {
   }
 
   /** Returns undefined if the task ends first. */
-  async #attach({ task, ended: { signal } }: Attempt): Promise<ChannelSocket | undefined> {
+  #attach({ task, ended: { signal } }: Attempt): Promise<ChannelSocket | undefined> {
     const query = attachQuery({ stdin: true, stdout: false, stderr: false, tty: false });
     query.set('container', containerName);
-    for (let tries = 1; !signal.aborted; tries++) {
-      try {
-        return await this.#options.openStream(`${objectPath(Task, task.metadata, 'attach')}?${query}`);
-      } catch (error) {
-        if (hasReason(error, 'Forbidden', 'Unauthorized') || tries === maxAttachTries) throw error;
-        await sleep(this.#options.clock, retryMs, signal);
-      }
-    }
-    return undefined;
+    const { openStream, clock } = this.#options;
+    let tries = 0;
+    const open = async (): Promise<ChannelSocket | undefined> => {
+      if (signal.aborted) return undefined;
+      return openStream(`${objectPath(Task, task.metadata, 'attach')}?${query}`).catch((error: unknown) => {
+        if (hasReason(error, 'Forbidden', 'Unauthorized') || ++tries === maxAttachTries) throw error;
+        return undefined;
+      });
+    };
+    return poll(open, { clock, intervalMs: retryMs, signal });
   }
 }

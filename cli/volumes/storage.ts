@@ -5,7 +5,7 @@ import { copies, sharedClassName, sharedVolumeType } from '../../api/kinds/stora
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
-import { sleep } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { disableSharedStorage } from '../../operations/volumes/disable-shared-storage.ts';
@@ -36,17 +36,18 @@ export const enable: CommandFunction<{ nodeSize?: string; timeout: string }> = a
   _args,
   { nodeSize, timeout },
 ) => {
-  const { io, clock } = context;
-  const waitMs = parseTimeout(timeout);
+  const { io, clock, signal } = context;
+  const timeoutMs = parseTimeout(timeout);
   if (nodeSize !== undefined) checkNodeSize(nodeSize);
   const { client } = await context.session();
   await installForLocalNodes(client, context);
   await enableSharedStorage(client, { nodeSize });
   io.out(`StorageClass ${sharedClassName} is enabled; waiting for Ceph\n`);
-  await waitFor(context, waitMs, async () => {
+  const isHealthy = async (): Promise<boolean> => {
     const health = await readSharedHealth(client, clock);
     return health !== undefined && healthSummary(health).isHealthy;
-  });
+  };
+  await poll(isHealthy, { clock, intervalMs: pauseMs, timeoutMs, signal });
   return showStatus(context);
 };
 
@@ -64,28 +65,18 @@ export const disable: CommandFunction = async ({ io, clock, signal, session }) =
 export const status: CommandFunction = (context) => showStatus(context);
 
 /** Installs Ceph if this machine runs some of the cluster's nodes, as it does for a local cluster. */
-async function installForLocalNodes(client: Client, context: CommandContext): Promise<void> {
+async function installForLocalNodes(client: Client, { clock, signal }: CommandContext): Promise<void> {
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => undefined);
   const isLocal = ({ status }: Node): boolean =>
     Boolean(status.volumeTypes?.length) && status.nodeInfo?.bootID === bootId?.trim();
   const { items: nodes } = await client.list(Node);
   if (nodes.length < copies || !nodes.some(isLocal)) return;
   await installPackages(packagesScript, ['storage']);
-  await waitFor(context, noticeMs, async () =>
+  const isNoticed = async (): Promise<boolean> =>
     (await client.list(Node)).items
       .filter(isLocal)
-      .every(({ status }) => status.volumeTypes?.includes(sharedVolumeType)),
-  );
-}
-
-async function waitFor(
-  { clock, signal }: CommandContext,
-  timeoutMs: number,
-  isDone: () => Promise<boolean>,
-): Promise<void> {
-  const endMs = clock.monotonicMs() + timeoutMs;
-  while (!signal.aborted && clock.monotonicMs() < endMs && !(await isDone()))
-    await sleep(clock, pauseMs, signal);
+      .every(({ status }) => status.volumeTypes?.includes(sharedVolumeType));
+  await poll(isNoticed, { clock, intervalMs: pauseMs, timeoutMs: noticeMs, signal });
 }
 
 const gibibytes = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)}Gi`;

@@ -17,7 +17,8 @@ import {
   subjectOf,
 } from '../../api/meta/certificates/x509.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import { doublingInterval, poll } from '../../lib/poll.ts';
 import type { Client } from '../client.ts';
 
 export interface CertificateSpec {
@@ -115,14 +116,14 @@ export async function requestCertificate(
   );
   await onCreated?.(created);
   const { metadata } = created;
-  const untilMs = clock.monotonicMs() + timeoutMs;
-  for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+  const readIssued = async (isLast: boolean): Promise<string | undefined> => {
     const asked = await client.get(CertificateSigningRequest, { name: metadata.name }, { signal });
     const certPem = issuedCertificateOf(asked);
-    if (certPem !== undefined) return { certPem, keyPem };
-    if (clock.monotonicMs() >= untilMs || signal?.aborted) throw timeoutError(asked, timeoutMs);
-    await sleep(clock, pauseMs, signal);
-  }
+    if (certPem === undefined && isLast) throw timeoutError(asked, timeoutMs);
+    return certPem;
+  };
+  const intervalMs = doublingInterval(firstPauseMs, longestPauseMs);
+  return { certPem: (await poll(readIssued, { clock, intervalMs, timeoutMs, signal }))!, keyPem };
 }
 
 /** Generates a private key and a PKCS #10 certificate request signed with it. */

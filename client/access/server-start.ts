@@ -1,7 +1,8 @@
 /** Lets a component that starts together with its API server wait for it, instead of failing and backing off. */
 import { connect } from 'node:net';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';
+import { poll } from '../../lib/poll.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
 const pollMs = 40;
@@ -14,8 +15,11 @@ export async function waitForServerStart(
   clock: Clock = systemClock,
 ): Promise<void> {
   if (proxyUrl !== undefined || !URL.canParse(server)) return;
-  const deadlineMs = clock.monotonicMs() + limitMs;
-  while (clock.monotonicMs() < deadlineMs && (await isRefused(new URL(server)))) await sleep(clock, pollMs);
+  await poll(async () => !(await isRefused(new URL(server))), {
+    clock,
+    intervalMs: pollMs,
+    timeoutMs: limitMs,
+  });
 }
 
 function isRefused(url: URL): Promise<boolean> {

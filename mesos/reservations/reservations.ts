@@ -9,8 +9,9 @@ import { PersistentVolumeClaim, Reservation } from '../../api/kinds/resources.ts
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
+import { poll } from '../../lib/poll.ts';
 import type { ClusterCache } from '../master/cluster-cache.ts';
 import { claimDraft } from '../tasks/claims.ts';
 import { ownerOf, reservedAs, reservedResources, withoutReservations } from './reserved-resources.ts';
@@ -149,12 +150,7 @@ export class Reservations {
 
   async #pollUntil(holds: () => boolean | Promise<boolean>): Promise<boolean> {
     const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + longestWaitMs;
-    while (!(await holds())) {
-      if (clock.monotonicMs() >= untilMs) return false;
-      await sleep(clock, pollMs);
-    }
-    return true;
+    return (await poll(holds, { clock, intervalMs: pollMs, timeoutMs: longestWaitMs })) ?? false;
   }
 }
 

@@ -6,7 +6,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 
 /**
  * Cgroup file names and values, in the order they must be written. An entry marked 'if there' is skipped if
@@ -14,7 +15,7 @@ import { type Clock, sleep } from '../../lib/clock.ts';
  */
 export type GroupSettings = [file: string, value: string, when?: 'if there'][];
 
-const removalTries = 50;
+const removalLimitMs = 2000;
 const removalPauseMs = 20;
 /**
  * How long to wait for killed processes to exit. A process with a lot of memory exits slowly, and one blocked
@@ -130,8 +131,8 @@ function groupsBelow(directory: string): string[] {
  * killed. Throws if any processes remain after the timeout.
  */
 export async function killProcesses(directory: string, clock: Clock): Promise<void> {
-  const untilMs = clock.monotonicMs() + killLimitMs;
-  for (let pids = await processesIn(directory); pids.length > 0; pids = await processesIn(directory)) {
+  const killRemaining = async (isLast: boolean): Promise<boolean> => {
+    const pids = await processesIn(directory);
     for (const pid of pids) {
       try {
         process.kill(pid, 'SIGKILL');
@@ -139,9 +140,10 @@ export async function killProcesses(directory: string, clock: Clock): Promise<vo
         // Ignore the error. The process has exited since the cgroup's process list was read.
       }
     }
-    if (clock.monotonicMs() >= untilMs) throw new Error(`failed to kill processes ${pids.join(', ')}`);
-    await sleep(clock, removalPauseMs);
-  }
+    if (isLast && pids.length > 0) throw new Error(`failed to kill processes ${pids.join(', ')}`);
+    return pids.length === 0;
+  };
+  await poll(killRemaining, { clock, intervalMs: removalPauseMs, timeoutMs: killLimitMs });
 }
 
 /** Removes the cgroup directory. Does nothing if the cgroup is not empty or does not exist. */
@@ -155,14 +157,14 @@ export async function removeIfEmpty(directory: string): Promise<void> {
  */
 export async function removeTree(directory: string, clock: Clock): Promise<void> {
   for (const group of await groupTree(directory)) {
-    for (let left = removalTries; left > 0; left--) {
-      const problem = await rmdir(group).then(
-        () => undefined,
-        (error: NodeJS.ErrnoException) => error,
+    const remove = (isLast: boolean): Promise<boolean> =>
+      rmdir(group).then(
+        () => true,
+        (error: NodeJS.ErrnoException) => {
+          if (isLast && error.code !== 'ENOENT') throw error;
+          return error.code === 'ENOENT';
+        },
       );
-      if (!problem || problem.code === 'ENOENT') break;
-      if (left === 1) throw problem;
-      await sleep(clock, removalPauseMs);
-    }
+    await poll(remove, { clock, intervalMs: removalPauseMs, timeoutMs: removalLimitMs });
   }
 }

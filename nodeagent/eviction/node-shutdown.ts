@@ -10,8 +10,9 @@
  * leaves tasks running.
  */
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { poll } from '../../lib/poll.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {
@@ -91,9 +92,7 @@ export class NodeShutdown {
     );
   }
 
-  async #until(holds: () => boolean, withinMs: number): Promise<void> {
-    const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + withinMs;
-    while (!holds() && clock.monotonicMs() < untilMs) await sleep(clock, pollMs);
+  async #until(holds: () => boolean, timeoutMs: number): Promise<void> {
+    await poll(holds, { clock: this.#options.clock, intervalMs: pollMs, timeoutMs });
   }
 }

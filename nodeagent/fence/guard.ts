@@ -12,7 +12,8 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sleep, systemClock } from '../../lib/clock.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { startDetached } from '../runtime/detached-process.ts';
 import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 
@@ -66,7 +67,7 @@ export async function endGuard(directory: string): Promise<void> {
   const known = await knownGuard(directory);
   if (!known || !isRunning(known)) return;
   process.kill(known.pid, 'SIGKILL');
-  while (isRunning(known)) await sleep(systemClock, endPollMs);
+  await poll(() => !isRunning(known), { clock: systemClock, intervalMs: endPollMs });
 }
 
 async function knownGuard(directory: string): Promise<ProcessId | undefined> {

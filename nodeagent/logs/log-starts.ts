@@ -3,7 +3,8 @@
  * reader can optionally follow the logs across restarts, until the container has terminated and will not
  * restart.
  */
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import { type LogQuery, readLog } from './log-reader.ts';
 import { type LogStorage, logSource } from './log-source.ts';
@@ -29,23 +30,23 @@ export async function* readStarts(
   { place, signal, clock }: { place: LogStorage; signal: AbortSignal; clock: Clock },
 ): AsyncGenerator<Buffer> {
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
+  const polling = { clock, intervalMs: pollMs, signal };
+  // Each run of a container has its own log file. The agent increments the container's run count before it
+  // creates the new run's file. That file may therefore not exist yet, so wait for it.
+  const readySource = async (isLast: boolean) => {
+    const source = await logSource({ record, container, start }, place);
+    return (isLast || !query.follow || source.files.length > 0 || !source.isLive()) && source;
+  };
+  const hasRestarted = (): boolean => container.starts - 1 > start;
   for (;;) {
-    let source = await logSource({ record, container, start }, place);
-    // Each run of a container has its own log file. The agent increments the container's run count before it
-    // creates the new run's file. That file may therefore not exist yet, so wait for it.
-    while (query.follow && source.files.length === 0 && source.isLive() && !signal.aborted) {
-      await sleep(clock, pollMs, signal);
-      source = await logSource({ record, container, start }, place);
-    }
+    const source = (await poll(readySource, polling))!;
     for await (const bytes of readLog(source, { ...rest, limitBytes: leftBytes }, { signal, clock })) {
       leftBytes -= bytes.length;
       yield bytes;
     }
     if (!query.follow || !query.restarts || leftBytes <= 0) return;
-    while (container.starts - 1 <= start) {
-      if (signal.aborted || container.life.state === 'ended' || record.stop) return;
-      await sleep(clock, pollMs, signal);
-    }
+    await poll(() => hasRestarted() || container.life.state === 'ended' || record.stop, polling);
+    if (!hasRestarted()) return;
     start++;
     // tailLines and sinceMs apply only to the first container run that is read. The logs of later runs, after
     // a restart, are read in full.

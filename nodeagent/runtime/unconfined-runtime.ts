@@ -13,8 +13,9 @@ import { closeSync, openSync } from 'node:fs';
 import { access, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { poll } from '../../lib/poll.ts';
 import { type BoundedOutcome, boundedCommand } from '../bounded-command.ts';
 import { toolEnvironment } from '../command.ts';
 import { followLinks } from '../images/image-files.ts';
@@ -169,13 +170,10 @@ export class UnconfinedRuntime implements Runtime {
   async delete(cid: string): Promise<void> {
     const identity = await this.#identity(cid);
     await this.signal(cid, 'KILL');
-    const untilMs = this.#clock.monotonicMs() + killLimitMs;
+    const polling = { clock: this.#clock, intervalMs: killPollMs, timeoutMs: killLimitMs };
     // SIGKILL is asynchronous, so wait for the process to exit. That takes longer on a busy machine.
-    while (identity && isRunning(identity)) {
-      if (this.#clock.monotonicMs() >= untilMs)
-        throw new Error(`process ${identity.pid} is still running after SIGKILL`);
-      await sleep(this.#clock, killPollMs);
-    }
+    if (identity && !(await poll(() => !isRunning(identity), polling)))
+      throw new Error(`process ${identity.pid} is still running after SIGKILL`);
     await cleanUpRootless(this.#directory(cid));
     await rm(this.#directory(cid), { recursive: true, force: true });
     await this.#exits.remove(cid);

@@ -1,6 +1,7 @@
 /** Finds and stops the `ceph-fuse` processes that serve a node's mounts. The kernel is the only record of them. */
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 
 export const cephFuse = 'ceph-fuse';
 const pollMs = 100;
@@ -14,7 +15,6 @@ interface StopOptions {
 
 /** Stops the processes whose mount point is at or below a real path. Returns whether all have exited in time. */
 export async function stopClients(path: string, { signal, timeoutMs, clock }: StopOptions): Promise<boolean> {
-  const endMs = clock.monotonicMs() + timeoutMs;
   let pids = await clientsAt(path, await readdir('/proc').catch(() => []));
   for (const pid of pids)
     try {
@@ -22,8 +22,11 @@ export async function stopClients(path: string, { signal, timeoutMs, clock }: St
     } catch {
       // The process has exited by itself.
     }
-  for (; pids.length > 0 && clock.monotonicMs() < endMs; pids = await clientsAt(path, pids))
-    await sleep(clock, pollMs);
+  const haveExited = async (): Promise<boolean> => {
+    pids = await clientsAt(path, pids);
+    return pids.length === 0;
+  };
+  await poll(haveExited, { clock, intervalMs: pollMs, timeoutMs });
   return pids.length === 0;
 }
 

@@ -6,7 +6,8 @@ import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { ofKind } from '../objects/resource-names.ts';
 import type { Manifest } from './manifest.ts';
@@ -51,15 +52,13 @@ function resourcesOf(object: { kind: string; spec?: unknown }): ApiResource[] {
 
 /** Waits until the API server serves the resource. Throws ApiError Timeout. */
 export async function untilServed(client: Client, resource: ApiResource, clock: Clock): Promise<void> {
-  const giveUpMs = clock.monotonicMs() + servedTimeoutMs;
-  while (!(await isServed(client, resource))) {
-    if (clock.monotonicMs() >= giveUpMs)
-      throw new ApiError(
-        'Timeout',
-        `the API server did not start serving ${resource.kind} (${resource.apiVersion}) within ${servedTimeoutMs / 1000} s`,
-      );
-    await sleep(clock, pollMs);
-  }
+  if (
+    !(await poll(() => isServed(client, resource), { clock, intervalMs: pollMs, timeoutMs: servedTimeoutMs }))
+  )
+    throw new ApiError(
+      'Timeout',
+      `the API server did not start serving ${resource.kind} (${resource.apiVersion}) within ${servedTimeoutMs / 1000} s`,
+    );
 }
 
 async function isServed(client: Client, { apiVersion, plural }: ApiResource): Promise<boolean> {

@@ -2,7 +2,8 @@
 import { connect, isIPv6 } from 'node:net';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { type Destination, serviceOf } from './live-objects.ts';
 import type { Conversion } from './objects/convert.ts';
 
@@ -44,15 +45,15 @@ export async function publishedPorts(
   const names = objects
     .filter(({ object }) => object.kind === Service.kind && (object as Service).spec.clusterIP !== 'None')
     .map(({ object }) => object.metadata.name);
-  const deadlineMs = clock.monotonicMs() + listenTimeoutMs;
-  for (let attempt = 1; ; attempt++) {
-    const timeoutMs = Math.min(connectTimeoutMs.most, attempt * connectTimeoutMs.first);
+  let attempt = 0;
+  const check = async (isLast: boolean): Promise<PublishedPort[] | false> => {
+    const timeoutMs = Math.min(connectTimeoutMs.most, ++attempt * connectTimeoutMs.first);
     const ports = (await Promise.all(names.map((name) => portsOf(name, request, timeoutMs)))).flat();
     const answering = new Set(ports.filter(({ answers }) => answers).map(({ job }) => job));
     const isDone = ports.every(({ job, answers }) => answers !== false || answering.has(job));
-    if (isDone || signal.aborted || clock.monotonicMs() > deadlineMs) return ports;
-    await sleep(clock, 100, signal);
-  }
+    return (isDone || isLast) && ports;
+  };
+  return (await poll(check, { clock, intervalMs: 100, timeoutMs: listenTimeoutMs, signal }))!;
 }
 
 async function portsOf(

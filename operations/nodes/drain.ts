@@ -26,7 +26,7 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { sleep } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
@@ -215,20 +215,27 @@ class Drain {
    */
   async run(): Promise<void> {
     const { clock, signal } = this.#context;
+    const timeoutMs = this.#node.timeoutMs - this.#passedMs();
+    await poll((isLast) => this.#advance(isLast), { clock, intervalMs: pauseMs, timeoutMs, signal });
+  }
+
+  /** Takes the next step of the drain, and returns whether the drain has ended. */
+  async #advance(isLast: boolean): Promise<boolean> {
     const { name, moves, deadlineMs } = this.#node;
-    for (;;) {
-      const all = await tasksOn(this.#context.client, name);
-      const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
-      if (tasks.length + moves.claims.length > 0 && (await this.#isUnreachable())) return this.#giveUp(tasks);
-      if (this.#passedMs() >= deadlineMs) await moves.cancel('the deadline of the drain passed');
-      await moves.advance(tasks);
-      const hasFailed = moves.failedClaims.length > 0;
-      if (hasFailed && moves.claims.length === 0) throw notMovedError(name, moves.failedClaims);
-      if (tasks.length === 0 && moves.claims.length === 0) return;
-      if (signal.aborted || this.#passedMs() >= this.#node.timeoutMs) throw this.#timeout(tasks);
-      if (!hasFailed) await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
-      await sleep(clock, pauseMs, signal);
+    const all = await tasksOn(this.#context.client, name);
+    const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
+    if (tasks.length + moves.claims.length > 0 && (await this.#isUnreachable())) {
+      await this.#giveUp(tasks);
+      return true;
     }
+    if (this.#passedMs() >= deadlineMs) await moves.cancel('the deadline of the drain passed');
+    await moves.advance(tasks);
+    const hasFailed = moves.failedClaims.length > 0;
+    if (hasFailed && moves.claims.length === 0) throw notMovedError(name, moves.failedClaims);
+    if (tasks.length === 0 && moves.claims.length === 0) return true;
+    if (isLast || this.#context.signal.aborted) throw this.#timeout(tasks);
+    if (!hasFailed) await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
+    return false;
   }
 
   async #isUnreachable(): Promise<boolean> {

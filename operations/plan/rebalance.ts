@@ -11,8 +11,9 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { poll } from '../../lib/poll.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import {
   type Move,
@@ -156,17 +157,18 @@ async function awaitReplacement(
   { client, clock, signal, timeoutMs }: RebalanceRun,
   { metadata: { namespace = '', uid }, spec: { job = '', index } }: Task,
 ): Promise<string | undefined> {
-  const startMs = clock.monotonicMs();
-  while (!signal.aborted && clock.monotonicMs() - startMs < timeoutMs) {
-    await sleep(clock, pauseMs, signal);
+  let node: string | undefined;
+  const hasEnded = async (): Promise<boolean> => {
     const { items } = await client.list(Task, { namespace, fieldSelector: `spec.job=${job}` });
     const there = items.filter(({ spec }) => spec.index === index);
     const old = there.find(({ metadata }) => metadata.uid === uid);
     const next = there.find((task) => task.metadata.uid !== uid && isServing(task));
     const isLeft = old === undefined || old.metadata.deletionTimestamp !== undefined;
-    if (isLeft && next) return next.spec.nodeName;
+    if (isLeft && next) node = next.spec.nodeName;
+    if (node !== undefined) return true;
     const [owner] = (await client.list(Job, { namespace, fieldSelector: `metadata.name=${job}` })).items;
-    if (!owner || (!isLeft && !isLeaving(owner, old, clock.now()))) return undefined;
-  }
-  return undefined;
+    return !owner || (!isLeft && !isLeaving(owner, old, clock.now()));
+  };
+  await poll(hasEnded, { clock, intervalMs: pauseMs, timeoutMs, signal });
+  return node;
 }

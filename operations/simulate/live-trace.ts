@@ -15,6 +15,7 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import type { SimTask } from '../../scheduler/sim/trace.ts';
 import { readNodesFile } from './input-files.ts';
 import { failMachines } from './live-failures.ts';
@@ -142,7 +143,8 @@ async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummar
   tasks.start();
   nodes.start();
   try {
-    while (!(tasks.hasSynced && nodes.hasSynced) && !signal.aborted) await sleep(clock, pollMs, signal);
+    const polling = { clock, intervalMs: pollMs, signal };
+    await poll(() => tasks.hasSynced && nodes.hasSynced, polling);
     meter.begin();
     const over = new AbortController();
     const meanwhile = { ...run, signal: AbortSignal.any([signal, over.signal]) };
@@ -150,8 +152,7 @@ async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummar
     await Promise.all(
       [submit(trace, meanwhile, meter), ...failing].map((one) => one.finally(() => over.abort())),
     );
-    while (meter.waiting > 0 && clock.monotonicMs() - meter.changedMs < idleTimeoutMs && !signal.aborted)
-      await sleep(clock, pollMs, signal);
+    await poll(() => meter.waiting === 0 || clock.monotonicMs() - meter.changedMs >= idleTimeoutMs, polling);
     return meter.summary(run.speed);
   } finally {
     await Promise.all([tasks.stop(), nodes.stop()]);

@@ -36,7 +36,8 @@ import { roleName } from '../../controllers/storage/shared-storage/operator/perm
 import { secretOf } from '../../controllers/storage/shared-storage/operator/volume-objects.ts';
 import { readSharedHealth } from '../../controllers/storage/shared-storage/spare-nodes.ts';
 import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 
 export interface DisableOptions {
   clock: Clock;
@@ -76,19 +77,18 @@ export async function disableSharedStorage(
   await remove(ServiceAccount, sharedStorage);
 
   const labelSelector = roleLabel;
-  const endMs = clock.monotonicMs() + timeoutMs;
   // The controller replaces a deleted job until it has seen that the settings are gone.
-  for (; ; await sleep(clock, pauseMs, signal)) {
+  const hasStopped = async (): Promise<boolean> => {
     const { items: jobs } = await client.list(Job, { namespace, labelSelector });
     for (const { metadata } of jobs) await remove(Job, metadata);
     const { items: tasks } = await client.list(Task, { namespace, labelSelector });
-    if (jobs.length + tasks.length === 0) break;
-    if (signal.aborted || clock.monotonicMs() >= endMs)
-      throw new ApiError(
-        'Timeout',
-        `Ceph has not stopped yet; see 'gantry get tasks -n ${namespace} -l ${roleLabel}', and repeat this command`,
-      );
-  }
+    return jobs.length + tasks.length === 0;
+  };
+  if (!(await poll(hasStopped, { clock, intervalMs: pauseMs, timeoutMs, signal })))
+    throw new ApiError(
+      'Timeout',
+      `Ceph has not stopped yet; see 'gantry get tasks -n ${namespace} -l ${roleLabel}', and repeat this command`,
+    );
   for (const store of (await client.list(PersistentVolume, { labelSelector })).items) {
     onDirectory({ node: nodeOfVolume(store) ?? '', path: store.spec.local?.path ?? '' });
     await remove(PersistentVolume, store.metadata);

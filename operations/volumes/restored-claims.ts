@@ -8,7 +8,7 @@ import {
 } from '../../api/kinds/storage/volume-names.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
-import { sleep } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import type { Waiting } from './backup-waits.ts';
 
 export interface ClaimOutcomes {
@@ -27,13 +27,12 @@ export async function untilClaimsAreChecked(
   namespace: string | undefined,
   { clock, signal }: Waiting,
 ): Promise<ClaimOutcomes> {
-  const endMs = clock.monotonicMs() + timeoutMs;
-  for (;;) {
-    const { isSettled, ...outcomes } = await readOutcomes(client, namespace);
-    if (isSettled || clock.monotonicMs() >= endMs) return outcomes;
-    await sleep(clock, pollMs, signal);
+  const check = async (isLast: boolean): Promise<ClaimOutcomes | false> => {
     signal.throwIfAborted();
-  }
+    const { isSettled, ...outcomes } = await readOutcomes(client, namespace);
+    return (isSettled || isLast) && outcomes;
+  };
+  return (await poll(check, { clock, intervalMs: pollMs, timeoutMs, signal }))!;
 }
 
 async function readOutcomes(

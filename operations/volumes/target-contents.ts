@@ -22,8 +22,8 @@ import {
 import { outcomeOf } from '../../controllers/storage/backups/task-outcome.ts';
 import { saveTaskSecret } from '../../controllers/storage/backups/task-secret.ts';
 import { ignoringChanges } from '../../controllers/toolkit/ignoring-changes.ts';
-import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { poll } from '../../lib/poll.ts';
 import { lines } from '../../lib/terminal/lines.ts';
 import type { Waiting } from './backup-waits.ts';
 
@@ -171,14 +171,14 @@ export class TargetReader {
   /** Polls, because a task that fails to start causes no event when its time is up. */
   async #untilSucceeded({ metadata }: Task): Promise<void> {
     const { clock, signal } = this.#waiting;
-    for (;;) {
-      await sleep(clock, pollMs, signal);
+    const hasSucceeded = async (): Promise<boolean> => {
       signal.throwIfAborted();
       const outcome = outcomeOf(await this.#client.get(Task, metadata), clock.now());
-      if (outcome.state === 'succeeded') return;
       if (outcome.state === 'failed')
         throw new ApiError('Conflict', `${outcome.message} (${outcome.reason})`);
-    }
+      return outcome.state === 'succeeded';
+    };
+    await poll(hasSucceeded, { clock, intervalMs: pollMs, signal });
   }
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
-import { growingInterval, type PollOptions, poll } from '../../lib/poll.ts';
+import { doublingInterval, growingInterval, type PollOptions, poll } from '../../lib/poll.ts';
 
 /** Starts a poll whose check returns `resultAt(time)`, and records the time and `isLast` of each check. */
 function started<T>(options: Omit<PollOptions, 'clock'>, resultAt: (timeMs: number) => T) {
@@ -56,4 +56,10 @@ describe('poll', () => {
 
 it('a growing interval is a twentieth of the time waited, between its minimum and 2 s', () => {
   expect([0, 800, 10_000, 600_000].map(growingInterval(40))).toEqual([40, 40, 500, 2000]);
+});
+
+it('a doubling interval doubles with each check, up to its limit', async () => {
+  const { clock, checks } = started({ intervalMs: doublingInterval(50, 300), timeoutMs: 950 }, () => false);
+  await clock.advance(1000);
+  expect(checks.map(([timeMs]) => timeMs)).toEqual([0, 50, 150, 350, 650, 950]);
 });

@@ -16,9 +16,9 @@
  * attempt follows the same rules as the interrupted one.
  */
 
-import { sleep } from '../../../lib/clock.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup } from '../../meta/backup-file.ts';
@@ -174,9 +174,8 @@ async function acquireRestoreLock({
     clock,
     logger,
   }).start();
-  const waitForRestoring = async (isClosed: boolean): Promise<void> => {
-    while (cache.isRestoring !== isClosed) await sleep(clock, pollMs);
-  };
+  const waitForRestoring = (isClosed: boolean): Promise<unknown> =>
+    poll(() => cache.isRestoring === isClosed, { clock, intervalMs: pollMs });
   await waitForRestoring(true);
   return {
     async open() {

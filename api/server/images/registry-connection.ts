@@ -4,8 +4,8 @@
  */
 import { once } from 'node:events';
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
-import { sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { poll } from '../../../lib/poll.ts';
 import { readAll } from '../../../lib/read-all.ts';
 import { imageRegistry } from '../../kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../kinds/jobs/job-labels.ts';
@@ -70,27 +70,26 @@ export async function requestRegistry(
 async function* noBody(): AsyncGenerator<Buffer> {}
 
 /** Calls `open` with the registry's task until it succeeds. Throws ApiError ServiceUnavailable after `waitMs`. */
-export async function whenRunning<T>(
+export async function whenRunning<T extends object>(
   { cache, clock }: Backend,
   { signal, waitMs }: { signal: AbortSignal; waitMs: number },
   open: (task: Task) => Promise<T>,
 ): Promise<T> {
-  const untilMs = clock.monotonicMs() + waitMs;
-  for (;;) {
+  const tryOpen = async (isLast: boolean): Promise<T | undefined> => {
     try {
       const tasks = [...cache.kind(names.Task).list({ namespace: imageRegistry.namespace })];
       const task = tasks.find((each) => each.fact(isRunningRegistry))?.parse<Task>();
       if (!task) throw new Error('its task is not running');
       return await open(task);
     } catch (error) {
-      if (signal.aborted || clock.monotonicMs() >= untilMs)
-        throw new ApiError(
-          'ServiceUnavailable',
-          `the cluster's image registry is unavailable (${messageOf(error)}); an administrator can run 'gantry why job/${inSystemNamespace}'`,
-        );
-      await sleep(clock, retryMs, signal);
+      if (!isLast && !signal.aborted) return undefined;
+      throw new ApiError(
+        'ServiceUnavailable',
+        `the cluster's image registry is unavailable (${messageOf(error)}); an administrator can run 'gantry why job/${inSystemNamespace}'`,
+      );
     }
-  }
+  };
+  return (await poll(tryOpen, { clock, intervalMs: retryMs, timeoutMs: waitMs, signal }))!;
 }
 
 async function connectToRegistry(backend: Backend, task: Task, signal: AbortSignal): Promise<TLSSocket> {

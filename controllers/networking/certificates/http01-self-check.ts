@@ -7,7 +7,8 @@ import { Task } from '../../../api/kinds/resources.ts';
 import { readBody } from '../../../api/meta/bounded-body.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import { isProxy } from '../ingress/proxy-job.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'clock' | 'signal'>;
@@ -31,20 +32,18 @@ const token = 'is-it-you';
  */
 export async function checkProxiesRespond(check: SelfCheck, context: Context): Promise<string | undefined> {
   const { clock, signal } = context;
-  const endMs = clock.monotonicMs() + selfCheckTimeoutMs;
-  for (;;) {
-    const addresses = readyProxies(context);
-    const answers = await Promise.all(addresses.map((address) => respondsAt(address, check, clock)));
-    const unresponsive = addresses.filter((_, index) => !answers[index]);
-    if (addresses.length > 0 && unresponsive.length === 0) return undefined;
-    if (clock.monotonicMs() > endMs || signal.aborted) {
-      if (unresponsive.length < addresses.length) return undefined;
-      return addresses.length === 0
-        ? 'no ingress proxy is ready yet'
-        : `no ingress proxy responds to the HTTP-01 challenge on port ${check.port} of ${addresses.slice(0, 3).join(', ')}`;
-    }
-    await sleep(clock, pauseMs, signal);
-  }
+  let addresses: string[] = [];
+  let answers: boolean[] = [];
+  const allRespond = async (): Promise<boolean> => {
+    addresses = readyProxies(context);
+    answers = await Promise.all(addresses.map((address) => respondsAt(address, check, clock)));
+    return answers.length > 0 && answers.every(Boolean);
+  };
+  await poll(allRespond, { clock, intervalMs: pauseMs, timeoutMs: selfCheckTimeoutMs, signal });
+  if (answers.some(Boolean)) return undefined;
+  return addresses.length === 0
+    ? 'no ingress proxy is ready yet'
+    : `no ingress proxy responds to the HTTP-01 challenge on port ${check.port} of ${addresses.slice(0, 3).join(', ')}`;
 }
 
 function readyProxies({ cache }: Pick<Context, 'cache'>): string[] {

@@ -4,8 +4,9 @@
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
 import { execa } from 'execa';
+import { systemClock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
 
 const reconnectMs = 200;
@@ -31,13 +32,12 @@ export async function work(settings: MpiSettings): Promise<void> {
 
 async function connectToLeader({ addresses: [host = ''], leaderPort: port }: MpiSettings): Promise<Socket> {
   process.stderr.write(`gantry-mpi: connecting to the leader at ${host} port ${port}\n`);
-  for (;;) {
+  const tryConnect = (): Promise<Socket | undefined> => {
     const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: 30_000 });
-    try {
-      await once(socket, 'connect');
-      return socket;
-    } catch {
-      await delay(reconnectMs);
-    }
-  }
+    return once(socket, 'connect').then(
+      () => socket,
+      () => undefined,
+    );
+  };
+  return (await poll(tryConnect, { clock: systemClock, intervalMs: reconnectMs }))!;
 }

@@ -10,7 +10,8 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import { startDetached } from '../detached-process.ts';
 import { isRunning, type ProcessId } from '../process-id.ts';
 import {
@@ -63,29 +64,30 @@ export class Containerd {
   /** Stops containerd and deletes its runtime state. All its containers must be removed first. */
   async end(): Promise<void> {
     const running = this.#process;
-    const deadlineMs = this.#clock.monotonicMs() + startStopTimeoutMs;
-    if (running && isRunning(running)) process.kill(running.pid, 'SIGTERM');
-    while (running && isRunning(running)) {
-      if (this.#clock.monotonicMs() > deadlineMs) process.kill(running.pid, 'SIGKILL');
-      await sleep(this.#clock, pollMs);
+    const hasExited = (): boolean => !running || !isRunning(running);
+    for (const [signal, timeoutMs] of [
+      ['SIGTERM', startStopTimeoutMs],
+      ['SIGKILL', undefined],
+    ] as const) {
+      if (running && !hasExited()) process.kill(running.pid, signal);
+      await poll(hasExited, { clock: this.#clock, intervalMs: pollMs, timeoutMs });
     }
     this.#process = undefined;
     await rm(homeOf(this.#place.runDirectory), { recursive: true, force: true });
   }
 
   async #start(): Promise<void> {
-    this.#process = await startProcess(this.#place);
+    const started = await startProcess(this.#place);
+    this.#process = started;
     const client = new CriClient(this.endpoint);
-    const deadlineMs = this.#clock.monotonicMs() + startStopTimeoutMs;
-    try {
-      while (!(await answers(client))) {
-        if (!isRunning(this.#process) || this.#clock.monotonicMs() > deadlineMs)
-          throw new ApiError('ServiceUnavailable', startFailureMessage(this.#place));
-        await sleep(this.#clock, pollMs);
-      }
-    } finally {
-      client.close();
-    }
+    const isUp = async (isLast: boolean): Promise<boolean> => {
+      if (await answers(client)) return true;
+      if (isLast || !isRunning(started))
+        throw new ApiError('ServiceUnavailable', startFailureMessage(this.#place));
+      return false;
+    };
+    const polling = { clock: this.#clock, intervalMs: pollMs, timeoutMs: startStopTimeoutMs };
+    await poll(isUp, polling).finally(() => client.close());
   }
 }
 

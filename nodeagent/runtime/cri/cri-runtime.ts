@@ -15,10 +15,11 @@ import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
-import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';
 import type { Cgroups } from '../../cgroup/cgroups.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
@@ -238,15 +239,15 @@ export class CriRuntime implements Runtime {
    * failing until the container engine notices the exit.
    */
   async #removeContainer(containerId: string): Promise<void> {
-    for (let left = removalTries; ; left--) {
-      try {
-        await this.#engine.call('RemoveContainer', { containerId });
-        return;
-      } catch (error) {
-        if (left === 0) throw error;
-        await sleep(this.#clock, removalPauseMs);
-      }
-    }
+    let left = removalTries;
+    const remove = () =>
+      this.#engine.call('RemoveContainer', { containerId }).then(
+        () => true,
+        (error: unknown) => {
+          if (left-- === 0) throw error;
+        },
+      );
+    await poll(remove, { clock: this.#clock, intervalMs: removalPauseMs });
   }
 
   async state(cid: string): Promise<ContainerState> {

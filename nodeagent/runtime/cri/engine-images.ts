@@ -10,9 +10,10 @@ import { copyFile, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
+import { poll } from '../../../lib/poll.ts';
 import { runCommand } from '../../command.ts';
 import { buildImage } from '../../images/archives/image-build.ts';
 import { withArchive } from '../../images/archives/image-export.ts';
@@ -146,14 +147,11 @@ export class EngineImages {
       timeoutMs: importTimeoutMs,
     });
     // containerd's CRI plugin learns of the import asynchronously, so poll until the image appears.
-    for (let waitedMs = 0; !(await this.#has(name)); waitedMs += pollMs) {
-      if (waitedMs > noticeTimeoutMs)
-        throw new ApiError(
-          'InternalError',
-          `image ${name} cannot be used yet: it was imported into containerd, but the agent timed out waiting for containerd to list it`,
-        );
-      await sleep(clock, pollMs);
-    }
+    if (!(await poll(() => this.#has(name), { clock, intervalMs: pollMs, timeoutMs: noticeTimeoutMs })))
+      throw new ApiError(
+        'InternalError',
+        `image ${name} cannot be used yet: it was imported into containerd, but the agent timed out waiting for containerd to list it`,
+      );
   }
 
   async #has(name: string): Promise<boolean> {

@@ -4,7 +4,8 @@
  * after the client disconnects.
  */
 import { readFile } from 'node:fs/promises';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import { procStat } from '../../../lib/proc-stat.ts';
 import { processesIn } from '../../cgroup/cgroup-files.ts';
 import type { Command } from '../command.ts';
@@ -61,17 +62,17 @@ export async function findExecProcess({
     .slice(1)
     .map((word) => `${word}\0`)
     .join('');
-  const deadlineMs = clock.monotonicMs() + findTimeoutMs;
-  while (!over.aborted && clock.monotonicMs() < deadlineMs) {
+  const find = async (): Promise<ProcessId | undefined> => {
+    if (over.aborted) return undefined;
     for (const pid of await topLevelProcesses(group)) {
       if (known.includes(pid)) continue;
       const identity = identify(pid);
       const line = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
       if (line.endsWith(words) && !line.startsWith(runcInitCmdline)) return identity;
     }
-    await sleep(clock, pollMs);
-  }
-  return undefined;
+    return undefined;
+  };
+  return poll(find, { clock, intervalMs: pollMs, timeoutMs: findTimeoutMs, signal: over });
 }
 
 /** Kills the process of an exec command, and all other processes in the same Unix session. */

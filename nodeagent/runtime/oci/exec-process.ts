@@ -12,7 +12,8 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
@@ -113,15 +114,19 @@ export class ExecProcess implements Command {
    */
   async kill(): Promise<void> {
     this.#firstSize?.destroy();
-    for (let waitedMs = 0; !this.#over; waitedMs += pollMs) {
+    const startMs = this.#clock.monotonicMs();
+    const killUnlessOver = async (): Promise<boolean> => {
+      if (this.#over) return true;
+      const waitedMs = this.#clock.monotonicMs() - startMs;
       const pid = Number(await readFile(this.#line.pidFile, 'utf8').catch(() => 0));
       if (waitedMs >= (pid > 0 ? endTimeoutMs : startTimeoutMs)) this.#child.kill('SIGKILL');
       if (pid > 0) await (this.#line.kill?.(pid) ?? killSession(identify(pid)));
       // Close the output streams so that the process cannot block on output that is no longer read.
       this.stdout.destroy();
       this.stderr.destroy();
-      await sleep(this.#clock, pollMs);
-    }
+      return false;
+    };
+    await poll(killUnlessOver, { clock: this.#clock, intervalMs: pollMs });
   }
 
   /**
@@ -154,12 +159,13 @@ export class ExecProcess implements Command {
    */
   async #terminal(): Promise<string | undefined> {
     const { terminal } = this.#line;
-    while (terminal && !this.#over) {
-      const name = await readFile(terminal.file, 'utf8').catch(() => '');
-      if (name.endsWith('\n')) return name.trim();
-      await sleep(this.#clock, pollMs);
-    }
-    return undefined;
+    if (!terminal) return undefined;
+    const read = (): Promise<string> => readFile(terminal.file, 'utf8').catch(() => '');
+    await poll(async () => this.#over || (await read()).endsWith('\n'), {
+      clock: this.#clock,
+      intervalMs: pollMs,
+    });
+    return this.#over ? undefined : (await read()).trim();
   }
 
   async #end(directory: string): Promise<ExecEnd> {

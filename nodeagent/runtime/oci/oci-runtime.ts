@@ -23,9 +23,10 @@ import {
 import { access, open, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
-import { sleep, systemClock } from '../../../lib/clock.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { type BoundedOutcome, boundedCommand } from '../../bounded-command.ts';
 import { toolEnvironment } from '../../command.ts';
@@ -441,14 +442,13 @@ async function killInside(
   { pidFile, runc }: { pidFile: string; runc: ProcessId },
   kill: (pid: number) => Promise<unknown>,
 ): Promise<void> {
-  for (let waitedMs = 0; waitedMs < startTimeoutMs && isRunning(runc); waitedMs += pollMs) {
+  const killIfStarted = async (): Promise<boolean> => {
+    if (!isRunning(runc)) return true;
     const pid = Number(await readFile(pidFile, 'utf8').catch(() => 0));
-    if (pid > 0) {
-      await kill(pid);
-      return;
-    }
-    await sleep(systemClock, pollMs);
-  }
+    if (pid > 0) await kill(pid);
+    return pid > 0;
+  };
+  await poll(killIfStarted, { clock: systemClock, intervalMs: pollMs, timeoutMs: startTimeoutMs });
 }
 
 /** Kills a process only if it is in the container's cgroup, in case the PID was reused. */

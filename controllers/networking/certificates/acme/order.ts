@@ -4,7 +4,8 @@
  * interrupted order can be resumed.
  */
 import { createHash } from 'node:crypto';
-import { type Clock, sleep } from '../../../../lib/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
+import { doublingInterval, poll } from '../../../../lib/poll.ts';
 import type { AcmeClient, AcmeResponse } from './acme-client.ts';
 import { AcmeError, type AcmeProblem } from './acme-error.ts';
 
@@ -144,14 +145,17 @@ async function pollWhile<T extends { status: string }>(
   pendingStatuses: readonly string[],
   { client, clock, signal }: OrderOptions,
 ): Promise<T> {
-  const endMs = clock.monotonicMs() + pollTimeoutMs;
-  for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+  let askedMs = 0;
+  const read = async (): Promise<T | false> => {
     const { body, retryAfterMs = 0 }: AcmeResponse<T> = await client.read<T>(url);
-    if (!pendingStatuses.includes(body.status)) return body;
-    if (clock.monotonicMs() > endMs || signal.aborted)
-      throw new AcmeError({
-        detail: `timed out after ${pollTimeoutMs / 60_000} minutes waiting for the ACME server to process the order`,
-      });
-    await sleep(clock, Math.max(pauseMs, Math.min(retryAfterMs, longestPauseMs)), signal);
-  }
+    askedMs = Math.min(retryAfterMs, longestPauseMs);
+    return !pendingStatuses.includes(body.status) && body;
+  };
+  const doubling = doublingInterval(firstPauseMs, longestPauseMs);
+  const intervalMs = (waitedMs: number): number => Math.max(doubling(waitedMs), askedMs);
+  const body = await poll(read, { clock, intervalMs, timeoutMs: pollTimeoutMs, signal });
+  if (body) return body;
+  throw new AcmeError({
+    detail: `timed out after ${pollTimeoutMs / 60_000} minutes waiting for the ACME server to process the order`,
+  });
 }

@@ -8,8 +8,9 @@
 import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../../../lib/clock.ts';
+import type { Clock } from '../../../../lib/clock.ts';
 import type { Logger } from '../../../../lib/logger.ts';
+import { poll } from '../../../../lib/poll.ts';
 import type { Routes } from '../routes.ts';
 import { filesFor, spareBackends } from './configuration.ts';
 import { firstErrorLine, linesOf, type SendCommand } from './control-socket.ts';
@@ -195,25 +196,22 @@ export class Driver {
   async #reload(routes: Routes): Promise<void> {
     const { sendCommand, clock } = this.#options;
     this.#running = undefined;
-    const deadlineMs = clock.monotonicMs() + reloadTimeoutMs;
-    const isRead = async (): Promise<boolean> =>
-      (await sendCommand(this.#paths.worker, 'show info').catch(() => '')).includes(
-        `description: ${this.#generation}\n`,
-      );
     let askedMs = Number.NEGATIVE_INFINITY;
-    while (!(await isRead())) {
+    const isLoaded = async (): Promise<boolean> => {
+      const info = await sendCommand(this.#paths.worker, 'show info').catch(() => '');
+      if (info.includes(`description: ${this.#generation}\n`)) return true;
       if (clock.monotonicMs() - askedMs > reloadRetryMs) {
         askedMs = clock.monotonicMs();
         // Ignore errors: an HAProxy that has not started yet will read the files when it starts.
         await sendCommand(this.#paths.master, 'reload').catch(() => {});
       }
-      if (clock.monotonicMs() > deadlineMs)
-        throw new ApiError(
-          'ServiceUnavailable',
-          "HAProxy did not load the new configuration in time; see the proxy container's log for the cause",
-        );
-      await sleep(clock, 20);
-    }
+      return false;
+    };
+    if (!(await poll(isLoaded, { clock, intervalMs: 20, timeoutMs: reloadTimeoutMs })))
+      throw new ApiError(
+        'ServiceUnavailable',
+        "HAProxy did not load the new configuration in time; see the proxy container's log for the cause",
+      );
     await sendCommand(this.#paths.worker, `add map ${this.#paths.hosts} ${mark} ${mark}`);
     this.#running = stateAfterReload(routes, spareBackends);
   }
