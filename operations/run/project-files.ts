@@ -8,7 +8,7 @@ import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/prom
 import { dirname, join, relative, resolve } from 'node:path';
 import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { excludingRule, type IgnoreRule, parseIgnoreRules } from './ignore-rules.ts';
+import { excludingLine, type IgnoreRules, parseIgnoreRules } from './ignore-rules.ts';
 
 /** `path` is relative to the directory. */
 export type ProjectEntry = { path: string; bytes: number } & (
@@ -30,8 +30,8 @@ export interface ProjectFiles {
 
 /** The rules of .gantryignore files are kept apart, because they override those of every .gitignore. */
 interface Rules {
-  git: readonly IgnoreRule[];
-  gantry: readonly IgnoreRule[];
+  git: readonly IgnoreRules[];
+  gantry: readonly IgnoreRules[];
 }
 
 export interface Selection {
@@ -100,7 +100,7 @@ async function withRulesOf(directory: string, { git, gantry }: Rules, root: stri
   };
 }
 
-async function readRules(directory: string, name: string, root: string): Promise<IgnoreRule[]> {
+async function readRules(directory: string, name: string, root: string): Promise<IgnoreRules[]> {
   const path = join(directory, name);
   if (!(await stat(path).catch(() => undefined))?.isFile()) return [];
   const bytes = await readFile(path);
@@ -109,7 +109,7 @@ async function readRules(directory: string, name: string, root: string): Promise
   const text = new TextDecoder(encoding).decode(bytes);
   const file = relative(root, path);
   if (text.includes('\0')) throw new UsageError(`cannot read the patterns in ${file}: save it as UTF-8`);
-  return parseIgnoreRules(text, { base: join(directory, '/'), file });
+  return [parseIgnoreRules(text, { base: join(directory, '/'), file })];
 }
 
 async function addDirectory(files: Listing, directory: string, inherited: Rules): Promise<void> {
@@ -120,9 +120,9 @@ async function addDirectory(files: Listing, directory: string, inherited: Rules)
     if (child.name === '.git') continue;
     const absolute = join(directory, child.name);
     if (files.omitted.some((path) => join(files.directory, path) === absolute)) continue;
-    const rule = excludingRule(ordered, absolute, child.isDirectory());
-    if (rule) {
-      files.ignored.set(relative(files.directory, absolute), rule.source);
+    const line = excludingLine(ordered, absolute, child.isDirectory());
+    if (line !== undefined) {
+      files.ignored.set(relative(files.directory, absolute), line);
       continue;
     }
     const stats = await lstat(absolute).catch(unreadable(files, absolute));

@@ -1,7 +1,7 @@
 import { symlinkSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { excludingRule, parseIgnoreRules } from '../../../operations/run/ignore-rules.ts';
+import { excludingLine, parseIgnoreRules } from '../../../operations/run/ignore-rules.ts';
 import { listProjectFiles } from '../../../operations/run/project-files.ts';
 import { checkCommand } from '../../../operations/run/script-checks.ts';
 import { project } from './project.ts';
@@ -23,15 +23,27 @@ describe('ignore patterns', () => {
     ['*.log\n!keep.log', ['a.log'], ['keep.log']],
     ['#a\n\\#b\n\\!c\nd  \ne\\ \nf(1)+', ['#b', '!c', 'd', 'e ', 'f(1)+'], ['#a', 'e', 'f1']],
     ['build/', [], ['build']],
+    ['[[:digit:]].log', ['1.log'], ['a.log']],
+    [`${'*a'.repeat(30)}*b`, [`${'a'.repeat(30)}b`], ['a'.repeat(100)]],
   ])('%j', (text, excluded, kept) => {
     const rules = parseIgnoreRules(text, { base: '/p/', file: '.gitignore' });
-    expect([...excluded, ...kept].filter((path) => excludingRule(rules, `/p/${path}`, false))).toEqual(
+    expect([...excluded, ...kept].filter((path) => excludingLine([rules], `/p/${path}`, false))).toEqual(
       excluded,
     );
   });
 });
 
 describe('the files of a project', () => {
+  it('include a directory that one file excludes and a later file includes again', async () => {
+    const files = {
+      '.gitignore': '.*\nout/\n*.tmp\n',
+      '.gantryignore': '!out/\n',
+      'out/a/b': '',
+      'out/a/c.tmp': '',
+    };
+    expect(await listed(project(files))).toEqual(['out/a/b']);
+  });
+
   it('follow nested ignore files, of which .gantryignore wins', async () => {
     const directory = project({
       '.gitignore': '.*\n*.bin\nout/\n',
