@@ -7,11 +7,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { parseCsv } from '../../scheduler/sim/csv.ts';
-import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cluster.ts';
-import { makePolicy, policyNames } from '../../scheduler/sim/gpu-policies.ts';
-import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../../scheduler/sim/gpu-study.ts';
+import type { GpuNode, GpuShape } from '../../scheduler/sim/openb.ts';
 import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
-import { ProductionStudy } from '../../scheduler/sim/production-study.ts';
+import { GpuCluster } from '../kit/gpu-study/gpu-cluster.ts';
+import { makePolicy, policyNames } from '../kit/gpu-study/gpu-policies.ts';
+import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../kit/gpu-study/gpu-study.ts';
+import { ProductionStudy } from '../kit/gpu-study/production-study.ts';
 import type { Table } from '../kit/table.ts';
 
 const lists = ['default', 'cpu050', 'gpushare40', 'gpuspec10', 'multigpu20'];

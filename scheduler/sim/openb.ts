@@ -1,11 +1,33 @@
 /**
  * Parses Alibaba's "openb" GPU cluster traces (clusterdata, cluster-trace-gpu-v2023), which are CSV files.
- * The resulting nodes and tasks are the input of the GPU scheduling simulation in gpu-study.ts. Tasks with
- * equal resource requests share one object that describes those requests (their shape).
+ * `gantry simulate` and the GPU benchmarks read them. Tasks with equal resource requests share one object that
+ * describes those requests (their shape).
  */
 import { parseCsv } from './csv.ts';
-import type { GpuNode, GpuShape } from './gpu-cluster.ts';
 import type { Row, Table } from './table.ts';
+
+export interface GpuNode {
+  name: string;
+  cpuMilli: number;
+  memoryMib: number;
+  gpus: number;
+  model: string;
+}
+
+/**
+ * A task's resource requests. Tasks with equal requests share one instance of this type, so that the instance
+ * can serve as a cache key.
+ */
+export interface GpuShape {
+  cpuMilli: number;
+  memoryMib: number;
+  /** The number of GPUs, or 0 for a task that needs none. */
+  gpus: number;
+  /** How much of each GPU the task needs, in thousandths of a GPU. Always 1000 for a multi-GPU task. */
+  gpuMilli: number;
+  /** The GPU models that the task can run on. Empty means any model. */
+  models: readonly string[];
+}
 
 export const openbNodeColumns = { texts: ['sn', 'model'], numbers: ['cpu_milli', 'memory_mib', 'gpu'] };
 export const openbTaskColumns = {

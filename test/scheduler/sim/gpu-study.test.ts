@@ -1,13 +1,14 @@
 // @module-tag ci
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
+import { Fragmentation } from '../../../bench/kit/gpu-study/fragmentation.ts';
+import { GpuCluster, isShared } from '../../../bench/kit/gpu-study/gpu-cluster.ts';
+import { makePolicy, type PolicyName, policyNames } from '../../../bench/kit/gpu-study/gpu-policies.ts';
+import { inflate, renamed, runGpuStudy } from '../../../bench/kit/gpu-study/gpu-study.ts';
 import { seededRandom } from '../../../lib/random.ts';
 import { DecisionHash } from '../../../scheduler/core/snapshot/decision-hash.ts';
 import { parseCsv } from '../../../scheduler/sim/csv.ts';
-import { Fragmentation } from '../../../scheduler/sim/fragmentation.ts';
-import { GpuCluster, type GpuNode, type GpuShape, isShared } from '../../../scheduler/sim/gpu-cluster.ts';
-import { makePolicy, type PolicyName, policyNames } from '../../../scheduler/sim/gpu-policies.ts';
-import { inflate, renamed, runGpuStudy } from '../../../scheduler/sim/gpu-study.ts';
+import type { GpuNode, GpuShape } from '../../../scheduler/sim/openb.ts';
 import { openbNodes, openbTasks } from '../../../scheduler/sim/openb.ts';
 import { needs } from '../../kit/prerequisites.ts';
 import { openbTraces, readOpenb } from './openb-data.ts';
@@ -43,16 +44,16 @@ const anyScenario = fc.record({
 /** Returns the decision hash from scoring every node for every task, without caching. */
 function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: PolicyName): string {
   const hash = new DecisionHash();
-  const cell = new GpuCluster(nodes);
+  const cluster = new GpuCluster(nodes);
   const policy = makePolicy(name, arrivals, seededRandom(1));
   for (const [index, one] of arrivals.entries()) {
     let best: { at: number; score: number } | undefined;
-    for (let at = 0; at < cell.size; at++) {
-      if (!cell.fits(at, one)) continue;
-      const score = policy.score(cell, at, one);
+    for (let at = 0; at < cluster.size; at++) {
+      if (!cluster.fits(at, one)) continue;
+      const score = policy.score(cluster, at, one);
       if (!best || score > best.score) best = { at, score };
     }
-    if (best) cell.place(best.at, one, isShared(one) ? policy.device(cell, best.at, one) : 0);
+    if (best) cluster.place(best.at, one, isShared(one) ? policy.device(cluster, best.at, one) : 0);
     hash.add(`${index}`, best && `${best.at}`);
   }
   return hash.toString();
@@ -60,19 +61,19 @@ function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: Polic
 
 describe('a simulated GPU cluster', () => {
   it('shares GPUs between fractional requests, but not with whole-GPU requests', () => {
-    const cell = new GpuCluster([node('a', 2)]);
-    cell.place(0, shape(1, 300), 0);
-    expect(cell.fits(0, shape(2, 1000))).toBe(false);
-    expect(cell.fits(0, shape(1, 1000))).toBe(true);
-    cell.place(0, shape(1, 1000), 0);
-    expect(cell.fits(0, shape(1, 700))).toBe(true);
-    expect(cell.fits(0, shape(1, 701))).toBe(false);
-    expect(cell.allocated).toBe(1300);
+    const cluster = new GpuCluster([node('a', 2)]);
+    cluster.place(0, shape(1, 300), 0);
+    expect(cluster.fits(0, shape(2, 1000))).toBe(false);
+    expect(cluster.fits(0, shape(1, 1000))).toBe(true);
+    cluster.place(0, shape(1, 1000), 0);
+    expect(cluster.fits(0, shape(1, 700))).toBe(true);
+    expect(cluster.fits(0, shape(1, 701))).toBe(false);
+    expect(cluster.allocated).toBe(1300);
   });
 
   it('runs a task only on the GPU models that it names', () => {
-    const cell = new GpuCluster([node('a', 1, { model: 'G2' }), node('b', 1)]);
-    expect([0, 1].map((at) => cell.fits(at, shape(1, 500, { models: ['T4', 'P100'] })))).toEqual([
+    const cluster = new GpuCluster([node('a', 1, { model: 'G2' }), node('b', 1)]);
+    expect([0, 1].map((at) => cluster.fits(at, shape(1, 500, { models: ['T4', 'P100'] })))).toEqual([
       false,
       true,
     ]);
@@ -81,20 +82,20 @@ describe('a simulated GPU cluster', () => {
 
 describe('expected fragmentation', () => {
   it('is the GPU capacity that the typical task cannot use', () => {
-    const cell = new GpuCluster([node('a', 2)]);
+    const cluster = new GpuCluster([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
-    expect(fragmentation.of(cell, 0)).toBe(0);
-    cell.place(0, shape(1, 500), 0);
-    expect(fragmentation.of(cell, 0)).toBe(500);
-    cell.place(0, shape(1, 500), 1);
-    expect(fragmentation.of(cell, 0)).toBe(1000);
+    expect(fragmentation.of(cluster, 0)).toBe(0);
+    cluster.place(0, shape(1, 500), 0);
+    expect(fragmentation.of(cluster, 0)).toBe(500);
+    cluster.place(0, shape(1, 500), 1);
+    expect(fragmentation.of(cluster, 0)).toBe(1000);
   });
 
   it('is computed for a hypothetical placement without changing the cluster', () => {
-    const cell = new GpuCluster([node('a', 2)]);
+    const cluster = new GpuCluster([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
-    expect(fragmentation.afterPlacing(cell, 0, { shape: shape(1, 500), device: 1 })).toBe(500);
-    expect([...cell.deviceFree.slice(0, 2)]).toEqual([1000, 1000]);
+    expect(fragmentation.afterPlacing(cluster, 0, { shape: shape(1, 500), device: 1 })).toBe(500);
+    expect([...cluster.deviceFree.slice(0, 2)]).toEqual([1000, 1000]);
   });
 });
 

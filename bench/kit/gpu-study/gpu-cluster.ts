@@ -5,29 +5,7 @@
  * Invariants: nodes are indexed in name order; free amounts are never negative; a task that requests whole
  * GPUs shares them with no other task.
  */
-
-export interface GpuNode {
-  name: string;
-  cpuMilli: number;
-  memoryMib: number;
-  gpus: number;
-  model: string;
-}
-
-/**
- * A task's resource requests. Tasks with equal requests share one instance of this type, so that the instance
- * can serve as a cache key.
- */
-export interface GpuShape {
-  cpuMilli: number;
-  memoryMib: number;
-  /** The number of GPUs, or 0 for a task that needs none. */
-  gpus: number;
-  /** How much of each GPU the task needs, in thousandths of a GPU. Always 1000 for a multi-GPU task. */
-  gpuMilli: number;
-  /** The GPU models that the task can run on. Empty means any model. */
-  models: readonly string[];
-}
+import type { GpuNode, GpuShape } from '../../../scheduler/sim/openb.ts';
 
 export const wholeGpu = 1000;
 export const maxGpus = 8;

@@ -3,9 +3,10 @@
  * non-negative integer score. The highest score wins, and ties go to the first node by name. If a task
  * requests a fraction of a GPU, the policy also picks which GPU on the node to use.
  */
-import type { Random } from '../../lib/random.ts';
+import type { Random } from '../../../lib/random.ts';
+import type { GpuShape } from '../../../scheduler/sim/openb.ts';
 import { Fragmentation } from './fragmentation.ts';
-import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cluster.ts';
+import { type GpuCluster, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cluster.ts';
 
 export interface GpuPolicy {
   readonly name: string;

@@ -7,9 +7,10 @@
  * Tasks with equal resource requests share cached scores, which are recomputed only for nodes that changed.
  * This gives the same result as scoring every node, and takes about a thirtieth of the work.
  */
-import { type Random, shuffled } from '../../lib/random.ts';
-import { DecisionHash } from '../core/snapshot/decision-hash.ts';
-import { GpuCluster, type GpuNode, type GpuShape, isShared } from './gpu-cluster.ts';
+import { type Random, shuffled } from '../../../lib/random.ts';
+import { DecisionHash } from '../../../scheduler/core/snapshot/decision-hash.ts';
+import type { GpuNode, GpuShape } from '../../../scheduler/sim/openb.ts';
+import { GpuCluster, isShared } from './gpu-cluster.ts';
 import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {

@@ -3,14 +3,14 @@
  * profile. The scheduler knows only the tasks that it has placed so far, not the future workload.
  */
 
-import { defaultScheduler } from '../../api/kinds/names.ts';
-import { Node, Task } from '../../api/kinds/resources.ts';
-import { gpuMilli, wholeDevice } from '../../api/kinds/tasks/devices.ts';
-import { ClusterState } from '../cluster-state.ts';
-import { ClassIndex } from '../core/class-index.ts';
-import { Profile } from '../core/profile.ts';
-import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
-import type { GpuNode, GpuShape } from './gpu-cluster.ts';
+import { defaultScheduler } from '../../../api/kinds/names.ts';
+import { Node, Task } from '../../../api/kinds/resources.ts';
+import { gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
+import { ClusterState } from '../../../scheduler/cluster-state.ts';
+import { ClassIndex } from '../../../scheduler/core/class-index.ts';
+import { Profile } from '../../../scheduler/core/profile.ts';
+import { type SchedulingTask, schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
+import type { GpuNode, GpuShape } from '../../../scheduler/sim/openb.ts';
 import type { GpuScheduler } from './gpu-study.ts';
 
 const modelLabel = 'gpu-model';

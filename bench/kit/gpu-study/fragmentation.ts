@@ -2,8 +2,12 @@
  * Computes the expected GPU fragmentation (see expected-fragmentation.ts) for the simulated cluster of
  * gpu-study.ts. In that cluster, tasks can require specific GPU models.
  */
-import { ExpectedFragmentation, typicalShares } from '../core/snapshot/expected-fragmentation.ts';
-import { type GpuCluster, type GpuShape, maxGpus } from './gpu-cluster.ts';
+import {
+  ExpectedFragmentation,
+  typicalShares,
+} from '../../../scheduler/core/snapshot/expected-fragmentation.ts';
+import type { GpuShape } from '../../../scheduler/sim/openb.ts';
+import { type GpuCluster, maxGpus } from './gpu-cluster.ts';
 
 export class Fragmentation {
   readonly #shares: readonly (readonly [GpuShape, number])[];
