@@ -9,12 +9,12 @@ export type MeasurementScope = (typeof measurementScopes)[number];
 
 /**
  * The name of a metric. CPU is in millicores and memory in bytes. `cpu` is the mean usage over one sampling
- * interval. `cpuLeast` and `cpuMost` are the minimum and maximum usage, and `cpuRoom` is the capacity. The
- * memory metrics are named in the same way. The others count tasks by phase, and `ready` counts the running
- * tasks that are ready.
+ * interval. `cpuLeast` and `cpuMost` are the minimum and maximum usage, and `cpuCapacity` is what nodes have
+ * for tasks. `cpuRoom` is its older name, under which it is stored and also served. The memory metrics are named
+ * in the same way. The others count tasks by phase, and `ready` counts the running tasks that are ready.
  */
 export type Measure =
-  | `${'cpu' | 'memory'}${'' | 'Least' | 'Most' | 'Requests' | 'Limits' | 'Room'}`
+  | `${'cpu' | 'memory'}${'' | 'Least' | 'Most' | 'Requests' | 'Limits' | 'Capacity' | 'Room'}`
   | 'pending'
   | 'running'
   | 'ready'

@@ -61,7 +61,7 @@ export async function handleMeasurements(
   const isNamespaced = asked.of === 'job' || asked.of === 'task';
   const series = [...objects].map(([key, values]) => ({
     ...(isNamespaced ? splitKey(key) : { name: key }),
-    values,
+    values: { ...values, cpuCapacity: values.cpuRoom, memoryCapacity: values.memoryRoom },
   }));
   series.sort((left, right) => keyOf(left).localeCompare(keyOf(right)));
   return jsonResponse(200, { of: asked.of, times, series } satisfies Measurements);

@@ -101,10 +101,13 @@ it('records the usage, requests and limits of nodes, jobs and tasks', async () =
     ],
   ]);
   expect(await valuesOf('of=node&name=n1')).toMatchObject([
-    ['/n1', { cpu: 250, cpuRequests: 400, cpuRoom: 4000, running: 2 }],
+    ['/n1', { cpu: 250, cpuRequests: 400, cpuCapacity: 4000, cpuRoom: 4000, running: 2 }],
   ]);
   expect(await valuesOf('of=cluster')).toMatchObject([
-    ['/cluster', { cpu: 250, cpuRequests: 400, memoryRoom: 4 * 2 ** 30, running: 2 }],
+    [
+      '/cluster',
+      { cpu: 250, cpuRequests: 400, memoryCapacity: 4 * 2 ** 30, memoryRoom: 4 * 2 ** 30, running: 2 },
+    ],
   ]);
   expect((await valuesOf('of=namespace')).map(([name]) => name)).toContain('/default');
 });
