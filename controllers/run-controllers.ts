@@ -23,7 +23,7 @@ import {
 import { serviceAccountController } from './access/service-account/service-account.ts';
 import { tokenCleaner } from './access/token-cleaner/reconcile.ts';
 import { addControllers } from './add-controllers.ts';
-import { jobSizeController } from './autoscaling/horizontal-autoscaler/job-size.ts';
+import { jobAutoscalerController } from './autoscaling/horizontal-autoscaler/job-autoscaler.ts';
 import { autoscalerController } from './autoscaling/horizontal-autoscaler/reconcile.ts';
 import { scaleFromZeroController } from './autoscaling/horizontal-autoscaler/scale-from-zero.ts';
 import { ProviderCalls } from './autoscaling/node-pool/provider/calls.ts';
@@ -194,7 +194,7 @@ const controllers = (
   volumeMoveController,
   sharedStorageController,
   autoscalerController(),
-  jobSizeController(),
+  jobAutoscalerController(),
   scaleFromZeroController,
   verticalAutoscalerController(),
   nodePoolController(calls),

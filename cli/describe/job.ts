@@ -11,7 +11,7 @@ import { scaleLines } from '../../operations/jobs/scale-reason.ts';
 import { byName } from '../../operations/objects/task-name.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
-import { sizeEntries } from './job-size.ts';
+import { recommendationEntries } from './job-recommendation.ts';
 import { notificationEntries } from './notifications.ts';
 import { type Entry, line, section, timestampWithAge } from './outline.ts';
 import { amounts } from './task.ts';
@@ -32,7 +32,7 @@ export function describeJob(job: Job, tasks: readonly Task[], nowMs: number): En
     ...line('Waiting', queuePositionText(job, nowMs)),
     ...(spec.type === 'Batch' ? batchEntries(job, nowMs) : serviceEntries(job, nowMs)),
     ...section('Template', templateEntries(job)),
-    ...sizeEntries(job, nowMs),
+    ...recommendationEntries(job, nowMs),
     ...conditionEntries(status.conditions, nowMs),
     ...notificationEntries(status.notifications, nowMs),
     ...taskEntries(tasks, nowMs),

@@ -1,17 +1,15 @@
 /**
- * A client for the gRPC health check, `grpc.health.v1.Health/Check`. Each message has a single field, so they
- * are encoded by hand. The gRPC library is loaded on first use.
+ * A client for the gRPC health check, `grpc.health.v1.Health/Check`. The gRPC library is loaded on first use.
  *
  *   HealthCheckRequest { string service = 1 }      HealthCheckResponse { enum status = 1 }
  */
 import type { ServiceError } from '@grpc/grpc-js';
+import { message, readMessage } from '../../api/meta/protobuf-wire.ts';
 
 const statusNames = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'] as const;
 export type ServingStatus = (typeof statusNames)[number];
 
 const method = '/grpc.health.v1.Health/Check';
-const serviceField = 0x0a;
-const statusField = 0x08;
 const maxResponseBytes = 1024;
 
 export interface HealthCheckTarget {
@@ -58,9 +56,7 @@ export async function checkGrpcHealth(
 }
 
 function encodeService(service: string): Buffer {
-  const text = Buffer.from(service);
-  if (text.length === 0) return text;
-  return Buffer.concat([Buffer.from([serviceField, ...varint(text.length)]), text]);
+  return message(service === '' ? [] : [[1, service]]);
 }
 
 /**
@@ -68,12 +64,8 @@ function encodeService(service: string): Buffer {
  * omits default values.
  */
 function decodeStatus(bytes: Buffer): ServingStatus {
-  const number = bytes.length === 0 ? 0 : bytes[0] === statusField ? bytes[1] : undefined;
-  const name = number === undefined ? undefined : statusNames[number];
+  const value = readMessage(bytes).find(({ number }) => number === 1)?.value ?? 0n;
+  const name = typeof value === 'bigint' ? statusNames[Number(value)] : undefined;
   if (name === undefined) throw new Error('the response is not a valid HealthCheckResponse');
   return name;
-}
-
-function varint(value: number): number[] {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)];
 }

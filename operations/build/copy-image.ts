@@ -34,7 +34,8 @@ export async function copyImage(request: CopyRequest): Promise<{ copied: boolean
   onOutput(`Copying ${qualifiedName(name)} into the cluster`);
   await preparePush(request, name);
   const metadata = { namespace, name: storedImageName(repository) };
-  // Create the object first. One that the push created would count as the namespace's own image.
+  // Create the StoredImage first, marked as a mirror. Otherwise the push would create it without the mark, and
+  // the copy would count as an image that the namespace built.
   const created = await client
     .create(StoredImage, { metadata, repository, mirror: true })
     .catch(undefinedIf('AlreadyExists'));

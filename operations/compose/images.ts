@@ -61,7 +61,7 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
       .run(key, work)
       .catch((error: unknown) => failure.abort(request.signal.aborted ? error : at.error(messageOf(error))));
   await Promise.all([
-    // Builds of one directory usually share layers, which the second then finds in the cache.
+    // Builds of the same directory run one after another, so that later builds reuse the cached layers.
     ...builds.map(({ name, build, tags, users, options }) =>
       run(build.context, build.at, async () => {
         const { image } = await buildImage({ ...common(name), ...options, tags });

@@ -52,13 +52,13 @@ const outcomes: Record<string, string[][]> = {
     ['wait', '-n', 'workshop', 'quota/team', '--for=jsonpath={.status.used.pods}=3'],
   ],
   '23-bandwidth.yaml': [['wait', 'job/reader', '--for=condition=Complete']],
-  '24-right-size.yaml': [['wait', 'job/hamster', '--for=condition=Available']],
+  '24-vertical-autoscaling.yaml': [['wait', 'job/hamster', '--for=condition=Available']],
   '25-reservation.yaml': [
     ['wait', 'reservation/report', '--for=condition=Accepted'],
     ['wait', 'job/report', '--for=condition=Complete'],
   ],
   '26-scaling.yaml': [['wait', 'job/mill', '--for=condition=Available']],
-  '27-lent-room.yaml': [
+  '27-overcommit.yaml': [
     ['wait', 'job/busy-shop', '--for=condition=Available'],
     ['wait', 'job/crunch', '--for=condition=Complete'],
   ],

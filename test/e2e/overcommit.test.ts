@@ -8,7 +8,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-const cluster = new LocalCluster('lending');
+const cluster = new LocalCluster('overcommit');
 beforeAll(async () => {
   const flags = ['capacity=cpu=2,memory=1Gi', 'lending-half-life-seconds=3'];
   await cluster.up('--nodes', '1', ...flags.flatMap((flag) => ['--agent-flag', flag]));
@@ -29,7 +29,7 @@ async function running(job: string): Promise<Task> {
 }
 
 it('a task on reclaimed resources is evicted when the service needs them, and completes later', async () => {
-  await cluster.succeed('apply', '-f', 'manifests/27-lent-room.yaml');
+  await cluster.succeed('apply', '-f', 'manifests/27-overcommit.yaml');
   await running('busy-shop');
   const { metadata, spec } = await running('crunch');
   expect(spec.lent).toBe(true);

@@ -6,12 +6,12 @@ import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts
 import { CoreCluster, nodeOf, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const type = 'csi/disks.test';
-let cell: CoreCluster;
+let cluster: CoreCluster;
 
 beforeEach(() => {
-  cell = new CoreCluster({ plain: { allocatable: { cpu: '64', pods: '110' } } });
+  cluster = new CoreCluster({ plain: { allocatable: { cpu: '64', pods: '110' } } });
   const node = nodeOf('n1', { labels: { 'topology.disks.test/zone': 'a' } });
-  cell.state.setNode({
+  cluster.state.setNode({
     ...node,
     status: { ...node.status, volumeTypes: [type], volumeLimits: [{ type, count: 2 }] },
   });
@@ -20,7 +20,7 @@ beforeEach(() => {
     provisioner: 'disks.test',
     volumeBindingMode: 'WaitForFirstConsumer',
   };
-  cell.state.claims.setStorageClass(storageClass as StorageClass);
+  cluster.state.claims.setStorageClass(storageClass as StorageClass);
 });
 
 /** Adds a ReadWriteMany claim. With a zone, it is bound to a volume there. */
@@ -28,10 +28,10 @@ function addClaim(name: string, zone?: string): void {
   const metadata = { namespace: 'default', name, uid: name };
   const spec = { accessModes: ['ReadWriteMany'], storageClassName: 'disks', volumeMode: 'Filesystem' };
   const bound = zone === undefined ? {} : { volumeName: name };
-  cell.state.claims.setClaim({ metadata, spec: { ...spec, ...bound } } as PersistentVolumeClaim);
+  cluster.state.claims.setClaim({ metadata, spec: { ...spec, ...bound } } as PersistentVolumeClaim);
   if (zone === undefined) return;
   const matchExpressions = [{ key: 'topology.disks.test/zone', operator: 'In', values: [zone] }];
-  cell.state.claims.setVolume({
+  cluster.state.claims.setVolume({
     metadata: { name },
     spec: {
       ...spec,
@@ -48,27 +48,29 @@ const mounts = (...names: string[]): TestTaskOptions => ({
 
 it('provisions a volume only for a node that has the driver', () => {
   addClaim('new');
-  expect(cell.answer(mounts('new'))).toBe('n1');
-  expect(cell.answer({ ...mounts('new'), requests: { cpu: '8' } })).toContain(
+  expect(cluster.answer(mounts('new'))).toBe('n1');
+  expect(cluster.answer({ ...mounts('new'), requests: { cpu: '8' } })).toContain(
     'without support for csi/disks.test',
   );
 });
 
 it("keeps a task in its volume's topology", () => {
   addClaim('far', 'b');
-  expect(cell.answer(mounts('far'))).toContain('outside the node affinity');
+  expect(cluster.answer(mounts('far'))).toContain('outside the node affinity');
 });
 
 it("counts each volume on a node once against the driver's limit, also before it is provisioned", () => {
   addClaim('new');
   for (const name of ['one', 'two']) addClaim(name, 'a');
-  expect(cell.answer(mounts('new', 'one', 'two'))).toContain('at the limit of 2 for csi/disks.test volumes');
-  const index = new ClassIndex(cell.profile, cell.state.snapshot);
+  expect(cluster.answer(mounts('new', 'one', 'two'))).toContain(
+    'at the limit of 2 for csi/disks.test volumes',
+  );
+  const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
   const fits = (name: string) => index.place(schedulingTask(taskOf('next', mounts(name))))?.node === 'n1';
-  cell.run('first', 'n1', mounts('one')).run('second', 'n1', mounts('one'));
+  cluster.run('first', 'n1', mounts('one')).run('second', 'n1', mounts('one'));
   expect([fits('one'), fits('two')]).toEqual([true, true]);
-  cell.run('third', 'n1', mounts('new'));
+  cluster.run('third', 'n1', mounts('new'));
   expect([fits('one'), fits('two')]).toEqual([true, false]);
-  cell.state.removeTask(taskOf('third').metadata.uid!);
+  cluster.state.removeTask(taskOf('third').metadata.uid!);
   expect(fits('two')).toBe(true);
 });

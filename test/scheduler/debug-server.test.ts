@@ -3,37 +3,37 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type DebugServer, serveDebug } from '../../scheduler/debug-server.ts';
 import { SchedulerCluster } from './scheduler-cluster.ts';
 
-let cell: SchedulerCluster;
+let fixture: SchedulerCluster;
 let debug: DebugServer | undefined;
 beforeEach(async () => {
-  cell = await SchedulerCluster.open();
+  fixture = await SchedulerCluster.open();
 });
 afterEach(async () => {
   await debug?.close();
-  await cell.close();
+  await fixture.close();
 });
 
 const read = async (path: string): Promise<string> => (await fetch(`http://${debug?.address}${path}`)).text();
 
 it('the metrics count conflicts and discarded decisions, and /decisions includes scores', async () => {
-  await cell.createNode('n1', { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
-  const client = cell.schedulerClient();
+  await fixture.createNode('n1', { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
+  const client = fixture.schedulerClient();
   const commit = client.commit.bind(client);
   let late = true;
   client.commit = async (plan) => {
     if (late)
-      await cell.cluster.client.commit({
+      await fixture.cluster.client.commit({
         mode: 'Incremental',
         binds: [{ namespace: 'default', name: 'theirs', node: 'n1' }],
       });
     late = false;
     return commit(plan);
   };
-  await cell.createTask('theirs', { requests: { cpu: '2' }, schedulerName: 'other' });
-  await cell.createTask('ours', { requests: { cpu: '1' } });
-  const scheduler = cell.startScheduler('default-scheduler', client);
+  await fixture.createTask('theirs', { requests: { cpu: '2' }, schedulerName: 'other' });
+  await fixture.createTask('ours', { requests: { cpu: '1' } });
+  const scheduler = fixture.startScheduler('default-scheduler', client);
   debug = await serveDebug(scheduler, '127.0.0.1:0');
-  await cell.cluster.until(() => scheduler.metrics.conflicts === 1);
+  await fixture.cluster.until(() => scheduler.metrics.conflicts === 1);
   const metrics = await read('/metrics');
   expect(metrics).toContain('\nscheduler_conflicts_total 1\n');
   expect(metrics).toContain('\nscheduler_thrown_away_total 1\n');
@@ -46,24 +46,24 @@ it('the metrics count conflicts and discarded decisions, and /decisions includes
 });
 
 it('an invalid listen address is rejected', async () => {
-  await expect(serveDebug(cell.startScheduler(), 'everywhere')).rejects.toMatchObject({
+  await expect(serveDebug(fixture.startScheduler(), 'everywhere')).rejects.toMatchObject({
     reason: 'BadRequest',
   });
 });
 
 it('wall clock jumps do not affect pending tasks, which use the monotonic clock', async () => {
-  await cell.createNode('n1', { allocatable: { cpu: '1', memory: '4Gi', pods: '10' } });
-  const scheduler = cell.startScheduler();
-  await cell.createTask('first', { requests: { cpu: '1' } });
-  await cell.cluster.until(() => cell.nodeOfTask('first'));
-  await cell.createTask('second', { requests: { cpu: '1' } });
-  await cell.cluster.until(async () => (await cell.task('second')).status.pending);
-  cell.cluster.clock.jump(-86_400_000);
-  await cell.reportPhase('first', 'Succeeded');
-  expect(await cell.cluster.until(() => cell.nodeOfTask('second'), { limitMs: 5_000 })).toBe('n1');
-  cell.cluster.clock.jump(400 * 86_400_000);
-  await cell.reportPhase('second', 'Succeeded');
-  await cell.createTask('third', { requests: { cpu: '1' } });
-  expect(await cell.cluster.until(() => cell.nodeOfTask('third'), { limitMs: 5_000 })).toBe('n1');
+  await fixture.createNode('n1', { allocatable: { cpu: '1', memory: '4Gi', pods: '10' } });
+  const scheduler = fixture.startScheduler();
+  await fixture.createTask('first', { requests: { cpu: '1' } });
+  await fixture.cluster.until(() => fixture.nodeOfTask('first'));
+  await fixture.createTask('second', { requests: { cpu: '1' } });
+  await fixture.cluster.until(async () => (await fixture.task('second')).status.pending);
+  fixture.cluster.clock.jump(-86_400_000);
+  await fixture.reportPhase('first', 'Succeeded');
+  expect(await fixture.cluster.until(() => fixture.nodeOfTask('second'), { limitMs: 5_000 })).toBe('n1');
+  fixture.cluster.clock.jump(400 * 86_400_000);
+  await fixture.reportPhase('second', 'Succeeded');
+  await fixture.createTask('third', { requests: { cpu: '1' } });
+  expect(await fixture.cluster.until(() => fixture.nodeOfTask('third'), { limitMs: 5_000 })).toBe('n1');
   expect(scheduler.metrics.thrownAway).toBe(0);
 });

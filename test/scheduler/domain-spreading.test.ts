@@ -21,18 +21,18 @@ const nodes: Record<string, TestNodeOptions> = {
   b22: at('b', 'b2'),
 };
 
-function place(cell: CoreCluster, count: number, words: TestTaskOptions): string[] {
-  const index = new ClassIndex(cell.profile, cell.state.snapshot);
+function place(cluster: CoreCluster, count: number, words: TestTaskOptions): string[] {
+  const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
   return Array.from({ length: count }, (_, number) => {
     const task = schedulingTask(taskOf(`${words.job}-${number}`, words));
     const { node = '' } = index.schedule(task);
-    cell.state.assume(task, node);
+    cluster.state.assume(task, node);
     return node;
   });
 }
 
-function scoresOf(cell: CoreCluster, words: TestTaskOptions): Record<string, number | undefined> {
-  const ranked = rankNodes(cell.profile, cell.state.snapshot, schedulingTask(taskOf('next', words)));
+function scoresOf(cluster: CoreCluster, words: TestTaskOptions): Record<string, number | undefined> {
+  const ranked = rankNodes(cluster.profile, cluster.state.snapshot, schedulingTask(taskOf('next', words)));
   return Object.fromEntries(
     ranked.map(({ node, scores }) => [
       node,
@@ -62,34 +62,34 @@ describe('tasks of one job', () => {
   ];
 
   it.each(cases)('%s', (_name, there, scores) => {
-    const cell = new CoreCluster(nodes);
+    const cluster = new CoreCluster(nodes);
     for (const [number, node] of there.entries())
-      cell.state.assume(schedulingTask(taskOf(`there-${number}`, web)), node);
-    expect(scoresOf(cell, web)).toMatchObject(scores);
+      cluster.state.assume(schedulingTask(taskOf(`there-${number}`, web)), node);
+    expect(scoresOf(cluster, web)).toMatchObject(scores);
   });
 
   it('treat all nodes without a rack label as one rack', () => {
-    const cell = new CoreCluster({ a11: at('a', 'a1'), b11: at('b', 'b1'), lone: {}, other: {} });
-    cell.state.assume(schedulingTask(taskOf('there', web)), 'lone');
-    expect(scoresOf(cell, web)).toEqual({ a11: 100, b11: 100, lone: 0, other: 0 });
+    const cluster = new CoreCluster({ a11: at('a', 'a1'), b11: at('b', 'b1'), lone: {}, other: {} });
+    cluster.state.assume(schedulingTask(taskOf('there', web)), 'lone');
+    expect(scoresOf(cluster, web)).toEqual({ a11: 100, b11: 100, lone: 0, other: 0 });
   });
 
   it.each<[string, Record<string, TestNodeOptions>, TestTaskOptions]>([
     ['if nodes have no topology labels', { n1: {}, n2: {} }, web],
     ['where all is one zone', { n1: { labels: { [zoneLabel]: 'a' } }, n2: {} }, web],
     ['with a gang, which wants to be together', nodes, { ...web, gang: { minMember: 2 } }],
-  ])('get no spreading score %s', (_name, cellNodes, words) => {
-    const cell = new CoreCluster(cellNodes);
-    const [first = ''] = Object.keys(cellNodes);
-    cell.state.assume(schedulingTask(taskOf('there', words)), first);
-    expect(Object.values(scoresOf(cell, words))).toEqual(Object.keys(cellNodes).map(() => undefined));
+  ])('get no spreading score %s', (_name, clusterNodes, words) => {
+    const cluster = new CoreCluster(clusterNodes);
+    const [first = ''] = Object.keys(clusterNodes);
+    cluster.state.assume(schedulingTask(taskOf('there', words)), first);
+    expect(Object.values(scoresOf(cluster, words))).toEqual(Object.keys(clusterNodes).map(() => undefined));
   });
 
   it('count toward the new rack when their node moves', () => {
-    const cell = new CoreCluster(nodes);
-    cell.state.assume(schedulingTask(taskOf('there', web)), 'a11');
-    expect(scoresOf(cell, web)['b11']).toBe(100);
-    cell.state.setNode(nodeOf('a11', at('b', 'b1')));
-    expect(scoresOf(cell, web)).toMatchObject({ a12: 100, b12: 0, b21: 50 });
+    const cluster = new CoreCluster(nodes);
+    cluster.state.assume(schedulingTask(taskOf('there', web)), 'a11');
+    expect(scoresOf(cluster, web)['b11']).toBe(100);
+    cluster.state.setNode(nodeOf('a11', at('b', 'b1')));
+    expect(scoresOf(cluster, web)).toMatchObject({ a12: 100, b12: 0, b21: 50 });
   });
 });

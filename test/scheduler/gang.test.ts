@@ -185,13 +185,13 @@ describe('for all gangs and all orders of events', () => {
 });
 
 describe('against the API server', () => {
-  let cell: SchedulerCluster;
+  let fixture: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCluster.open();
+    fixture = await SchedulerCluster.open();
     for (const name of ['n1', 'n2', 'n3'])
-      await cell.createNode(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
+      await fixture.createNode(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
   });
-  afterEach(() => cell.close());
+  afterEach(() => fixture.close());
 
   const member = (job: string, minMember: number, schedulerName = 'default-scheduler') => ({
     job,
@@ -201,31 +201,31 @@ describe('against the API server', () => {
   });
 
   it('a gang is bound in one revision, and only once all its members exist', async () => {
-    cell.startScheduler();
-    await cell.createTask('a-0', member('a', 3));
-    await cell.createTask('a-1', member('a', 3));
-    const pending = await cell.cluster.until(async () => (await cell.task('a-1')).status.pending);
+    fixture.startScheduler();
+    await fixture.createTask('a-0', member('a', 3));
+    await fixture.createTask('a-1', member('a', 3));
+    const pending = await fixture.cluster.until(async () => (await fixture.task('a-1')).status.pending);
     expect(pending).toMatchObject({
       reason: 'WaitingForGang',
       message: expect.stringContaining('but only 2 exist'),
     });
-    await cell.createTask('a-2', member('a', 3));
-    await cell.cluster.until(async () => (await cell.boundTasks()).length === 3);
-    const versions = (await cell.boundTasks()).map(({ metadata }) => metadata.resourceVersion);
+    await fixture.createTask('a-2', member('a', 3));
+    await fixture.cluster.until(async () => (await fixture.boundTasks()).length === 3);
+    const versions = (await fixture.boundTasks()).map(({ metadata }) => metadata.resourceVersion);
     expect(new Set(versions).size).toBe(1);
   });
 
   it('a gang larger than the cluster is reported as unschedulable immediately', async () => {
-    cell.startScheduler();
-    for (let index = 0; index < 7; index++) await cell.createTask(`big-${index}`, member('big', 7));
-    const pending = await cell.cluster.until(async () => {
-      const { status } = await cell.task('big-0');
+    fixture.startScheduler();
+    for (let index = 0; index < 7; index++) await fixture.createTask(`big-${index}`, member('big', 7));
+    const pending = await fixture.cluster.until(async () => {
+      const { status } = await fixture.task('big-0');
       return status.pending?.reason === 'Unschedulable' ? status.pending : undefined;
     });
     expect(pending.message).toContain(
       'the gang needs 7 tasks scheduled together, but 6 fit; even an empty cluster would fit at most 6',
     );
-    expect(await cell.boundTasks()).toEqual([]);
+    expect(await fixture.boundTasks()).toEqual([]);
   });
 
   it('two gangs of different schedulers never deadlock by holding half of the cluster each', async () => {
@@ -234,17 +234,17 @@ describe('against the API server', () => {
       ['blue', 'blue'],
     ] as const)
       for (let index = 0; index < 4; index++)
-        await cell.createTask(`${job}-${index}`, member(job, 4, scheduler));
-    cell.startScheduler('red');
-    cell.startScheduler('blue');
+        await fixture.createTask(`${job}-${index}`, member(job, 4, scheduler));
+    fixture.startScheduler('red');
+    fixture.startScheduler('blue');
     const seen = new Set<string>();
-    await cell.cluster.until(async () => {
-      const jobs = (await cell.boundTasks()).map(({ spec }) => spec.job);
+    await fixture.cluster.until(async () => {
+      const jobs = (await fixture.boundTasks()).map(({ spec }) => spec.job);
       for (const job of ['red', 'blue']) seen.add(`${job} ${jobs.filter((name) => name === job).length}`);
       return jobs.length >= 4;
     });
-    await cell.cluster.clock.advance(30_000);
-    expect((await cell.boundTasks()).length).toBe(4);
+    await fixture.cluster.clock.advance(30_000);
+    expect((await fixture.boundTasks()).length).toBe(4);
     expect([...seen].every((count) => / [04]$/.test(count))).toBe(true);
   });
 });

@@ -49,68 +49,68 @@ class FullNode {
 }
 
 it('a task of a lower band is placed as soon as reclaimed resources are available', () => {
-  const cell = new FullNode();
-  for (const name of ['a', 'b', 'c']) cell.add(name, cpu('1'));
-  expect(cell.settle()).toEqual({});
-  cell.lend({ cpu: '2' });
-  expect(Object.values(cell.settle())).toEqual(['lent', 'lent']);
-  cell.lend({ cpu: '3' });
-  expect(Object.values(cell.settle())).toEqual(['lent']);
+  const cluster = new FullNode();
+  for (const name of ['a', 'b', 'c']) cluster.add(name, cpu('1'));
+  expect(cluster.settle()).toEqual({});
+  cluster.lend({ cpu: '2' });
+  expect(Object.values(cluster.settle())).toEqual(['lent', 'lent']);
+  cluster.lend({ cpu: '3' });
+  expect(Object.values(cluster.settle())).toEqual(['lent']);
 });
 
 it('a terminated task frees reclaimed resources for the next one', () => {
-  const cell = new FullNode();
-  cell.lend({ cpu: '1' });
-  cell.add('first', cpu('1', bestEffort));
-  expect(cell.settle()).toEqual({ first: 'lent' });
-  cell.add('second', cpu('1', bestEffort));
-  expect(cell.settle()).toEqual({});
-  cell.core.remove(taskOf('first'));
-  expect(cell.settle()).toEqual({ second: 'lent' });
+  const cluster = new FullNode();
+  cluster.lend({ cpu: '1' });
+  cluster.add('first', cpu('1', bestEffort));
+  expect(cluster.settle()).toEqual({ first: 'lent' });
+  cluster.add('second', cpu('1', bestEffort));
+  expect(cluster.settle()).toEqual({});
+  cluster.core.remove(taskOf('first'));
+  expect(cluster.settle()).toEqual({ second: 'lent' });
 });
 
 it('regular capacity is preferred to reclaimed resources, and both to preemption', () => {
-  const cell = new FullNode();
-  cell.core.set(nodeOf('n2', { allocatable: { cpu: '1', pods: '9' } }));
-  cell.lend({ cpu: '1' });
-  cell.add('low', cpu('1', bestEffort));
-  expect(cell.settle()).toEqual({ low: 'own' });
-  cell.add('high', cpu('1'));
-  expect(cell.settle()).toEqual({ high: 'lent' });
+  const cluster = new FullNode();
+  cluster.core.set(nodeOf('n2', { allocatable: { cpu: '1', pods: '9' } }));
+  cluster.lend({ cpu: '1' });
+  cluster.add('low', cpu('1', bestEffort));
+  expect(cluster.settle()).toEqual({ low: 'own' });
+  cluster.add('high', cpu('1'));
+  expect(cluster.settle()).toEqual({ high: 'lent' });
 });
 
 it('production tasks, gangs, tasks with lentRoom Never and tasks without a job never use reclaimed resources', () => {
-  const cell = new FullNode();
-  cell.lend({ cpu: '4' });
-  cell.add('proud', cpu('1', production));
-  cell.add('careful', { ...cpu('1'), lentRoom: 'Never' });
-  cell.add('alone', { requests: { cpu: '1' }, priority: batch });
-  cell.add('together', { ...cpu('1'), job: 'ring', gang: { minMember: 1 } });
-  expect(cell.settle()).toEqual({});
+  const cluster = new FullNode();
+  cluster.lend({ cpu: '4' });
+  cluster.add('proud', cpu('1', production));
+  cluster.add('careful', { ...cpu('1'), lentRoom: 'Never' });
+  cluster.add('alone', { requests: { cpu: '1' }, priority: batch });
+  cluster.add('together', { ...cpu('1'), job: 'ring', gang: { minMember: 1 } });
+  expect(cluster.settle()).toEqual({});
 });
 
 it('a service uses reclaimed resources only if it opts in', () => {
-  const cell = new FullNode();
-  cell.lend({ cpu: '4' });
-  cell.add('service', { ...cpu('1'), restartPolicy: 'Always' });
-  cell.add('deployed', { ...cpu('1', 0), restartPolicy: 'Always' });
-  cell.add('willing', { ...cpu('1'), restartPolicy: 'Always', lentRoom: 'Allowed' });
-  expect(cell.settle()).toEqual({ willing: 'lent' });
+  const cluster = new FullNode();
+  cluster.lend({ cpu: '4' });
+  cluster.add('service', { ...cpu('1'), restartPolicy: 'Always' });
+  cluster.add('deployed', { ...cpu('1', 0), restartPolicy: 'Always' });
+  cluster.add('willing', { ...cpu('1'), restartPolicy: 'Always', lentRoom: 'Allowed' });
+  expect(cluster.settle()).toEqual({ willing: 'lent' });
 });
 
 it('production tasks are placed without regard to overcommitted tasks, and preempt none of them', () => {
-  const cell = new FullNode();
-  cell.lend({ cpu: '4' });
-  cell.add('guest', cpu('4'));
-  expect(cell.settle()).toEqual({ guest: 'lent' });
-  cell.core.remove(taskOf('owner'));
-  cell.add('next', cpu('4', production));
-  expect(cell.settle()).toEqual({ next: 'own' });
+  const cluster = new FullNode();
+  cluster.lend({ cpu: '4' });
+  cluster.add('guest', cpu('4'));
+  expect(cluster.settle()).toEqual({ guest: 'lent' });
+  cluster.core.remove(taskOf('owner'));
+  cluster.add('next', cpu('4', production));
+  expect(cluster.settle()).toEqual({ next: 'own' });
 });
 
 it('a scheduler with overcommit disabled does not use reclaimed resources', () => {
-  const cell = new FullNode({ lends: false });
-  cell.lend({ cpu: '4' });
-  cell.add('guest', cpu('1'));
-  expect(cell.settle()).toEqual({});
+  const cluster = new FullNode({ lends: false });
+  cluster.lend({ cpu: '4' });
+  cluster.add('guest', cpu('1'));
+  expect(cluster.settle()).toEqual({});
 });

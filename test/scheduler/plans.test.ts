@@ -12,29 +12,29 @@ import type { Store, StoreEvent } from '../../api/store/store.ts';
 import type { Plan } from '../../client/client.ts';
 import { SchedulerCluster } from './scheduler-cluster.ts';
 
-let cell: SchedulerCluster;
+let fixture: SchedulerCluster;
 beforeEach(async () => {
-  cell = await SchedulerCluster.open();
+  fixture = await SchedulerCluster.open();
 });
-afterEach(() => cell.close());
+afterEach(() => fixture.close());
 
 const small = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
 const cpu = (amount: string) => ({ requests: { cpu: amount } });
 const bind = (name: string, node: string) => ({ namespace: 'default', name, node });
 
 function commit(plan: Partial<Plan>) {
-  return cell.cluster.client.commit({ mode: 'AllOrNothing', binds: [], ...plan });
+  return fixture.cluster.client.commit({ mode: 'AllOrNothing', binds: [], ...plan });
 }
 
 describe('a plan', () => {
   beforeEach(async () => {
-    for (const node of ['n1', 'n2']) await cell.createNode(node, small);
-    for (const name of ['a', 'b', 'c']) await cell.createTask(name, cpu('2'));
+    for (const node of ['n1', 'n2']) await fixture.createNode(node, small);
+    for (const name of ['a', 'b', 'c']) await fixture.createTask(name, cpu('2'));
   });
 
   it('that is all-or-nothing binds tasks to several nodes in one revision', async () => {
     expect(await commit({ binds: [bind('a', 'n1'), bind('b', 'n2')] })).toEqual([undefined, undefined]);
-    const versions = (await cell.boundTasks()).map(({ metadata }) => metadata.resourceVersion);
+    const versions = (await fixture.boundTasks()).map(({ metadata }) => metadata.resourceVersion);
     expect(versions.length).toBe(2);
     expect(new Set(versions).size).toBe(1);
   });
@@ -48,7 +48,7 @@ describe('a plan', () => {
     );
     expect(second?.message).toContain('does not fit on node n1: it needs cpu 2');
     expect(third?.message).toContain('it needs cpu 2, but only 0 of the total 2 is free');
-    expect(await cell.boundTasks()).toEqual([]);
+    expect(await fixture.boundTasks()).toEqual([]);
   });
 
   it('that is incremental binds what fits', async () => {
@@ -57,14 +57,14 @@ describe('a plan', () => {
       binds: ['a', 'b', 'c'].map((name) => bind(name, 'n1')),
     });
     expect(results.filter((result) => result === undefined).length).toBe(1);
-    expect((await cell.boundTasks()).length).toBe(1);
+    expect((await fixture.boundTasks()).length).toBe(1);
   });
 
   it('with a revision is rejected only on nodes whose allocation has changed since', async () => {
-    const { metadata } = await cell.cluster.client.list(Task);
-    await cell.createTask('tiny', cpu('100m'));
+    const { metadata } = await fixture.cluster.client.list(Task);
+    await fixture.createTask('tiny', cpu('100m'));
     await commit({ binds: [bind('tiny', 'n1')] });
-    await cell.createTask('other', cpu('100m'));
+    await fixture.createTask('other', cpu('100m'));
     const revision = metadata.resourceVersion ?? '';
     const [stale] = await commit({ revision, binds: [bind('other', 'n1')] });
     expect(stale).toMatchObject({
@@ -78,25 +78,25 @@ describe('a plan', () => {
     await commit({ binds: [bind('a', 'n1')] });
     const evictions = [{ namespace: 'default', name: 'a', reason: 'Preempted', message: 'for b' }];
     expect(await commit({ binds: [bind('b', 'n1')], evictions })).toEqual([undefined]);
-    const [victim, preemptor] = await Promise.all([cell.task('a'), cell.task('b')]);
+    const [victim, preemptor] = await Promise.all([fixture.task('a'), fixture.task('b')]);
     expect(victim.metadata.deletionTimestamp).toBeDefined();
     expect(victim.status).toMatchObject({ reason: 'Preempted', message: 'for b' });
     expect(victim.metadata.resourceVersion).toBe(preemptor.metadata.resourceVersion);
     expect([preemptor.status.nominatedNodeName, preemptor.spec.nodeName]).toEqual(['n1', undefined]);
     const [early] = await commit({ binds: [bind('b', 'n1')] });
     expect(early?.message).toContain('does not fit on node n1');
-    await cell.reportStopped('a');
+    await fixture.reportStopped('a');
     expect(await commit({ binds: [bind('b', 'n1')] })).toEqual([undefined]);
-    expect((await cell.task('b')).status.nominatedNodeName).toBeUndefined();
+    expect((await fixture.task('b')).status.nominatedNodeName).toBeUndefined();
   });
 
   it('with evictions leaves an event on each victim, without another request', async () => {
     await commit({ binds: [bind('a', 'n1')] });
     const evictions = [{ namespace: 'default', name: 'a', reason: 'Preempted', message: 'for b' }];
-    const { uid } = (await cell.task('a')).metadata;
+    const { uid } = (await fixture.task('a')).metadata;
     await commit({ binds: [bind('b', 'n1')], evictions });
     await commit({ binds: [bind('b', 'n1')], evictions });
-    const { items } = await cell.cluster.client.list(Event);
+    const { items } = await fixture.cluster.client.list(Event);
     expect(items).toMatchObject([
       {
         involvedObject: { kind: 'Task', name: 'a', uid },
@@ -114,7 +114,7 @@ describe('a plan', () => {
     await expect(commit({ binds: [bind('gone', 'n1')], evictions })).rejects.toMatchObject({
       reason: 'NotFound',
     });
-    expect((await cell.task('a')).metadata.deletionTimestamp).toBeUndefined();
+    expect((await fixture.task('a')).metadata.deletionTimestamp).toBeUndefined();
   });
 
   it('that is incremental evicts per bind, and immediately binds tasks that need no eviction', async () => {
@@ -130,7 +130,7 @@ describe('a plan', () => {
     });
     expect([nominated, bound]).toEqual([undefined, undefined]);
     expect(gone).toMatchObject({ reason: 'NotFound' });
-    const [a, b, c] = await Promise.all([cell.task('a'), cell.task('b'), cell.task('c')]);
+    const [a, b, c] = await Promise.all([fixture.task('a'), fixture.task('b'), fixture.task('c')]);
     expect([b.status.nominatedNodeName, b.spec.nodeName, c.spec.nodeName]).toEqual(['n1', undefined, 'n2']);
     expect(a.metadata.deletionTimestamp).toBeDefined();
     expect(c.metadata.deletionTimestamp).toBeUndefined();
@@ -157,16 +157,16 @@ describe('several schedulers', () => {
   it('bind 5,000 tasks concurrently, and no node is overcommitted at any revision', async () => {
     const [nodeCount, taskCount, schedulers] = [100, 5000, ['red', 'green', 'blue']];
     for (let node = 0; node < nodeCount; node++)
-      await cell.createNode(`n${node}`, { allocatable: { cpu: '5', memory: '64Gi', pods: '110' } });
-    const { revision: start } = await cell.cluster.store.get(registryPrefix);
+      await fixture.createNode(`n${node}`, { allocatable: { cpu: '5', memory: '64Gi', pods: '110' } });
+    const { revision: start } = await fixture.cluster.store.get(registryPrefix);
     const indexes = Array.from({ length: taskCount }, (_, index) => index);
     await mapConcurrently(indexes, 100, (index) =>
-      cell.createTask(`t${index}`, { ...cpu('100m'), schedulerName: schedulers[index % 3]! }),
+      fixture.createTask(`t${index}`, { ...cpu('100m'), schedulerName: schedulers[index % 3]! }),
     );
-    const started = schedulers.map((name) => cell.startScheduler(name));
+    const started = schedulers.map((name) => fixture.startScheduler(name));
     const bound = () => started.reduce((sum, { metrics }) => sum + metrics.bound, 0);
-    await cell.cluster.until(() => bound() === taskCount, { limitMs: 10 * 60_000 });
-    const history = await readHistory(cell.cluster.store, start);
+    await fixture.cluster.until(() => bound() === taskCount, { limitMs: 10 * 60_000 });
+    const history = await readHistory(fixture.cluster.store, start);
     expect(history.broken).toEqual([]);
     expect(history.bound).toBe(taskCount);
     const conflicts = started.reduce((sum, { metrics }) => sum + metrics.conflicts, 0);
@@ -178,13 +178,13 @@ describe('several schedulers', () => {
   });
 
   it('with the same name elect a leader, and only the lease holder schedules', async () => {
-    await cell.createNode('n1', small);
-    const first = cell.startCandidate('first');
-    await cell.createTask('a', cpu('100m'));
-    await cell.cluster.until(() => cell.nodeOfTask('a'));
-    const second = cell.startCandidate('second');
-    await cell.createTask('b', cpu('100m'));
-    await cell.cluster.until(() => cell.nodeOfTask('b'));
+    await fixture.createNode('n1', small);
+    const first = fixture.startCandidate('first');
+    await fixture.createTask('a', cpu('100m'));
+    await fixture.cluster.until(() => fixture.nodeOfTask('a'));
+    const second = fixture.startCandidate('second');
+    await fixture.createTask('b', cpu('100m'));
+    await fixture.cluster.until(() => fixture.nodeOfTask('b'));
     expect([first.metrics.bound, second.metrics.decisions]).toEqual([2, 0]);
   });
 });

@@ -10,23 +10,23 @@ const profile = new Profile();
 const small = { allocatable: { cpu: '4', memory: '8Gi', pods: '10' } };
 
 describe('the recording of a running scheduler', () => {
-  let cell: SchedulerCluster;
+  let fixture: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCluster.open();
+    fixture = await SchedulerCluster.open();
   });
-  afterEach(() => cell.close());
+  afterEach(() => fixture.close());
 
   it('replays to the same decisions and hash, and to different ones with another profile', async () => {
     const lines: string[] = [];
-    for (const name of ['n1', 'n2', 'n3']) await cell.createNode(name, small);
-    const scheduler = cell.startScheduler('default-scheduler', cell.schedulerClient(), (line) =>
+    for (const name of ['n1', 'n2', 'n3']) await fixture.createNode(name, small);
+    const scheduler = fixture.startScheduler('default-scheduler', fixture.schedulerClient(), (line) =>
       lines.push(line),
     );
     for (const at of [0, 1, 2, 3, 4, 5])
-      await cell.createTask(`low-${at}`, { requests: { cpu: '1500m' }, priorityClassName: 'best-effort' });
-    await cell.cluster.until(() => scheduler.metrics.bound === 6);
-    await cell.createTask('web', { requests: { cpu: '3' }, priorityClassName: 'production' });
-    await cell.cluster.until(() => scheduler.metrics.evicted > 0);
+      await fixture.createTask(`low-${at}`, { requests: { cpu: '1500m' }, priorityClassName: 'best-effort' });
+    await fixture.cluster.until(() => scheduler.metrics.bound === 6);
+    await fixture.createTask('web', { requests: { cpu: '3' }, priorityClassName: 'production' });
+    await fixture.cluster.until(() => scheduler.metrics.evicted > 0);
     const again = await replay(lines, { name: 'default-scheduler', profile });
     expect(again).toEqual({ placed: 6, differences: [], decisionHash: scheduler.decisionHash });
     const outcome = lines.find((line) => line.includes('"bound"'));

@@ -69,70 +69,70 @@ const mounts = (...names: string[]): TestTaskOptions => ({
 });
 
 describe('a task with claims', () => {
-  let cell: CoreCluster;
+  let fixture: CoreCluster;
   beforeEach(() => {
-    cell = new CoreCluster({
+    fixture = new CoreCluster({
       n1: disk('6Gi'),
       n2: disk('10Gi'),
       bare: { allocatable: { cpu: '64', pods: '10' } },
     });
-    cell.state.claims.setStorageClass(local);
+    fixture.state.claims.setStorageClass(local);
   });
 
   it('preempts tasks for the disk that its volume needs, on nodes that can provision volumes', () => {
     const scratch = (amount: string) => ({ requests: { 'ephemeral-storage': amount } });
-    cell = new CoreCluster({ n1: disk('6Gi'), n2: { ...disk('6Gi'), provisionsVolumes: false } })
+    fixture = new CoreCluster({ n1: disk('6Gi'), n2: { ...disk('6Gi'), provisionsVolumes: false } })
       .run('big', 'n1', scratch('4Gi'))
       .run('small', 'n1', scratch('1Gi'))
       .run('other', 'n2', scratch('6Gi'));
-    cell.state.claims.setStorageClass(local);
-    cell.state.claims.setClaim(claimOf('data'));
+    fixture.state.claims.setStorageClass(local);
+    fixture.state.claims.setClaim(claimOf('data'));
     const task = schedulingTask(taskOf('db', { ...mounts('data'), priority: 200_000 }));
-    const found = new PreemptionIndex(cell.profile, cell.state).find(task);
+    const found = new PreemptionIndex(fixture.profile, fixture.state).find(task);
     expect([found?.node, ...(found?.victims ?? []).map(({ key }) => key)]).toEqual(['n1', 'default/big']);
   });
 
   it("is placed on its volume's node", () => {
-    cell.state.claims.setClaim(claimOf('data'));
+    fixture.state.claims.setClaim(claimOf('data'));
     for (const node of ['n1', 'n2']) {
-      cell.state.claims.setVolume(volumeOf('data', node));
-      expect(cell.answer(mounts('data'))).toBe(node);
+      fixture.state.claims.setVolume(volumeOf('data', node));
+      expect(fixture.answer(mounts('data'))).toBe(node);
     }
-    cell.state.removeNode('n2');
-    expect(cell.answer(mounts('data'))).toBe(
+    fixture.state.removeNode('n2');
+    expect(fixture.answer(mounts('data'))).toBe(
       '0/2 nodes are available: 2 without the volume of PersistentVolumeClaim "data"',
     );
   });
 
   it('ignores the retained volume of a deleted claim of the same name', () => {
-    const { claims } = cell.state;
+    const { claims } = fixture.state;
     const current = volumeOf('data', 'n1');
     const retained = { ...volumeOf('data', 'n2'), metadata: { name: 'pv-old' } };
     retained.spec.claimRef = { namespace: 'default', name: 'data', uid: 'uid-of-deleted' };
     claims.setClaim(claimOf('data', { volumeName: current.metadata.name }));
     claims.setVolume(current);
     claims.setVolume(retained);
-    expect(cell.answer(mounts('data'))).toBe('n1');
+    expect(fixture.answer(mounts('data'))).toBe('n1');
     claims.setVolume(retained, true);
-    expect(cell.answer(mounts('data'))).toBe('n1');
+    expect(fixture.answer(mounts('data'))).toBe('n1');
   });
 
   it('that are unbound goes to a node with enough disk, or reports the shortfall', () => {
-    cell.state.claims.setClaim(claimOf('big', { resources: { requests: { storage: '8Gi' } } }));
-    expect(cell.answer(mounts('big'))).toBe('n2');
-    cell.state.claims.setVolume(volumeOf('other', 'n2'));
-    expect(cell.answer(mounts('big'))).toBe(
+    fixture.state.claims.setClaim(claimOf('big', { resources: { requests: { storage: '8Gi' } } }));
+    expect(fixture.answer(mounts('big'))).toBe('n2');
+    fixture.state.claims.setVolume(volumeOf('other', 'n2'));
+    expect(fixture.answer(mounts('big'))).toBe(
       '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 without a volume directory for local volumes (rootless nodes have none); closest node n1 needs 2Gi more ephemeral-storage (8Gi requested, 6Gi allocatable)',
     );
   });
 
   it('that are unbound follows the first task placed with them, even before that bind is observed', () => {
-    cell.state.claims.setClaim(claimOf('data'));
-    cell.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n1');
-    expect(cell.answer(mounts('data'))).toBe('n1');
-    cell.state.forget('uid-of-first');
-    cell.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n2');
-    expect(cell.answer(mounts('data'))).toBe('n2');
+    fixture.state.claims.setClaim(claimOf('data'));
+    fixture.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n1');
+    expect(fixture.answer(mounts('data'))).toBe('n1');
+    fixture.state.forget('uid-of-first');
+    fixture.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n2');
+    expect(fixture.answer(mounts('data'))).toBe('n2');
   });
 
   it('is unschedulable if its volumes are on different nodes', () => {
@@ -140,10 +140,10 @@ describe('a task with claims', () => {
       ['left', 'n1'],
       ['right', 'n2'],
     ] as const) {
-      cell.state.claims.setClaim(claimOf(claim));
-      cell.state.claims.setVolume(volumeOf(claim, node));
+      fixture.state.claims.setClaim(claimOf(claim));
+      fixture.state.claims.setVolume(volumeOf(claim, node));
     }
-    expect(cell.answer(mounts('left', 'right'))).toContain('without the volume of PersistentVolumeClaim');
+    expect(fixture.answer(mounts('left', 'right'))).toContain('without the volume of PersistentVolumeClaim');
   });
 
   it.each([
@@ -160,52 +160,52 @@ describe('a task with claims', () => {
     ['requests a block device, which local volumes do not support', { volumeMode: 'Block' as const }],
     ['is waiting to be bound to the volume in spec.volumeName', { volumeName: 'somewhere' }],
   ])('waits while the claim %s', (problem, spec) => {
-    if (spec) cell.state.claims.setClaim(claimOf('data', spec));
-    expect(cell.answer(mounts('data'))).toBe(
+    if (spec) fixture.state.claims.setClaim(claimOf('data', spec));
+    expect(fixture.answer(mounts('data'))).toBe(
       `0/3 nodes are available: 3 excluded (PersistentVolumeClaim "data" ${problem})`,
     );
   });
 
   it('that are ReadWriteOncePod waits for the task that uses them', () => {
-    cell.state.claims.setClaim(claimOf('own', { accessModes: ['ReadWriteOncePod'] }));
-    cell.state.claims.setVolume(volumeOf('own', 'n1'));
-    cell.run('holder', 'n1', mounts('own'));
-    expect(cell.answer(mounts('own'))).toContain(
+    fixture.state.claims.setClaim(claimOf('own', { accessModes: ['ReadWriteOncePod'] }));
+    fixture.state.claims.setVolume(volumeOf('own', 'n1'));
+    fixture.run('holder', 'n1', mounts('own'));
+    expect(fixture.answer(mounts('own'))).toContain(
       'PersistentVolumeClaim "own" is ReadWriteOncePod and already in use by another task',
     );
-    cell.state.removeTask('uid-of-holder');
-    expect(cell.answer(mounts('own'))).toBe('n1');
+    fixture.state.removeTask('uid-of-holder');
+    expect(fixture.answer(mounts('own'))).toBe('n1');
   });
 
   it('gets the same decision from the class index as from a full scan, as its claim changes', () => {
-    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const index = new ClassIndex(fixture.profile, fixture.state.snapshot);
     const asked = schedulingTask(taskOf('asked', mounts('data')));
-    const agree = (): void => expect(index.schedule(asked).node).toBe(cell.decide(mounts('data')).node);
+    const agree = (): void => expect(index.schedule(asked).node).toBe(fixture.decide(mounts('data')).node);
     agree();
-    cell.state.claims.setClaim(claimOf('data'));
+    fixture.state.claims.setClaim(claimOf('data'));
     agree();
-    cell.state.claims.setVolume(volumeOf('data', 'n1'));
+    fixture.state.claims.setVolume(volumeOf('data', 'n1'));
     agree();
-    cell.state.claims.setVolume(volumeOf('data', 'n2'));
+    fixture.state.claims.setVolume(volumeOf('data', 'n2'));
     agree();
-    cell.state.claims.setVolume(volumeOf('data', 'n2'), true);
+    fixture.state.claims.setVolume(volumeOf('data', 'n2'), true);
     agree();
   });
 
   it('releases disk when its volume is deleted, and the slot of a removed node is reused', () => {
-    const { snapshot } = cell.state;
+    const { snapshot } = fixture.state;
     const free = (): number => snapshot.resource('ephemeral-storage')?.free[0] ?? 0;
     const before = free();
-    cell.state.claims.setClaim(claimOf('data'));
-    cell.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n1');
+    fixture.state.claims.setClaim(claimOf('data'));
+    fixture.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n1');
     expect(free()).toBe(before - 4 * 1024 ** 3);
-    cell.state.claims.setVolume(volumeOf('data', 'n1'));
+    fixture.state.claims.setVolume(volumeOf('data', 'n1'));
     expect(free()).toBe(before - 4 * 1024 ** 3);
-    cell.state.removeTask('uid-of-first');
+    fixture.state.removeTask('uid-of-first');
     expect(free()).toBe(before - 4 * 1024 ** 3);
-    cell.state.removeNode('n1');
-    cell.state.claims.setVolume(volumeOf('data', 'n1'), true);
-    cell.state.setNode(nodeOf('n4', disk('1Gi')));
+    fixture.state.removeNode('n1');
+    fixture.state.claims.setVolume(volumeOf('data', 'n1'), true);
+    fixture.state.setNode(nodeOf('n4', disk('1Gi')));
     expect(free()).toBe(1024 ** 3);
   });
 
@@ -221,37 +221,37 @@ describe('a task with claims', () => {
 });
 
 describe('a scheduler', () => {
-  let cell: SchedulerCluster;
+  let fixture: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCluster.open();
-    for (const name of ['n1', 'n2', 'n3']) await cell.createNode(name, disk('10Gi'));
-    cell.startScheduler();
+    fixture = await SchedulerCluster.open();
+    for (const name of ['n1', 'n2', 'n3']) await fixture.createNode(name, disk('10Gi'));
+    fixture.startScheduler();
   });
-  afterEach(() => cell.close());
+  afterEach(() => fixture.close());
 
   const createClaim = async (name: string): Promise<void> => {
     const { spec } = claimOf(name);
-    await cell.cluster.client.create(PersistentVolumeClaim, {
+    await fixture.cluster.client.create(PersistentVolumeClaim, {
       metadata: { namespace: 'default', name },
       spec,
     });
   };
 
   it('places all tasks of a new claim on one node, including tasks created before the claim', async () => {
-    for (const name of ['a', 'b', 'c']) await cell.createTask(name, mounts('data'));
-    await cell.cluster.until(
-      async () => (await cell.task('c')).status.pending?.message.includes('not found') ?? false,
+    for (const name of ['a', 'b', 'c']) await fixture.createTask(name, mounts('data'));
+    await fixture.cluster.until(
+      async () => (await fixture.task('c')).status.pending?.message.includes('not found') ?? false,
     );
     await createClaim('data');
-    await cell.cluster.until(async () => (await cell.boundTasks()).length === 3);
-    const nodes = (await cell.boundTasks()).map(({ spec }) => spec.nodeName);
+    await fixture.cluster.until(async () => (await fixture.boundTasks()).length === 3);
+    const nodes = (await fixture.boundTasks()).map(({ spec }) => spec.nodeName);
     expect(new Set(nodes).size).toBe(1);
-    const { items } = await cell.cluster.client.list(PersistentVolume);
+    const { items } = await fixture.cluster.client.list(PersistentVolume);
     expect(items.map(({ spec }) => spec.claimRef?.name)).toEqual(['data']);
-    await cell.reportStopped('a');
-    await cell.createTask('d', mounts('data'));
-    await cell.cluster.until(async () => (await cell.nodeOfTask('d')) !== undefined);
-    expect(await cell.nodeOfTask('d')).toBe(nodes[0]);
-    expect((await cell.cluster.client.list(Task)).items).toHaveLength(3);
+    await fixture.reportStopped('a');
+    await fixture.createTask('d', mounts('data'));
+    await fixture.cluster.until(async () => (await fixture.nodeOfTask('d')) !== undefined);
+    expect(await fixture.nodeOfTask('d')).toBe(nodes[0]);
+    expect((await fixture.cluster.client.list(Task)).items).toHaveLength(3);
   });
 });

@@ -3,6 +3,9 @@
  * `.spec.replicas`, `.metadata.labels['a.b/c']`, `.spec.hosts[0]`, `.spec.rules[*].name`,
  * `.status.conditions[?(@.type=="Ready")].status`, `.status.conditions[-1:].type`. Computed expressions are
  * not supported.
+ *
+ * The CLI's dialect (cli/output/jsonpath.ts) differs on purpose. The API server evaluates these paths for every
+ * listed object, so they have no recursive descent or nested filters, and their filters compare values as text.
  */
 type Step =
   | { type: 'field'; name: string }

@@ -247,7 +247,7 @@ function windowCauses({ spec: { window } }: NodeMaintenance): Cause[] {
   return Object.entries(problems).flatMap(([field, message]) => (message ? [{ field, message }] : []));
 }
 
-/** Prevents an outdated manifest from updating all nodes again. */
+/** Validates a change of the round, so that applying an outdated manifest cannot update all nodes again. */
 function roundCauses({ spec }: NodeMaintenance, old?: NodeMaintenance): Cause[] {
   if (!old || spec.round >= old.spec.round) return [];
   return [{ field: 'spec.round', message: `must not decrease from ${old.spec.round}, got ${spec.round}` }];

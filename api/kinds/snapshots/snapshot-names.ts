@@ -12,7 +12,7 @@ export const secretNamespaceAnnotation = `${prefix}/deletion-secret-namespace`;
 
 /** Keeps a VolumeSnapshot until its VolumeSnapshotContent has been deleted or retained. */
 export const snapshotBoundFinalizer = `${prefix}/volumesnapshot-bound-protection`;
-/** Keeps a VolumeSnapshot while a claim is being filled from it. */
+/** Prevents the deletion of a VolumeSnapshot while it is being restored to a claim. */
 export const snapshotSourceFinalizer = `${prefix}/volumesnapshot-as-source-protection`;
 /** Keeps a VolumeSnapshotContent until its driver has applied the deletion policy. */
 export const contentFinalizer = `${prefix}/volumesnapshotcontent-bound-protection`;

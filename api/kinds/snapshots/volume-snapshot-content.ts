@@ -71,7 +71,7 @@ export const volumeSnapshotContentKind = defineKind<VolumeSnapshotContent>({
     {
       name: 'ReadyToUse',
       type: 'string',
-      description: 'Whether claims can be filled from it.',
+      description: 'Whether the snapshot can be restored to a new claim.',
       cell: ({ status }) => `${status?.readyToUse ?? false}`,
     },
     {

@@ -77,7 +77,7 @@ export const volumeSnapshotKind = defineKind<VolumeSnapshot>({
     nameColumn,
     column(
       'ReadyToUse',
-      'Whether claims can be filled from it.',
+      'Whether the snapshot can be restored to a new claim.',
       ({ status }) => `${status?.readyToUse ?? false}`,
     ),
     column(

@@ -44,7 +44,10 @@ function requireApprover({ name, approval }: WorkflowStep, user: ApprovalRequest
   );
 }
 
-/** An author who may run tasks in the namespace can act as any of its service accounts. */
+/**
+ * Throws ApiError Forbidden if the user could be approving their own run. Service accounts count as authors
+ * unless the step lists them, because an author who may run tasks in the namespace can act as any of them.
+ */
 function refuseAuthor({ status }: Workflow, { name, approval }: WorkflowStep, user: string): void {
   const isAuthor = status.authors?.includes(user);
   const isUnlistedAccount = user.startsWith('system:serviceaccount:') && !approval?.users?.includes(user);
@@ -110,7 +113,10 @@ export function withRetry(workflow: Workflow, { from, users }: RetryRequest, now
   };
 }
 
-/** Resume: the inputs of the step are unchanged, so its finished work still counts. Restart: it does not. */
+/**
+ * How a retry treats a step. `Resume` keeps its finished work, because its inputs are unchanged. `Restart`
+ * discards it.
+ */
 type Reset = 'Resume' | 'Restart';
 
 function decideResets(
@@ -143,7 +149,8 @@ function resetStatus(status: StepStatus, reset: Reset | undefined): StepStatus {
   const { attempt = 0 } = status;
   // A resumed fan-out skips the items that already have results.
   const done = reset === 'Resume' && status.results ? { results: status.results } : {};
-  // The workflow may be the last that holds these files, and must then delete them.
+  // Keep the record of the reused artifacts. If no other workflow refers to them, this workflow must delete
+  // them.
   const held = status.reusedArtifacts ? { reusedArtifacts: status.reusedArtifacts } : {};
   const waiting = { name, phase: 'Waiting', ...(attempt > 0 ? { attempt } : {}), ...done, ...held } as const;
   if (reset === 'Resume' && workflowRetries !== undefined)

@@ -5,7 +5,10 @@
 import { TimeSlice } from '../../../lib/in-turns.ts';
 import { type Cause, maxCauses } from '../../meta/api-error.ts';
 
-/** Yields the causes of each check, if any. One check must be short, because other work runs only in between. */
+/**
+ * Yields the validation errors of each check. Each check must be quick, because other requests run only
+ * between checks.
+ */
 export type Checks = Generator<readonly Cause[], void>;
 
 /** Returns the first causes that the checks find. Throws the reason of `signal` if it aborts. */

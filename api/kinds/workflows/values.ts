@@ -117,7 +117,10 @@ export function argumentNameCauses(parameters: readonly Parameter[], given: Valu
 }
 
 const maxListedNames = 10;
-/** Each suggestion can take 10 ms, and all arguments are checked without a break. */
+/**
+ * Limits the "did you mean" suggestions. Each can take 10 ms, and no other request runs while arguments are
+ * checked.
+ */
 const maxSuggestions = 5;
 /** Bounds the search for a similar name, which compares each character of a name with each of a candidate. */
 const maxComparisons = 200_000;

@@ -82,7 +82,10 @@ export function isOver({ phase }: Pick<StepStatus, 'phase'>): boolean {
   return phase === 'Complete' || phase === 'Failed' || phase === 'Skipped';
 }
 
-/** Returns whether a step failed, or was skipped because of a failure or a stop, and that matters. */
+/**
+ * Returns whether a step counts as a failure: it failed without `allowFailure`, it was stopped, or it was skipped
+ * for any reason but its own condition.
+ */
 export function isUnsuccessful({ allowFailure }: WorkflowStep, { phase, reason }: StepStatus): boolean {
   if (phase === 'Failed') return !allowFailure || reason === 'Stopped';
   return phase === 'Skipped' && reason !== 'ConditionNotMet';

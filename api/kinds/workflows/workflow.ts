@@ -61,7 +61,10 @@ export type Workflow = Static<typeof workflowShape>;
 export type WorkflowSpec = Workflow['spec'];
 
 const maxListedSteps = 10;
-/** A record of the owners of more steps would take the room that their status needs. */
+/**
+ * A Workflow with more steps than this has no `managedFields` for them, which would leave too little space
+ * for its status.
+ */
 const maxTrackedSteps = 500;
 
 export const workflowKind = defineKind<Workflow>({

@@ -12,7 +12,7 @@ import { flagOf } from '../../meta/query-values.ts';
 import { decodeJson } from '../http/decode-body.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import type { RequestPath } from '../http/request-path.ts';
-import { onResponseEnd } from '../http/response-end.ts';
+import { onResponseEnd } from '../http/response-completion.ts';
 import { decodeProtobuf, protobufMediaType } from '../protobuf/protobuf-body.ts';
 import { anonymousUser, type User } from '../user.ts';
 import type { AuditLog, AuditNotes, AuditRecord } from './audit.ts';

@@ -8,7 +8,7 @@ import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts
 import type { InFlightLimits, Lane } from '../http/overload.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import type { RequestPath } from '../http/request-path.ts';
-import { onResponseEnd } from '../http/response-end.ts';
+import { onResponseEnd } from '../http/response-completion.ts';
 import { isAdmin, nodeNameOf, type User } from '../user.ts';
 import type { Grants } from './grants.ts';
 import { isClusterAdmin, isSystemComponent, tenantOf } from './tenants.ts';

@@ -12,7 +12,7 @@ import { kindMessages } from '../../kinds/protobuf/message-schema.ts';
 import { type FieldRule, readMessages, type ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { microTimestamp, timestamp } from '../../meta/object-meta.ts';
-import { type ReadField, readMessage } from './protobuf.ts';
+import { type ReadField, readMessage } from '../../meta/protobuf-wire.ts';
 import { protobufMessages } from './protobuf-messages.ts';
 
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf';

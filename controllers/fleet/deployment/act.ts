@@ -21,13 +21,14 @@ export async function actOnCluster(plan: ClusterPlan, target: Target): Promise<v
     return remove(Deployment, plan.deployment, target);
   }
   if (plan.blocked) return;
-  // A member without nodes keeps its pending pods, which may be what makes it add nodes.
+  // Do not scale down a member that is down. If it has no nodes, its pending pods may make its autoscaler add
+  // some.
   const replicas = (plan.down && plan.deployment?.spec.replicas) || plan.replicas;
   try {
     if (plan.isReached && !(plan.hasTemplate && plan.hasService))
       return await update({ ...plan, replicas }, target);
   } catch (error) {
-    // A template that is refused must not prevent a failover.
+    // Scale even if the member refuses the new template, so that a failover still works.
     await scale(plan.deployment, replicas, target);
     throw error;
   }

@@ -27,7 +27,8 @@ export function outageOf(
   const wasLost = before?.state === 'Lost' || before?.state === 'Recovering';
   if (isReachable) return wasLost ? lasting('Recovering', spec.failbackSeconds) : undefined;
   if (wasLost) return { state: 'Lost' };
-  // If the timers ran now, the first cluster to answer again would receive the replicas of all others.
+  // Do not fail over while the hub reaches no cluster. Otherwise the first cluster to respond again would
+  // receive the replicas of all others.
   if (isHubIsolated) return { state: 'Unreachable' };
   return lasting('Unreachable', spec.failoverSeconds) ?? { state: 'Lost' };
 }

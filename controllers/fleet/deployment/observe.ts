@@ -80,7 +80,8 @@ async function readObjects(
     deployment: deployment && isOwned(deployment, member) ? deployment : undefined,
     service: service && isOwned(service, member) ? service : undefined,
   };
-  // A running Deployment keeps its share if a Service that is added later conflicts. That rollout fails instead.
+  // A name conflict blocks only a member that does not run the Deployment yet. If a Service that was added
+  // later conflicts, the member keeps its replicas and the rollout fails.
   const foreign = deployment ?? (fleet.spec.service && !own.service ? service : undefined);
   if (foreign && !own.deployment)
     return {

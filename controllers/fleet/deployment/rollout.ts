@@ -30,7 +30,10 @@ export function takesPart({ state, templateHash }: ClusterStatus, rollout: Rollo
   return state !== 'Blocked';
 }
 
-/** Records the template before it is sent, because the hub may never see the cluster again afterwards. */
+/**
+ * Records in a cluster's status which template it is about to receive. This is stored first, because the hub
+ * may lose contact with the cluster right after sending the template.
+ */
 export function withIntendedTemplate(cluster: ClusterStatus, rollout: Rollout | undefined): ClusterStatus {
   const isUpdating = cluster.state === 'Waiting' || cluster.state === 'Updating';
   return rollout && isUpdating && hasReached(rollout, cluster)

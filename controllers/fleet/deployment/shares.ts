@@ -29,7 +29,7 @@ export function assignReplicas(total: number, holders: readonly Holder[]): numbe
   const weights = holders.map(({ weight }) => weight);
   const assigned = sum(weights) > 0 ? divide(total, weights) : weights;
   let missing = total - sum(holders.map(({ available }, index) => Math.min(available, assigned[index]!)));
-  // Prefer the pods that serve to those that are still starting.
+  // Keep available pods in preference to those that are still starting.
   for (const field of ['available', 'current'] as const)
     for (const [index, holder] of holders.entries()) {
       const kept = Math.min(missing, Math.max(0, holder[field] - assigned[index]!));

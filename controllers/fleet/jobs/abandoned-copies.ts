@@ -18,7 +18,10 @@ import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Copy, copyResources, isAbandoned, preparedFor } from './copy.ts';
 
-/** Most copies have started after this long, and then cost no request. */
+/**
+ * How long to wait before checking a job's copy in a member. Most copies have started by then and need no
+ * check.
+ */
 const checkAfterMs = 5_000;
 
 export function abandonedCopyController(pool: MemberPool): ControllerDefinition {

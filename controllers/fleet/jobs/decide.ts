@@ -3,7 +3,7 @@ import { notReadyReason, placementMismatch, servesNamespace } from '../../../api
 import { concurrencyIgnoringQueue, gangOf } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job, MemberCluster } from '../../../api/kinds/resources.ts';
 import { gantryOnlySetting, isOfBatchJob } from './copy.ts';
-import { type FreeCapacity, needsOf } from './free-capacity.ts';
+import { type FreeCapacity, taskNeeds } from './free-capacity.ts';
 import { type Explanation, waitingForCapacity } from './status.ts';
 
 export interface Candidate {
@@ -27,7 +27,8 @@ export function* decidePlacements(
   candidates: readonly Candidate[],
   nowMs: number,
 ): Generator<[Job, Choice]> {
-  // Capacity only shrinks during a pass, so a job waits if an equivalent one does.
+  // Free capacity only shrinks during a pass. Once a job has to wait, all later jobs with the same needs wait
+  // too.
   const waits = new Map<string, Explanation>();
   const starvingClasses = new Set<string>();
   for (const job of jobs) {
@@ -45,9 +46,12 @@ function isStarving({ metadata }: Job, nowMs: number): boolean {
   return nowMs - Date.parse(metadata.creationTimestamp ?? '') >= starvationMs;
 }
 
-/** Keeps later jobs off the nodes that are closest to fitting the job. These only get emptier, so no state is needed. */
+/**
+ * Reserves the nodes that are closest to fitting a starving job, so that later jobs cannot use them. Those
+ * nodes only get emptier, so later passes choose them again without any stored state.
+ */
 function holdCapacity(job: Job, candidates: readonly Candidate[], nowMs: number): void {
-  const needs = needsOf(job.spec.template.spec);
+  const needs = taskNeeds(job.spec.template.spec);
   const [best] = eligible(job, candidates, nowMs)
     .flatMap(({ free }) => {
       const hold = free.planHold(needs, minTasks(job));
@@ -76,7 +80,7 @@ function classOf(job: Job): string {
       template: { spec },
     } = job.spec;
     const ofTasks = [
-      needsOf(spec).requests,
+      taskNeeds(spec).requests,
       spec.nodeSelector,
       spec.affinity,
       spec.tolerations,
@@ -102,7 +106,7 @@ function minTasks({ spec }: Job): number {
 
 /** Prefers the member that can start the most tasks now, then the cheapest, then the one with the most free CPU. */
 function choose(job: Job, candidates: readonly Candidate[], nowMs: number): Choice {
-  const needs = needsOf(job.spec.template.spec);
+  const needs = taskNeeds(job.spec.template.spec);
   const wanted = Math.max(minTasks(job), concurrencyIgnoringQueue(job));
   const [best] = eligible(job, candidates, nowMs)
     .map(({ cluster, free }) => ({ cluster, free, tasks: free.count(needs, wanted) }))
@@ -140,7 +144,7 @@ function explain(job: Job, candidates: readonly Candidate[], nowMs: number): Exp
       message: `no MemberCluster lists namespace ${job.metadata.namespace} in spec.namespaces`,
     };
   const isTooSmall = (free: FreeCapacity): boolean =>
-    free.count(needsOf(job.spec.template.spec), minTasks(job), 'empty') < minTasks(job);
+    free.count(taskNeeds(job.spec.template.spec), minTasks(job), 'empty') < minTasks(job);
   const obstacles = allowed.map(
     ({ cluster, free }) =>
       obstacle(job, cluster, nowMs) ??

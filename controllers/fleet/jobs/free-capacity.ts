@@ -22,7 +22,7 @@ interface Hold {
 
 const knownNeeds = new WeakMap<TaskSpec, TaskNeeds>();
 
-export function needsOf(spec: TaskSpec): TaskNeeds {
+export function taskNeeds(spec: TaskSpec): TaskNeeds {
   if (!knownNeeds.has(spec)) {
     const fitOf = nodeFit(spec);
     const allows = (node: Node): boolean =>

@@ -23,7 +23,8 @@ export class MemberLanes {
       return await work();
     } finally {
       lane.active--;
-      // A deferred key may no longer need this member, so the last worker enqueues all that remain.
+      // Enqueue one deferred key for the freed worker. If no worker remains active, enqueue all of them,
+      // because a single key might no longer need this member and would leave the others waiting.
       for (const next of lane.deferred) {
         lane.deferred.delete(next);
         this.#enqueue(next);

@@ -20,13 +20,16 @@ import { statusBody, statusWrite } from '../../toolkit/writes.ts';
 import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Choice, decidePlacements } from './decide.ts';
-import { FreeCapacity, needsOf } from './free-capacity.ts';
+import { FreeCapacity, taskNeeds } from './free-capacity.ts';
 import { assignedStatus, waitingStatus } from './status.ts';
 
 const passKey = 'jobs';
 const stageIndex = 'dispatch-stage';
 const maxWritesPerPass = 64;
-/** Refusals and reservations expire without an event. */
+/**
+ * How often to retry waiting jobs, because no watch event reports that a member's refusal or a reservation
+ * has expired.
+ */
 const retryMs = 5_000;
 const retryWriteMs = 3 * retryMs;
 /** A job whose pods do not appear, for example because of a quota, must not keep other jobs from the member. */
@@ -165,11 +168,11 @@ function isUnschedulable({ type, status }: Condition): boolean {
 function freeCapacityOf({ name, capacity }: Member, starting: readonly Job[]): FreeCapacity {
   const free = new FreeCapacity(capacity.nodes());
   for (const { spec, status } of capacity.unboundPods())
-    if (!status.conditions?.some(isUnschedulable)) free.reserve(needsOf(spec), 1);
+    if (!status.conditions?.some(isUnschedulable)) free.reserve(taskNeeds(spec), 1);
   for (const job of starting)
     if (job.status.dispatch?.cluster === name)
       free.reserve(
-        needsOf(job.spec.template.spec),
+        taskNeeds(job.spec.template.spec),
         concurrencyIgnoringQueue(job) - capacity.podsOf(keyOf(job)),
       );
   return free;

@@ -143,7 +143,8 @@ export function mirroredStatus(job: Job, copy: Copy, nowMs: number): Status {
   // The member's controller has not seen the start yet.
   if (status.phase === undefined || (status.phase === 'Suspended' && !job.spec.suspend))
     return { ...job.status, problem: undefined };
-  // Admitted refers to a queue of the member. The Reconciling condition repeats its message.
+  // Drop the Admitted condition, which is about a queue in the member. The Reconciling condition has the same
+  // message.
   const conditions = (status.conditions ?? []).filter(({ type }) => type !== 'Admitted');
   const fields = Object.fromEntries(mirroredFields.map((field) => [field, status[field]]));
   return statusOf(job, { ...fields, conditions: [dispatched(job), ...conditions] }, nowMs);

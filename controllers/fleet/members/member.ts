@@ -55,7 +55,8 @@ export class Member {
       this.capacity.noteNode(change);
       onChange();
     });
-    // Pods have the fields of tasks that matter here. A Gantry member serves tasks without converting them.
+    // The code here reads only fields that Pods and Tasks share. Watch Tasks in a Gantry member, which saves
+    // it the conversion to Pods.
     const pods = this.type === 'Gantry' ? Task : (Pod as unknown as Resource<Task>);
     const counted = new Map<string, Task>();
     this.#informer(pods, { fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed' }).onChange(

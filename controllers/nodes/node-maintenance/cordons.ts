@@ -7,7 +7,10 @@ import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 
 const nameOf = ({ kind, metadata }: KubeObject): string => `${kind.toLowerCase()}/${metadata.name}`;
 
-/** An agent can annotate its own Node, so callers must also find the cordon in the owner's status. */
+/**
+ * Returns whether the node's annotation names `owner` as the cause of its cordon. An agent can annotate its
+ * own Node, so callers must also check that the owner's status lists the node.
+ */
 export function isCordonedBy({ metadata, spec }: Node, owner: KubeObject): boolean {
   return spec.unschedulable === true && metadata.annotations?.[cordonedByAnnotation] === nameOf(owner);
 }
@@ -15,7 +18,10 @@ export function isCordonedBy({ metadata, spec }: Node, owner: KubeObject): boole
 export const cordon = (node: Node, owner: KubeObject): Write => cordonWrite(node, nameOf(owner), true);
 export const uncordon = (node: Node): Write => cordonWrite(node, null, false);
 
-/** Turns the owner's cordon into an operator's, so that `gantry why` says how to lift it. */
+/**
+ * Keeps the node cordoned but removes the owner's annotation, so that `gantry why` tells the operator to
+ * uncordon it.
+ */
 export function disownCordon(node: Node, owner: KubeObject): Write[] {
   return isCordonedBy(node, owner) ? [cordonWrite(node, null, true)] : [];
 }

@@ -41,7 +41,8 @@ export function decideRound(stored: NodeMaintenance, input: RoundInput): RoundDe
   const maintenance = inCurrentRound(stored);
   const pass = new Pass(maintenance, input);
   const { active = [], deferred = [] } = maintenance.status;
-  // Nodes with a command go first, so that a failure stops the others in the same pass.
+  // Advance the nodes whose update has started first, so that a failure among them keeps the others from
+  // starting.
   for (const entry of active.filter(hasStartedUpdate)) pass.advance(entry);
   for (const entry of active.filter((one) => !hasStartedUpdate(one))) pass.advance(entry);
   const pending = new Set(pendingNodes({ ...maintenance, status: pass.status }, input.nodes));
@@ -84,7 +85,8 @@ class Pass {
     this.#busy = new Set(entries.filter(({ step }) => step !== 'Selected').map(({ name }) => name));
     this.#retries = !isPaused && spec.retry > (status.retry ?? 0);
     this.#isPaused = isPaused || hasFailed || status.round !== spec.round;
-    // A retry waits for the end of a pause, but never applies to a later failure.
+    // While the maintenance is paused, a requested retry of a failed node stays pending. Otherwise mark the
+    // request as handled now, so that it cannot apply to a later failure.
     const retry = isPaused && hasFailed ? (status.retry ?? 0) : spec.retry;
     this.status = { ...status, retry, active: [], updated: [...(status.updated ?? [])] };
   }
@@ -100,7 +102,7 @@ class Pass {
     else if (evict) this.evictions.set(next.name, evict);
   }
 
-  /** Returns those of the nodes that etcd or shared storage needs. */
+  /** Returns the nodes that must keep running for the quorum of etcd or of shared storage. */
   stillNeeded(nodes: readonly { name: string }[]): WaitingNode[] {
     return nodes.flatMap(({ name }) => {
       const message = quorumProblem(name, this.#input.quorums, this.#busy);
@@ -112,7 +114,8 @@ class Pass {
     const { states, quorums, nowMs } = this.#input;
     if (this.writes.length >= enoughWrites || (entry.failure && !this.#retries)) return { next: entry };
     const state = states.get(entry.name);
-    // A node pool deletes a node that does not return. The update may have caused that, so the round stops.
+    // A node pool deletes a node that does not come back. The update may have broken the node, so count the
+    // deletion as a failure.
     if (!state && hasStartedUpdate(entry) && !entry.failure)
       return failed(entry, 'NodeDeleted', 'the node was deleted during its maintenance');
     if (!state) return { next: 'released' };

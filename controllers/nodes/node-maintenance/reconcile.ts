@@ -65,7 +65,7 @@ async function reconcileMaintenance(
   return { requeueAfterMs: Math.min(nextOpenMs(spec, nowMs) - nowMs || idleRecheckMs, idleRecheckMs) };
 }
 
-/** Lets the deletion finish. The failed nodes stay cordoned. */
+/** Finalizes a NodeMaintenance that is being deleted. Its failed nodes stay cordoned. */
 async function finalize(maintenance: NodeMaintenance, { client }: ReconcileContext): Promise<undefined> {
   for (const { name } of maintenance.status.active ?? []) {
     const node = await client.get(Node, { name }).catch(undefinedIfNotFound);
@@ -75,7 +75,10 @@ async function finalize(maintenance: NodeMaintenance, { client }: ReconcileConte
   return ignoringChanges(() => client.update(NodeMaintenance, withoutCordonFinalizer(maintenance)));
 }
 
-/** The caches show which nodes change. Those changes are then decided again on current data. */
+/**
+ * Decides from the caches first, to find the nodes that would change. Then reads those nodes from the API
+ * server and decides again.
+ */
 async function decide(maintenance: NodeMaintenance, context: ReconcileContext): Promise<RoundDecision> {
   const { cache, client, clock } = context;
   const { active = [], deferred = [] } = maintenance.status;
@@ -154,7 +157,8 @@ async function store(
       recordEvents(maintenance, status, context);
   } catch (error) {
     if (!isApiRejection(error)) throw error;
-    // The task's name changes with every write, and would make each message a new one.
+    // Remove the hash from the task's name. It changes with every status write, so the message would
+    // otherwise change too, and cause another write.
     const message = messageOf(error).replaceAll(/-[0-9a-f]{10}\b/g, '');
     const rejected = { type: 'Progressing', status: 'False', reason: 'Rejected', message } as const;
     const conditions = withCondition(maintenance.status.conditions, rejected, clock.now());

@@ -140,7 +140,10 @@ export function standaloneApplicant(task: Task): Applicant {
   };
 }
 
-/** Returns the applicant as it competes if only `keptTasks` of its tasks can be placed. A gang is kept whole. */
+/**
+ * Returns the job's request for queue capacity if only `keptTasks` of its tasks can be placed. A gang is not
+ * split.
+ */
 export function givingWay(applicant: Applicant, keptTasks: number): Applicant {
   const wanted = keptTasks === 0 ? 0 : Math.min(applicant.wanted, Math.max(keptTasks, applicant.minMember));
   return { ...applicant, wanted, optional: applicant.wanted - wanted };

@@ -160,8 +160,9 @@ class ShareAllocator {
     if (count <= 0) return false;
     const before = this.#reclaim({ ...claim, count });
     const possible = this.#wholePortion(job, Math.min(count, this.#ledger.headroom(queue, job.requests)));
-    // Capacity that was freed in vain would go to whichever queue is next. With a hierarchy or past usage that
-    // order changes, so the same claim would preempt again and again.
+    // Undo the preemptions if they did not free enough, and claim only what fits. The surplus would go to
+    // another queue. With a hierarchy or past usage the order of queues keeps changing, so this claim would
+    // preempt repeatedly.
     if (possible < count && before.length > 0 && this.#queues.some(({ parent, past }) => parent ?? past)) {
       for (const old of before.reverse()) this.#set(old.queue, old.job, old.count);
       this.#victims.clearCache();
@@ -287,7 +288,10 @@ class ShareAllocator {
     );
   }
 
-  /** Keeps as much of what a starving job needs as is free, unless the queue does so for an earlier job. */
+  /**
+   * Reserves free capacity for a starving job, up to its minimum size. A queue does this for one job at a
+   * time.
+   */
   #hold(queue: QueueTerms, job: Applicant): void {
     if (this.#holds.has(queue)) return;
     const amounts: ResourceAmounts = {};

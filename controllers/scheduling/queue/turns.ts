@@ -27,7 +27,10 @@ export class Turns {
     return this.#leaves;
   }
 
-  /** Follows the smallest share of present and past borrowing down to a leaf. `size` must not be 0. */
+  /**
+   * Returns the queue whose turn is next: at each level of the tree, the child with the smallest present and
+   * past borrowing. `size` must not be 0.
+   */
   next(): Account {
     let account = this.#top;
     while (!account.queue) {

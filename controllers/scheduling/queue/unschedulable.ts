@@ -77,7 +77,8 @@ export function unschedulableOf(
       timeouts: isActive ? timeouts : timeouts + 1,
     };
   if (!before) return undefined;
-  // An update whose surge task has given way has all of its replicas placed, and would at once compete again.
+  // During a rolling update, also require one surge task to be placed. Otherwise a job that lost only its
+  // surge task would look fully placed, and would compete for capacity again at once.
   const needed = wanted + Math.min(1, surgeOf(stored));
   if (placed.length >= needed && placed.length === live.length) return undefined;
   if (!isActive) return before;
@@ -134,7 +135,8 @@ function hasTimedOut(task: Task, { placement, nowMs, timeouts }: Observed & { ti
   const { metadata, spec, status } = task;
   const { pending } = status;
   if (spec.nodeName !== undefined || !pending || !unschedulableReasons.includes(pending.reason)) return false;
-  // The scheduler restarts `since` whenever its reasons change, but only a job's task is admitted when it is created.
+  // The scheduler resets `pending.since` whenever its reasons change, so prefer the creation time. That works
+  // only for a job's task, because a standalone task may have waited for admission since its creation.
   const sinceMs = Date.parse(
     (spec.job === undefined ? undefined : metadata.creationTimestamp) ?? pending.since,
   );

@@ -120,7 +120,10 @@ function firstTimeLeft(
   return ms !== undefined && ms <= Date.parse(spec.to) ? ms : undefined;
 }
 
-/** The earlier run may still exist under the usual name. This name has the same length. */
+/**
+ * Returns the name of a rerun. It differs from the earlier run's name, which may still be taken, but is
+ * equally long.
+ */
 function rerunName({ metadata, spec }: Backfill, scheduledTime: string): string {
   return `${spec.cronWorkflowName}-${shortHash([metadata.uid, scheduledTime]).slice(0, 8)}`;
 }

@@ -68,7 +68,10 @@ async function reconcileBackfill(backfill: Backfill, context: Context): Promise<
   return dueMs === undefined ? undefined : { requeueAfterMs: Math.min(dueMs - nowMs, longestWaitMs) };
 }
 
-/** Reads the workflows that the cache lacks from the server, so that a new one is not taken for deleted. */
+/**
+ * Reads the workflows that the cache lacks from the API server, so that a new workflow does not count as
+ * deleted.
+ */
 async function runsOf(
   backfill: Backfill,
   cron: CronWorkflow,

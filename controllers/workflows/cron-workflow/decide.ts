@@ -36,7 +36,7 @@ export function decideCronWorkflow(
   };
 }
 
-/** Returns the first and last time that the schedule passes over if it starts the run for `startMs`. */
+/** Returns the first and last scheduled time that are missed if the run for `startMs` starts now. */
 export function missedBefore(cron: CronWorkflow, startMs: number): { from: string; to: string } | undefined {
   const schedule = scheduleOf(cron);
   const afterMs = Date.parse(

@@ -50,7 +50,7 @@ const maxOutputBytes = 64 * 1024;
 class StoreError extends Error {}
 
 export class Pass {
-  /** The errors that held up single steps. The other steps went on. */
+  /** The errors that blocked individual steps in this pass. The other steps continued. */
   readonly errors: unknown[] = [];
   /** The time at which the run needs another pass even if nothing changes, which may be infinity. */
   wakeMs = Number.POSITIVE_INFINITY;
@@ -67,7 +67,10 @@ export class Pass {
     this.#context = context;
   }
 
-  /** Takes over the children that exist. They are newer than the stored status if a write was still pending. */
+  /**
+   * Updates the steps from their existing jobs and sub-workflows, which can be ahead of the stored status if
+   * the controller stopped before it wrote that status.
+   */
   async adopt(children: ReadonlyMap<RunStep, Child>): Promise<void> {
     for (const [step, child] of children) {
       if (step.status.phase === 'Waiting' && !awaitsRetry(step, child)) this.#noteStarted(step, child);
@@ -97,7 +100,8 @@ export class Pass {
   /** Asks for another pass if this one has taken long. */
   #isOutOfTime(): boolean {
     const isLate = this.#context.clock.monotonicMs() > this.#endMs;
-    // The pause lets the other workflows of the namespace find the evaluator free.
+    // A namespace evaluates one expensive expression at a time, so pause to let its other workflows take a
+    // turn.
     const pauseMs = this.#run.expressionCosts.size > 0 ? busyRetryMs : 0;
     if (isLate) this.#wakeAt(this.#context.clock.now() + pauseMs);
     return isLate;
@@ -109,7 +113,10 @@ export class Pass {
     run.noteStored(await writeStatus(client, run.workflow, run.status(clock.now())));
   }
 
-  /** Stores the changes that could not be derived again after a crash. Call it before acting on them. */
+  /**
+   * Stores the status changes that the controller could not derive again after a crash. Call this before
+   * acting on such a change.
+   */
   async #storeDecisions(): Promise<void> {
     if (!this.#run.mustStore) return;
     await this.store().catch((cause) => {

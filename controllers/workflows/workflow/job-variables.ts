@@ -29,7 +29,7 @@ export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
   return copy;
 }
 
-/** No object can be this large. */
+/** The limit on the text added to a job's containers. The API server would refuse a larger job anyway. */
 const maxAddedBytes = 2 * 1024 ** 2;
 
 /** Throws StepError if a copy of `added` for each container would be too large even to build. */

@@ -61,7 +61,8 @@ export function workflowController(evaluate: Evaluator = defaultEvaluator()): Co
     )
     .options({ name: 'workflow', backoff: { baseMs: 5, maxMs: maxRetryMs }, timeoutMs })
     .reconcileKey(async (key, context) => {
-      // Only a pass that ends in a known state puts the run back.
+      // Remove the run from memory until this pass has succeeded. After an error, the next pass loads it
+      // again.
       const known = runs.get(key);
       runs.delete(key);
       const cached = context.cache(Workflow).get(key);
@@ -82,7 +83,7 @@ export function workflowController(evaluate: Evaluator = defaultEvaluator()): Co
     });
 }
 
-/** A step that is held up is retried with backoff, unless the run needs another pass within this time anyway. */
+/** A blocked step is retried with backoff, unless the run needs another pass within this time anyway. */
 const maxRetryMs = 10_000;
 /** A pass may wait for the expensive expressions of several other namespaces. */
 const timeoutMs = 300_000;
@@ -91,7 +92,10 @@ function versionOf({ metadata }: Workflow): number {
   return Number(metadata.resourceVersion);
 }
 
-/** Returns undefined if there is nothing left to run. The cache then delivers that news too. */
+/**
+ * Reads a workflow from the API server. Returns undefined if it has finished or was deleted; the watch event
+ * for that change triggers another reconcile.
+ */
 async function load({ metadata }: Workflow, { client }: ReconcileContext): Promise<Run | undefined> {
   try {
     const workflow = await client.get(Workflow, metadata);
@@ -103,7 +107,7 @@ async function load({ metadata }: Workflow, { client }: ReconcileContext): Promi
   }
 }
 
-/** Records a stop if the deadline has passed. The write triggers the pass that carries it out. */
+/** Sets `status.stop` if the deadline has passed. The write triggers another reconcile, which stops the steps. */
 async function stopIfLate(run: Run, { client, clock }: ReconcileContext): Promise<boolean> {
   const nowMs = clock.now();
   if (nowMs < run.deadlineMs) return false;
@@ -119,7 +123,7 @@ async function expire(
   if (spec.ttlSecondsAfterFinished === undefined) return undefined;
   const leftMs = Date.parse(status.completionTime ?? '') + spec.ttlSecondsAfterFinished * 1000 - clock.now();
   if (leftMs > 0) return { requeueAfterMs: leftMs };
-  // The version keeps a stale cache from deleting a workflow that was just retried.
+  // The preconditions prevent the deletion of a workflow that was retried after it was cached.
   const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
   return ignoringChanges(() => client.delete(Workflow, metadata, { preconditions }));
 }

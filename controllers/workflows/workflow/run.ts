@@ -27,7 +27,7 @@ export interface RunStep extends StepState {
   awaited: number;
   /** The version of the child that was last examined, if examining it again would change nothing. */
   examined?: object | undefined;
-  /** Until this time, a child that is missing from the cache is assumed to be on its way there. */
+  /** Until this time, the controller assumes that a child is missing from the cache only because it is new. */
   expectedUntilMs?: number;
   /** The outputs of a sub-workflow as JSON, once an expression has needed them. */
   outputs?: string;
@@ -85,7 +85,8 @@ export class Run {
 
   #add(step: WorkflowStep, status: StepStatus, isExitHandler: boolean): void {
     const childName = childNameOf(this.workflow, step, status.attempt);
-    // After a retry, a service restarts while the steps between it and a later user stay complete.
+    // Wait for the step's services directly. A retry restarts a service, but not the completed steps through
+    // which this step depends on it.
     const services = this.#services.get(step.name) ?? [];
     const predecessors = this.predecessorsOf({ after: [...new Set([...(step.after ?? []), ...services])] });
     const added: RunStep = {

@@ -12,7 +12,8 @@ export function writeStatus(client: Client, workflow: Workflow, status: Workflow
   const fields = Object.keys({ ...before, ...status }) as (keyof WorkflowStatus)[];
   const body = [
     { op: 'replace', path: '/metadata/resourceVersion', value: metadata.resourceVersion },
-    // A removal is written as two operations, so that it ends in a Conflict even if the field is already gone.
+    // Add a field before removing it. If the field is already gone, the patch then fails with a Conflict
+    // instead of being invalid.
     ...fields
       .filter((field) => status[field] !== before[field])
       .flatMap((field) => [

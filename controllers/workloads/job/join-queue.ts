@@ -32,7 +32,7 @@ export async function joinQueue(job: Job, { cache, client, events }: ReconcileCo
     return true;
   } catch (error) {
     if (hasReason(error, 'Conflict', 'NotFound')) return true;
-    const message = `Cannot join queue ${queue}, so each task waits for that queue by itself: ${messageOf(error)}`;
+    const message = `Cannot join queue ${queue}, so each task waits for that queue separately: ${messageOf(error)}`;
     events.record(job, { type: 'Warning', reason: 'FailedJoinQueue', message });
     return false;
   }

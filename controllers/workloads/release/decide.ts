@@ -252,7 +252,8 @@ function awaitTasks(release: ReleaseStatus, { job, plan, canaries }: Observation
   const wanted = Math.max(1, stagedReplicas(job));
   const count = canaries.filter(({ available }) => available).length;
   if (count >= wanted) return undefined;
-  // A failure restarts the pause. A scale-up does not, or an autoscaled service might never finish a step.
+  // Restart the step's pause only if a new task has failed. Tasks are also unavailable after a scale-up, and an
+  // autoscaled service might never finish a step if that restarted the pause.
   const hasFailure = count === 0 || canaries.some(({ available, hasFailed }) => hasFailed && !available);
   const { pauseStartTime: _start, ...restarted } = release;
   const message = `${stepText(release, plan)}: ${count} of ${wanted} new tasks are available`;

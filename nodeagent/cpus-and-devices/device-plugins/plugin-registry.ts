@@ -125,7 +125,7 @@ export class PluginRegistry {
     }
   }
 
-  /** Makes the connection the resource's plugin, and updates its devices until it disconnects. */
+  /** Registers a resource's plugin in place of any earlier one, and tracks its devices until it disconnects. */
   async #follow(resource: string, connection: NonNullable<Plugin['connection']>): Promise<void> {
     const { onChange, clock, logger } = this.#options;
     if (this.#isStopped) return;

@@ -29,7 +29,7 @@ export const nodeResourcesFit = {
    * plugin (reserved-capacity.ts) checks that task's resources instead.
    */
   preFilter: ({ requests, reservation }, snapshot) =>
-    reservation === undefined ? needsOf(requests, snapshot) : undefined,
+    reservation === undefined ? resourceNeeds(requests, snapshot) : undefined,
 
   filter(needs, { size }, { column, mark }) {
     for (const { amount, columns } of needs) {
@@ -50,7 +50,7 @@ export const nodeResourcesFit = {
    */
   hint: (event, task, snapshot) =>
     (event.type !== 'NodeChanged' || event.changes.has('allocatable')) &&
-    isFree(needsOf(task.requests, snapshot), event.slot),
+    isFree(resourceNeeds(task.requests, snapshot), event.slot),
 } satisfies Plugin<Need[]>;
 
 /**
@@ -65,7 +65,7 @@ export function isFree(needs: readonly Need[], slot: number): boolean {
   return true;
 }
 
-export function needsOf(requests: SchedulingTask['requests'], snapshot: Snapshot): Need[] {
+export function resourceNeeds(requests: SchedulingTask['requests'], snapshot: Snapshot): Need[] {
   const needs: Need[] = [];
   for (const resource in requests)
     needs.push({ resource, amount: requests[resource] ?? 0, columns: snapshot.resource(resource) });

@@ -7,7 +7,7 @@
 import { feasible, type Plugin } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
-import { isFree, type Need, needsOf, shortageOf } from './node-resources-fit.ts';
+import { isFree, type Need, resourceNeeds, shortageOf } from './node-resources-fit.ts';
 
 interface Reserved {
   reservation: string;
@@ -63,7 +63,7 @@ export const reservedCapacity = {
 function reservedFor(task: SchedulingTask, snapshot: Snapshot): Reserved | undefined {
   const { reservation, requests } = task;
   if (reservation === undefined) return undefined;
-  const needs = needsOf(requests, snapshot);
+  const needs = resourceNeeds(requests, snapshot);
   return { reservation, requests, needs, places: needs.filter(({ resource }) => resource === 'pods') };
 }
 

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { csiDriverKind } from '../../../api/kinds/stored-only/storage.ts';
-import { message } from '../../../api/server/protobuf/protobuf.ts';
+import { message } from '../../../api/meta/protobuf-wire.ts';
 import { decodeProtobuf } from '../../../api/server/protobuf/protobuf-body.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
 

@@ -3,7 +3,7 @@ import type { Row } from '../../kit/kubectl-matrix.ts';
 import { applies } from './kubectl-rows/applying.ts';
 import { batch } from './kubectl-rows/batch.ts';
 import { pods } from './kubectl-rows/pods.ts';
-import { discovery, gets, stories } from './kubectl-rows/reading.ts';
+import { discovery, gets, stories } from './kubectl-rows/read-commands.ts';
 import { waits, watches } from './kubectl-rows/watching.ts';
 import { changes, creates, customKinds, deletes, workloads } from './kubectl-rows/writing.ts';
 

@@ -8,15 +8,15 @@ const roles = ['*', 'research', 'research/crawl', 'web', 'web/shop', 'batch'];
 
 /** Performs random master operations on the allocator and tracks the outstanding offers. */
 class RandomMaster {
-  readonly cell: AllocatorFixture;
+  readonly cluster: AllocatorFixture;
   readonly random: Random;
   readonly free = new Map<string, number>();
   readonly out = new Set<OfferedResources>();
 
   constructor(seed: number) {
     this.random = seededRandom(seed);
-    this.cell = new AllocatorFixture({ random: this.random, offerTimeoutMs: 5000 });
-    this.cell.allocator.setQueues([
+    this.cluster = new AllocatorFixture({ random: this.random, offerTimeoutMs: 5000 });
+    this.cluster.allocator.setQueues([
       { name: 'research', weight: 2, guaranteed: { cpu: 8000 }, limit: { cpu: 20_000 } },
       { name: 'web', weight: 1, guaranteed: {}, limit: {} },
     ]);
@@ -27,7 +27,7 @@ class RandomMaster {
   }
 
   step(): void {
-    const { allocator } = this.cell;
+    const { allocator } = this.cluster;
     const [node, framework] = [`n${this.below(8)}`, `f${this.below(6)}`];
     const offer = [...this.out][this.below(this.out.size)];
     const role = roles[this.below(roles.length)]!;
@@ -44,7 +44,7 @@ class RandomMaster {
       () => this.below(5) === 0 && this.#removeNode(node),
     ];
     acts[this.below(acts.length)]!();
-    this.cell.wait(this.below(1000));
+    this.cluster.wait(this.below(1000));
     for (const gone of allocator.takeRescinded()) this.out.delete(gone);
     for (const made of allocator.allocate()) this.out.add(made);
   }
@@ -53,17 +53,17 @@ class RandomMaster {
     this.free.set(node, cpus * 1000);
     const free = amountsOf(`${cpus}/${cpus * 512}`);
     const ports = [{ begin: 31_000, end: 32_000 }];
-    this.cell.allocator.setNode(node, { total: amountsOf('8/4096'), free, ports });
+    this.cluster.allocator.setNode(node, { total: amountsOf('8/4096'), free, ports });
   }
 
   #removeNode(node: string): void {
     this.free.delete(node);
-    this.cell.allocator.removeNode(node);
+    this.cluster.allocator.removeNode(node);
   }
 
   #answer(offer: OfferedResources): void {
     this.out.delete(offer);
-    this.cell.allocator.giveBack(offer, { refuseSeconds: this.below(3) });
+    this.cluster.allocator.giveBack(offer, { refuseSeconds: this.below(3) });
   }
 }
 
@@ -88,23 +88,24 @@ describe('the allocator under random conditions', () => {
 
   it.each(seeds)('does not let idle frameworks starve a busy one (seed %i)', (seed) => {
     const random = seededRandom(seed);
-    const cell = new AllocatorFixture({ random, offerTimeoutMs: 3000 });
-    for (let at = 0; at < 5; at++) cell.addAgent(`n${at} 4/4096`);
+    const cluster = new AllocatorFixture({ random, offerTimeoutMs: 3000 });
+    for (let at = 0; at < 5; at++) cluster.addAgent(`n${at} 4/4096`);
     const idle = Array.from({ length: 10 }, (_, at) => `idle${at}`);
-    for (const framework of idle) cell.addFramework(`${framework} ${roles[Math.floor(random.next() * 6)]}`);
-    cell.addFramework('hungry batch');
+    for (const framework of idle)
+      cluster.addFramework(`${framework} ${roles[Math.floor(random.next() * 6)]}`);
+    cluster.addFramework('hungry batch');
     // This framework uses more than all others combined, so DRF ranks it last.
-    cell.allocator.setUsed('hungry', 'batch', amountsOf('10/10240'));
+    cluster.allocator.setUsed('hungry', 'batch', amountsOf('10/10240'));
     let wasAsked = false;
     for (let second = 0; second < 60 && !wasAsked; second++) {
-      cell.allocator.takeRescinded();
-      for (const offer of cell.allocator.allocate()) {
+      cluster.allocator.takeRescinded();
+      for (const offer of cluster.allocator.allocate()) {
         wasAsked ||= offer.framework === 'hungry';
         // Idle frameworks decline with no filter, decline with a 5-second filter, or never respond.
         const way = Number(offer.framework.slice('idle'.length)) % 3;
-        if (way < 2) cell.allocator.giveBack(offer, { refuseSeconds: way * 5 });
+        if (way < 2) cluster.allocator.giveBack(offer, { refuseSeconds: way * 5 });
       }
-      cell.wait(1000);
+      cluster.wait(1000);
     }
     expect(wasAsked).toBe(true);
   });

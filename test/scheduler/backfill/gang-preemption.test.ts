@@ -42,13 +42,13 @@ function settle(
   running: readonly Task[],
   asked: readonly Task[],
 ): Outcome {
-  const cell = {
+  const cluster = {
     nodes: Object.entries(nodes).map(([name, words]) => nodeOf(name, words)),
     tasks: running,
     mayPreempt: () => true,
   };
   const outcome: Outcome = { places: {}, displaced: [] };
-  for (const one of planTasks(cell, asked)) {
+  for (const one of planTasks(cluster, asked)) {
     if (one.node === undefined) continue;
     outcome.places[one.task.metadata.name] = one.node;
     outcome.displaced.push(...one.displaces.map((key) => key.replace('default/', '')));
@@ -97,11 +97,11 @@ describe('a gang that must stay within one rack', () => {
   });
 
   it('does not consider racks whose tasks it cannot preempt', () => {
-    const cell = new CoreCluster(twoRacks)
+    const cluster = new CoreCluster(twoRacks)
       .run('service', 'a1', { requests: { cpu: '2' }, priority: 200_000 })
       .run('scrap', 'b1', { requests: { cpu: '2' } });
     const [first] = gangOf('g', 2);
-    const domains = clearableDomains(cell.state, schedulingTask(first!), 2);
+    const domains = clearableDomains(cluster.state, schedulingTask(first!), 2);
     expect(domains.map(({ value }) => value)).toEqual(['b']);
   });
 
@@ -157,13 +157,13 @@ it('in any cluster, a gang is placed whole in one rack or not at all, and every 
 });
 
 it('disruption budgets are restored when an attempt to preempt for a gang is rolled back', () => {
-  const cell = new CoreCluster({ n1: inRack('a') }).run('db-0', 'n1', { job: 'db', phase: 'Running' });
-  cell.state.setBudget('default/db', { wanted: 1, maxUnavailable: 1 });
+  const cluster = new CoreCluster({ n1: inRack('a') }).run('db-0', 'n1', { job: 'db', phase: 'Running' });
+  cluster.state.setBudget('default/db', { wanted: 1, maxUnavailable: 1 });
   const { identity, job, uid } = schedulingTask(taskOf('db-0', { job: 'db' }));
-  const allowed = (): number | undefined => cell.state.budgets.over({ job, identity })[0]?.allowed;
+  const allowed = (): number | undefined => cluster.state.budgets.over({ job, identity })[0]?.allowed;
   expect(allowed()).toBe(1);
-  cell.state.attempt(() => {
-    cell.state.setEnding(uid, true);
+  cluster.state.attempt(() => {
+    cluster.state.setEnding(uid, true);
     expect(allowed()).toBe(0);
     return false;
   });

@@ -76,23 +76,23 @@ const event = fc.record({
 it('a cluster with constant load settles, and does not provision again what it released', () => {
   fc.assert(
     fc.property(fc.array(event, { minLength: 1, maxLength: 15 }), (events) => {
-      const cell = new SimulatedCluster(poolOf('big', { idleAfterMs: 30_000 }));
+      const cluster = new SimulatedCluster(poolOf('big', { idleAfterMs: 30_000 }));
       let count = 0;
       for (const { adds, ends, quiet } of events) {
         for (const { cpu, isService } of adds) {
           const make = isService ? serviceOf : batchTaskOf;
-          cell.add(make(`t${count++}`, { requests: { cpu: `${cpu}` } }));
+          cluster.add(make(`t${count++}`, { requests: { cpu: `${cpu}` } }));
         }
-        for (const name of [...cell.running.keys()].slice(0, ends)) cell.end(name);
-        cell.turn();
+        for (const name of [...cluster.running.keys()].slice(0, ends)) cluster.end(name);
+        cluster.turn();
         // No new tasks arrive from here on. Pending tasks get their machines in this iteration, and none are
         // provisioned afterwards.
-        cell.turn();
-        for (let turn = 0; turn < quiet; turn++) expect(cell.turn().fetched).toBe(0);
+        cluster.turn();
+        for (let turn = 0; turn < quiet; turn++) expect(cluster.turn().fetched).toBe(0);
       }
-      for (let turn = 0; turn < 60; turn++) expect(cell.turn().fetched).toBe(0);
-      for (let turn = 0; turn < 10; turn++) expect(cell.turn()).toEqual({ fetched: 0, returned: 0 });
-      expect(cell.waiting.size).toBe(0);
+      for (let turn = 0; turn < 60; turn++) expect(cluster.turn().fetched).toBe(0);
+      for (let turn = 0; turn < 10; turn++) expect(cluster.turn()).toEqual({ fetched: 0, returned: 0 });
+      expect(cluster.waiting.size).toBe(0);
     }),
     { seed: 1, numRuns: 25 },
   );

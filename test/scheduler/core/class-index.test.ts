@@ -211,48 +211,48 @@ describe('class index', () => {
   });
 
   it('stays correct as the node table grows', () => {
-    const cell = new CoreCluster({ n0: {} });
-    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const cluster = new CoreCluster({ n0: {} });
+    const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
     for (let count = 1; count < 700; count++) {
       const task = schedulingTask(taskOf(`t${count}`, { requests: { cpu: '1500m' }, job: `j${count % 7}` }));
       const decision = index.schedule(task);
-      expect(decision).toEqual(scheduleTask(cell.profile, cell.state.snapshot, task));
-      if (decision.node !== undefined) cell.state.assume(task, decision.node);
-      cell.state.setNode(nodeOf(`n${count}`));
+      expect(decision).toEqual(scheduleTask(cluster.profile, cluster.state.snapshot, task));
+      if (decision.node !== undefined) cluster.state.assume(task, decision.node);
+      cluster.state.setNode(nodeOf(`n${count}`));
     }
   });
 
   it('stays correct after more changes than the change log holds', () => {
-    const cell = new CoreCluster({ n1: {}, n2: {} });
-    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const cluster = new CoreCluster({ n1: {}, n2: {} });
+    const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
     const task = schedulingTask(taskOf('t', { requests: { cpu: '1' } }));
     expect(index.schedule(task).node).toBe('n1');
     const other = schedulingTask(taskOf('other', { requests: { cpu: '4' } }));
     for (let round = 0; round < 3000; round++) {
-      cell.state.assume(other, 'n1');
-      if (round < 2999) cell.state.forget(other.uid);
+      cluster.state.assume(other, 'n1');
+      if (round < 2999) cluster.state.forget(other.uid);
     }
     expect(index.schedule(task).node).toBe('n2');
   });
 
   it("breaks ties by the new name when a node reuses another's slot", () => {
     const rack = (name: string) => ({ cordoned: true, labels: { 'topology.kubernetes.io/rack': name } });
-    const cell = new CoreCluster({ r1: rack('1'), r2: rack('2'), n1: {}, n5: {} });
-    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const cluster = new CoreCluster({ r1: rack('1'), r2: rack('2'), n1: {}, n5: {} });
+    const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
     const task = schedulingTask(taskOf('t', { job: 'web' }));
     expect(index.schedule(task).node).toBe('n1');
-    cell.state.removeNode('n1');
-    cell.state.setNode(nodeOf('n9'));
+    cluster.state.removeNode('n1');
+    cluster.state.setNode(nodeOf('n9'));
     expect(index.schedule(task).node).toBe('n5');
   });
 
   it('makes the same decisions with more classes than it caches', () => {
-    const cell = new CoreCluster({ n1: {}, n2: {} });
-    const index = new ClassIndex(cell.profile, cell.state.snapshot);
+    const cluster = new CoreCluster({ n1: {}, n2: {} });
+    const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
     for (let round = 0; round < 2; round++) {
       for (let shape = 1; shape <= 300; shape++) {
         const task = schedulingTask(taskOf('t', { requests: { cpu: `${shape}m` } }));
-        expect(index.schedule(task)).toEqual(scheduleTask(cell.profile, cell.state.snapshot, task));
+        expect(index.schedule(task)).toEqual(scheduleTask(cluster.profile, cluster.state.snapshot, task));
       }
     }
   });

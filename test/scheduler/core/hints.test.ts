@@ -13,7 +13,7 @@ const term = { topologyKey: 'zone', labelSelector: app };
 const small = { cpu: '1', memory: '1Gi', pods: '10' };
 
 /** The cluster events under test. The tasks `there` and `unlike` run on n1, and n2 is empty and not ready. */
-const events: Readonly<Record<string, (cell: CoreCluster, node: TestNodeOptions) => void>> = {
+const events: Readonly<Record<string, (cluster: CoreCluster, node: TestNodeOptions) => void>> = {
   'a like task ends': ({ state }) => state.removeTask('uid-of-there'),
   'a like task starts': ({ state }) =>
     state.assume(schedulingTask(taskOf('another', { labels: { app: 'x' } })), 'n2'),
@@ -113,8 +113,8 @@ const refusedBy: Readonly<Record<string, Case>> = {
 
 function wokenBy(filter: string, { node = {}, task = {}, there = {}, unlike = {} }: Case): string[] {
   return Object.keys(events).filter((event) => {
-    const cell = new CoreCluster({ n1: node, n2: { ready: false, labels: { zone: 'b' } } });
-    const { state, profile } = cell;
+    const cluster = new CoreCluster({ n1: node, n2: { ready: false, labels: { zone: 'b' } } });
+    const { state, profile } = cluster;
     state.assume(schedulingTask(taskOf('there', { labels: { app: 'x' }, ...there })), 'n1');
     state.assume(schedulingTask(taskOf('unlike', unlike)), 'n1');
     const asked = schedulingTask(taskOf('asked', { labels: { app: 'x' }, ...task }));
@@ -122,9 +122,9 @@ function wokenBy(filter: string, { node = {}, task = {}, there = {}, unlike = {}
     expect(decision.node === undefined && decision.explanation.rejected.map((one) => one.filter)).toContain(
       filter,
     );
-    cell.events.length = 0;
-    events[event]?.(cell, node);
-    return cell.events.some((one) =>
+    cluster.events.length = 0;
+    events[event]?.(cluster, node);
+    return cluster.events.some((one) =>
       mayBecomeSchedulable(profile, state.snapshot, {
         event: one,
         task: asked,

@@ -19,30 +19,30 @@ const asks = (cpu: number, memory: number) => ({ requests: { cpu: `${cpu}m`, mem
 
 describe('best fit', () => {
   it('"nothing scheduled, resources requested, differently sized machines": 62 beats 50', () => {
-    const cell = new CoreCluster({ machine1: sized(4000, 10_000), machine2: sized(6000, 10_000) });
-    expect(cell.decide(asks(3000, 5000))).toMatchObject({ node: 'machine1', score: 62 });
+    const cluster = new CoreCluster({ machine1: sized(4000, 10_000), machine2: sized(6000, 10_000) });
+    expect(cluster.decide(asks(3000, 5000))).toMatchObject({ node: 'machine1', score: 62 });
   });
 
   it('"no resources requested, pods scheduled with resources": the fuller machine', () => {
-    const cell = new CoreCluster({ machine1: sized(10_000, 20_000), machine2: sized(10_000, 20_000) })
+    const cluster = new CoreCluster({ machine1: sized(10_000, 20_000), machine2: sized(10_000, 20_000) })
       .run('a', 'machine1', asks(6000, 0))
       .run('b', 'machine2', asks(6000, 5000));
-    expect(cell.decide()).toMatchObject({ node: 'machine2', score: 42 });
+    expect(cluster.decide()).toMatchObject({ node: 'machine2', score: 42 });
   });
 
   it('an extended resource counts if the task requests it', () => {
     const gpus = (count: number) => ({
       allocatable: { cpu: '8', memory: '8Gi', 'example.com/gpu': `${count}` },
     });
-    const cell = new CoreCluster({ n1: gpus(8), n2: gpus(2) });
-    expect(cell.answer({ requests: { cpu: '1', 'example.com/gpu': '2' } })).toBe('n2');
+    const cluster = new CoreCluster({ n1: gpus(8), n2: gpus(2) });
+    expect(cluster.answer({ requests: { cpu: '1', 'example.com/gpu': '2' } })).toBe('n2');
   });
 });
 
 describe('ties', () => {
   it('between equal rounded scores the tighter fit wins', () => {
-    const cell = new CoreCluster({ n1: sized(10_000, 10_000), n2: sized(9_990, 10_000) });
-    expect(cell.decide(asks(1000, 1000))).toMatchObject({ node: 'n2', score: 10 });
+    const cluster = new CoreCluster({ n1: sized(10_000, 10_000), n2: sized(9_990, 10_000) });
+    expect(cluster.decide(asks(1000, 1000))).toMatchObject({ node: 'n2', score: 10 });
   });
 
   it('between equal fits the first name in sort order wins, whatever order the nodes were added in', () => {
@@ -55,8 +55,8 @@ describe('ties', () => {
   });
 
   it('a decision has no side effects, so repeating it gives the same result', () => {
-    const cell = new CoreCluster({ n1: {}, n2: {} });
-    expect(cell.decide(asks(100, 100))).toEqual(cell.decide(asks(100, 100)));
+    const cluster = new CoreCluster({ n1: {}, n2: {} });
+    expect(cluster.decide(asks(100, 100))).toEqual(cluster.decide(asks(100, 100)));
   });
 });
 
@@ -110,13 +110,13 @@ describe('node table', () => {
   });
 
   it('a removed node is never chosen, and its row is reused once its tasks are deleted', () => {
-    const cell = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', asks(100, 100));
-    cell.state.removeNode('n1');
-    expect(cell.answer()).toBe('n2');
-    cell.state.removeTask('uid-of-there');
-    const { size } = cell.state.snapshot;
-    cell.state.setNode(nodeOf('n3'));
-    expect(cell.state.snapshot.size).toBe(size);
+    const cluster = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', asks(100, 100));
+    cluster.state.removeNode('n1');
+    expect(cluster.answer()).toBe('n2');
+    cluster.state.removeTask('uid-of-there');
+    const { size } = cluster.state.snapshot;
+    cluster.state.setNode(nodeOf('n3'));
+    expect(cluster.state.snapshot.size).toBe(size);
   });
 });
 

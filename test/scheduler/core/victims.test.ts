@@ -22,52 +22,52 @@ const namesOf = (victims: readonly { key: string }[] = []): string[] =>
   victims.map(({ key }) => key.replace('default/', '')).sort();
 
 function displacedBy(
-  cell: CoreCluster,
+  fixture: CoreCluster,
   words: TestTaskOptions,
 ): [node: string, ...victims: string[]] | undefined {
-  const found = new PreemptionIndex(cell.profile, cell.state).find(schedulingTask(taskOf('p', words)));
+  const found = new PreemptionIndex(fixture.profile, fixture.state).find(schedulingTask(taskOf('p', words)));
   return found && [found.node, ...namesOf(found.victims)];
 }
 
 describe('a disruption budget', () => {
   const budgeted = () => {
-    const cell = new CoreCluster({ n1: full, n2: full });
-    cell.state.setBudget('default/db', { wanted: 2, maxUnavailable: 0 });
-    return cell.run('db-0', 'n1', ofJob('db', '1')).run('batch', 'n1', cpu('1', 50));
+    const fixture = new CoreCluster({ n1: full, n2: full });
+    fixture.state.setBudget('default/db', { wanted: 2, maxUnavailable: 0 });
+    return fixture.run('db-0', 'n1', ofJob('db', '1')).run('batch', 'n1', cpu('1', 50));
   };
 
   it('outweighs priority: an unprotected task of higher priority is preempted instead', () => {
-    const cell = budgeted().run('high', 'n2', cpu('2', 200_000));
-    expect(displacedBy(cell, cpu('1', 100_000))).toEqual(['n1', 'batch']);
+    const fixture = budgeted().run('high', 'n2', cpu('2', 200_000));
+    expect(displacedBy(fixture, cpu('1', 100_000))).toEqual(['n1', 'batch']);
   });
 
   it('that would be violated on one node sends the preemptor to another', () => {
-    const cell = budgeted().run('other', 'n2', cpu('2', 90));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'other']);
+    const fixture = budgeted().run('other', 'n2', cpu('2', 90));
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n2', 'other']);
   });
 
   it('is violated only as a last resort', () => {
-    const cell = budgeted().run('high', 'n2', cpu('2', 200_000));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'batch', 'db-0']);
+    const fixture = budgeted().run('high', 'n2', cpu('2', 200_000));
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n1', 'batch', 'db-0']);
   });
 
   it('counts tasks that are already unavailable', () => {
-    const cell = new CoreCluster({ n1: full, n2: full });
-    cell.state.setBudget('default/db', { wanted: 2, maxUnavailable: 1 });
-    cell.run('db-0', 'n1', ofJob('db', '2')).run('other', 'n2', cpu('2', 90));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'other']);
-    cell.run('db-1', 'n3', ofJob('db', '2'));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'db-0']);
+    const fixture = new CoreCluster({ n1: full, n2: full });
+    fixture.state.setBudget('default/db', { wanted: 2, maxUnavailable: 1 });
+    fixture.run('db-0', 'n1', ofJob('db', '2')).run('other', 'n2', cpu('2', 90));
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n2', 'other']);
+    fixture.run('db-1', 'n3', ofJob('db', '2'));
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n1', 'db-0']);
   });
 
   it("that selects tasks by label applies in addition to their job's budget", () => {
-    const cell = new CoreCluster({ n1: full, n2: full });
+    const fixture = new CoreCluster({ n1: full, n2: full });
     const labels = { app: 'db' };
-    cell.run('db-0', 'n1', ofJob('db', '2', { labels })).run('other', 'n2', cpu('2', 90));
-    const index = new PreemptionIndex(cell.profile, cell.state);
+    fixture.run('db-0', 'n1', ofJob('db', '2', { labels })).run('other', 'n2', cpu('2', 90));
+    const index = new PreemptionIndex(fixture.profile, fixture.state);
     const task = schedulingTask(taskOf('p', cpu('2', 100_000)));
     const nodeAfter = (allowed: number): string | undefined => {
-      cell.state.budgets.select('default/db', {
+      fixture.state.budgets.select('default/db', {
         covers: (identity) => identity.labels['app'] === 'db',
         allowed,
       });
@@ -75,16 +75,16 @@ describe('a disruption budget', () => {
     };
     expect([nodeAfter(0), nodeAfter(1), nodeAfter(0)]).toEqual(['n2', 'n1', 'n2']);
     expect(index.find(task)?.overridesBudgets).toBe(false);
-    cell.state.setBudget('default/db', { wanted: 1, maxUnavailable: 0 });
+    fixture.state.setBudget('default/db', { wanted: 1, maxUnavailable: 0 });
     expect(nodeAfter(1)).toBe('n2');
   });
 
   it('that changes invalidates cached candidates', () => {
-    const cell = budgeted().run('other', 'n2', cpu('2', 90));
-    const index = new PreemptionIndex(cell.profile, cell.state);
+    const fixture = budgeted().run('other', 'n2', cpu('2', 90));
+    const index = new PreemptionIndex(fixture.profile, fixture.state);
     const task = schedulingTask(taskOf('p', cpu('2', 100_000)));
     expect(index.find(task)?.node).toBe('n2');
-    cell.state.setBudget('default/db', undefined);
+    fixture.state.setBudget('default/db', undefined);
     expect(index.find(task)?.node).toBe('n1');
   });
 });
@@ -93,62 +93,62 @@ describe('a gang of victims', () => {
   const gang = { minMember: 2 };
 
   it('is preempted as a whole, on all nodes, if losing one member would put it below its minimum', () => {
-    const cell = new CoreCluster({ n1: full, n2: full })
+    const fixture = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'a-0', 'a-1']);
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n1', 'a-0', 'a-1']);
   });
 
   it('loses only one member if enough remain', () => {
-    const cell = new CoreCluster({ n1: full, n2: full, n3: full });
-    for (const index of [0, 1, 2]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
-    expect(displacedBy(cell, cpu('2', 100_000))?.length).toBe(2);
+    const fixture = new CoreCluster({ n1: full, n2: full, n3: full });
+    for (const index of [0, 1, 2]) fixture.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
+    expect(displacedBy(fixture, cpu('2', 100_000))?.length).toBe(2);
   });
 
   it('loses only one member if enough have succeeded, even with cached candidates', () => {
-    const cell = new CoreCluster({ n1: full, n2: full });
-    for (const index of [0, 1]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
-    const index = new PreemptionIndex(cell.profile, cell.state);
+    const fixture = new CoreCluster({ n1: full, n2: full });
+    for (const index of [0, 1]) fixture.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
+    const index = new PreemptionIndex(fixture.profile, fixture.state);
     const task = schedulingTask(taskOf('p', cpu('2', 100_000)));
     expect(index.find(task)?.victims).toHaveLength(2);
-    cell.state.setSucceeded('default/a', 1);
+    fixture.state.setSucceeded('default/a', 1);
     expect(index.find(task)?.victims).toHaveLength(1);
   });
 
   it('is judged by the minMember that each member was created with', () => {
-    const cell = new CoreCluster({ n1: full, n2: full })
+    const fixture = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang: { minMember: 1 } }));
-    expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'a-1']);
+    expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n2', 'a-1']);
   });
 
   it('is spared if preempting a single task of the same priority is enough', () => {
-    const cell = new CoreCluster({ n1: full, n2: full })
+    const fixture = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '1', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }))
       .run('single', 'n1', cpu('1'));
-    expect(displacedBy(cell, cpu('1', 100_000))).toEqual(['n1', 'single']);
+    expect(displacedBy(fixture, cpu('1', 100_000))).toEqual(['n1', 'single']);
   });
 });
 
 it('among equivalent victims, those that would lose less work are preempted', () => {
-  const cell = new CoreCluster({ n1: full, n2: full })
+  const fixture = new CoreCluster({ n1: full, n2: full })
     .run('old', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
     .run('older', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
     .run('young', 'n2', { ...cpu('1'), created: '2029-12-31T00:00:00Z' })
     .run('younger', 'n2', { ...cpu('1'), created: '2029-12-31T00:00:00Z' });
-  expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'young', 'younger']);
+  expect(displacedBy(fixture, cpu('2', 100_000))).toEqual(['n2', 'young', 'younger']);
 });
 
 it("lost work is computed as of each preemptor's creation time, even with cached candidates", () => {
-  const cell = new CoreCluster({ n1: full, n2: full })
+  const fixture = new CoreCluster({ n1: full, n2: full })
     .run('small', 'n1', { ...cpu('1'), created: '2029-12-28T00:00:00Z' })
     .run('web', 'n1', cpu('1', 200_000))
     .run('large', 'n2', { ...cpu('2'), created: '2029-12-30T12:00:00Z' });
-  const index = new PreemptionIndex(cell.profile, cell.state);
+  const index = new PreemptionIndex(fixture.profile, fixture.state);
   const find = (created: string) => {
     const task = schedulingTask(taskOf('p', { ...cpu('1', 100_000), created }));
-    expect(index.find(task)).toEqual(new PreemptionIndex(cell.profile, cell.state).find(task));
+    expect(index.find(task)).toEqual(new PreemptionIndex(fixture.profile, fixture.state).find(task));
     return index.find(task)?.node;
   };
   expect(find('2030-01-01T00:00:00Z')).toBe('n2');
@@ -157,11 +157,11 @@ it("lost work is computed as of each preemptor's creation time, even with cached
 
 it('hours of lost work outweigh one more victim, but minutes do not', () => {
   const displaced = (created: string) => {
-    const cell = new CoreCluster({ n1: full, n2: full })
+    const fixture = new CoreCluster({ n1: full, n2: full })
       .run('one', 'n1', { ...cpu('2'), created })
       .run('this', 'n2', cpu('1'))
       .run('that', 'n2', cpu('1'));
-    return displacedBy(cell, cpu('2', 100_000));
+    return displacedBy(fixture, cpu('2', 100_000));
   };
   expect(displaced('2029-12-31T12:00:00Z')).toEqual(['n2', 'that', 'this']);
   expect(displaced('2029-12-31T23:50:00Z')).toEqual(['n1', 'one']);
@@ -179,17 +179,22 @@ it('in any cluster, victims have lower priority, and the chosen node violates th
     fc.array(anyRun, { minLength: 3, maxLength: 20 }),
     fc.constantFrom(100_000, 200_000),
     (runs, priority) => {
-      const cell = new CoreCluster(Object.fromEntries([0, 1, 2, 3].map((name) => [`n${name}`, full])));
-      for (const job of ['a', 'b']) cell.state.setBudget(`default/${job}`, { wanted: 2, maxUnavailable: 1 });
+      const fixture = new CoreCluster(Object.fromEntries([0, 1, 2, 3].map((name) => [`n${name}`, full])));
+      for (const job of ['a', 'b'])
+        fixture.state.setBudget(`default/${job}`, { wanted: 2, maxUnavailable: 1 });
       for (const [at, { node, gang, job, ...words }] of runs.entries()) {
         const member = gang ? { gang: { minMember: 2 }, job: `gang-${words.priority}` } : { job };
-        cell.run(`t${at}`, `n${node}`, ofJob(member.job, words.cpu, { priority: words.priority, ...member }));
+        fixture.run(
+          `t${at}`,
+          `n${node}`,
+          ofJob(member.job, words.cpu, { priority: words.priority, ...member }),
+        );
       }
       const task = schedulingTask(taskOf('p', cpu('2', priority)));
-      const found = new PreemptionIndex(cell.profile, cell.state).find(task);
+      const found = new PreemptionIndex(fixture.profile, fixture.state).find(task);
       for (const victim of found?.victims ?? []) expect(victim.priority).toBeLessThan(priority);
-      const costs = [0, 1, 2, 3].flatMap((slot) => candidateOn(task, slot, cell.state)?.violations ?? []);
-      const chosen = found && candidateOn(task, found.slot, cell.state);
+      const costs = [0, 1, 2, 3].flatMap((slot) => candidateOn(task, slot, fixture.state)?.violations ?? []);
+      const chosen = found && candidateOn(task, found.slot, fixture.state);
       expect(chosen?.violations).toBe(costs.length > 0 ? Math.min(...costs) : undefined);
     },
   );
@@ -197,74 +202,74 @@ it('in any cluster, victims have lower priority, and the chosen node violates th
 });
 
 describe('against the API server', () => {
-  let cell: SchedulerCluster;
+  let fixture: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCluster.open();
+    fixture = await SchedulerCluster.open();
   });
-  afterEach(() => cell.close());
+  afterEach(() => fixture.close());
 
   it('a gang is evicted in one revision with a reason, and the preemptor is nominated', async () => {
-    for (const name of ['n1', 'n2']) await cell.createNode(name, full);
-    const scheduler = cell.startScheduler();
+    for (const name of ['n1', 'n2']) await fixture.createNode(name, full);
+    const scheduler = fixture.startScheduler();
     const member = {
       job: 'a',
       gang: { minMember: 2 },
       requests: { cpu: '2' },
       priorityClassName: 'best-effort',
     };
-    for (const name of ['a-0', 'a-1']) await cell.createTask(name, member);
-    await cell.cluster.until(async () => (await cell.boundTasks()).length === 2);
-    await cell.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
-    await cell.cluster.until(() => scheduler.metrics.evicted === 2);
-    const [first, second, web] = await Promise.all(['a-0', 'a-1', 'web'].map((name) => cell.task(name)));
+    for (const name of ['a-0', 'a-1']) await fixture.createTask(name, member);
+    await fixture.cluster.until(async () => (await fixture.boundTasks()).length === 2);
+    await fixture.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
+    await fixture.cluster.until(() => scheduler.metrics.evicted === 2);
+    const [first, second, web] = await Promise.all(['a-0', 'a-1', 'web'].map((name) => fixture.task(name)));
     expect(web?.status.nominatedNodeName).toBe('n1');
     for (const victim of [first, second]) {
       expect(victim?.metadata.deletionTimestamp).toBeDefined();
       expect(victim?.status.message).toBe('preempted with its gang by default/web on node n1');
     }
-    await cell.reportStopped('a-0');
-    expect(await cell.cluster.until(() => cell.nodeOfTask('web'))).toBe('n1');
+    await fixture.reportStopped('a-0');
+    expect(await fixture.cluster.until(() => fixture.nodeOfTask('web'))).toBe('n1');
   });
 
   it("the scheduler respects the disruption budget in a job's spec", async () => {
-    for (const name of ['n1', 'n2']) await cell.createNode(name, full);
-    await cell.createJob('db', {
+    for (const name of ['n1', 'n2']) await fixture.createNode(name, full);
+    await fixture.createJob('db', {
       type: 'Service',
       replicas: 1,
       disruption: { maxUnavailable: 0 },
       template: { spec: { containers: [{ name: 'main', image: 'busybox' }] } },
     });
-    const scheduler = cell.startScheduler();
+    const scheduler = fixture.startScheduler();
     const best = { requests: { cpu: '2' }, priorityClassName: 'best-effort' };
-    await cell.createTask('db-0-0', { ...best, job: 'db' });
-    await cell.cluster.until(() => cell.nodeOfTask('db-0-0'));
-    await cell.reportPhase('db-0-0', 'Running');
-    await cell.createTask('batch', { requests: { cpu: '2' }, priorityClassName: 'batch' });
-    await cell.cluster.until(() => cell.nodeOfTask('batch'));
-    await cell.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
-    await cell.cluster.until(() => scheduler.metrics.evicted === 1);
-    expect((await cell.task('db-0-0')).metadata.deletionTimestamp).toBeUndefined();
-    expect((await cell.task('batch')).metadata.deletionTimestamp).toBeDefined();
+    await fixture.createTask('db-0-0', { ...best, job: 'db' });
+    await fixture.cluster.until(() => fixture.nodeOfTask('db-0-0'));
+    await fixture.reportPhase('db-0-0', 'Running');
+    await fixture.createTask('batch', { requests: { cpu: '2' }, priorityClassName: 'batch' });
+    await fixture.cluster.until(() => fixture.nodeOfTask('batch'));
+    await fixture.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
+    await fixture.cluster.until(() => scheduler.metrics.evicted === 1);
+    expect((await fixture.task('db-0-0')).metadata.deletionTimestamp).toBeUndefined();
+    expect((await fixture.task('batch')).metadata.deletionTimestamp).toBeDefined();
   });
 
   it('the scheduler respects a PodDisruptionBudget', async () => {
-    for (const name of ['n1', 'n2']) await cell.createNode(name, full);
-    await cell.cluster.client.create(PodDisruptionBudget, {
+    for (const name of ['n1', 'n2']) await fixture.createNode(name, full);
+    await fixture.cluster.client.create(PodDisruptionBudget, {
       metadata: { namespace: 'default', name: 'db' },
       spec: { minAvailable: 1, selector: { matchLabels: { app: 'db' } } },
     });
-    const scheduler = cell.startScheduler();
-    await cell.createTask('db', {
+    const scheduler = fixture.startScheduler();
+    await fixture.createTask('db', {
       requests: { cpu: '2' },
       priorityClassName: 'best-effort',
       labels: { app: 'db' },
     });
-    await cell.cluster.until(() => cell.nodeOfTask('db'));
-    await cell.createTask('batch', { requests: { cpu: '2' }, priorityClassName: 'batch' });
-    await cell.cluster.until(() => cell.nodeOfTask('batch'));
-    await cell.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
-    await cell.cluster.until(() => scheduler.metrics.evicted === 1);
-    expect((await cell.task('db')).metadata.deletionTimestamp).toBeUndefined();
-    expect((await cell.task('batch')).metadata.deletionTimestamp).toBeDefined();
+    await fixture.cluster.until(() => fixture.nodeOfTask('db'));
+    await fixture.createTask('batch', { requests: { cpu: '2' }, priorityClassName: 'batch' });
+    await fixture.cluster.until(() => fixture.nodeOfTask('batch'));
+    await fixture.createTask('web', { requests: { cpu: '2' }, priorityClassName: 'production' });
+    await fixture.cluster.until(() => scheduler.metrics.evicted === 1);
+    expect((await fixture.task('db')).metadata.deletionTimestamp).toBeUndefined();
+    expect((await fixture.task('batch')).metadata.deletionTimestamp).toBeDefined();
   });
 });

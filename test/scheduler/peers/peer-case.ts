@@ -140,26 +140,26 @@ function preemptionOf(one: PeerCase): Outcome {
 }
 
 /** Returns all preemption candidates, cheapest first, by cordoning each chosen node and searching again. */
-function preemptionsOf({ task = {}, ...cell }: PeerCase): Preemption[] {
-  const { state } = coreOf(cell);
+function preemptionsOf({ task = {}, ...cluster }: PeerCase): Preemption[] {
+  const { state } = coreOf(cluster);
   const index = new PreemptionIndex(new Profile(), state);
   const asked = schedulingTask(taskOf(task, 'asked'));
   const found: Preemption[] = [];
   for (let next = index.find(asked); next; next = index.find(asked)) {
     found.push(next);
     const { node } = next;
-    for (const words of cell.nodes ?? [])
+    for (const words of cluster.nodes ?? [])
       if (words.name === node) state.setNode(nodeOf({ ...words, refused: true }));
   }
   return found;
 }
 
-function decisionOf(table: PeerTable, { task = {}, expect, ...cell }: PeerCase): Outcome {
+function decisionOf(table: PeerTable, { task = {}, expect, ...cluster }: PeerCase): Outcome {
   const profile = new Profile([{ plugin: prioritySort }, { plugin: nodeUnschedulable }, ...entriesOf(table)]);
-  const { state } = coreOf(cell);
+  const { state } = coreOf(cluster);
   const decision = scheduleTask(profile, state.snapshot, schedulingTask(taskOf(task, 'asked')));
   if ('scores' in expect) return { scores: scoresOf(table, profile, state.snapshot) };
-  const passing = (cell.nodes ?? [])
+  const passing = (cluster.nodes ?? [])
     .filter((_, slot) => profile.verdicts[slot] === feasible)
     .map(({ name }) => name);
   if (!('reasons' in expect) || decision.node !== undefined) return { feasible: passing.sort() };

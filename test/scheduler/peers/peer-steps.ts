@@ -34,15 +34,15 @@ export type Step =
   | { displaced: Record<string, string[]> };
 
 /** Creates a scheduler core that has observed all objects of the case. */
-export function coreOf(cell: PeerCluster, monotonicMs = () => 0): SchedulerCore {
+export function coreOf(cluster: PeerCluster, monotonicMs = () => 0): SchedulerCore {
   const core = new SchedulerCore({ clock: { monotonicMs } });
-  for (const object of objectsOf(cell)) core.set(object);
+  for (const object of objectsOf(cluster)) core.set(object);
   return core;
 }
 
-export function replaySteps(cell: PeerCluster, steps: readonly Step[]): Step[] {
+export function replaySteps(cluster: PeerCluster, steps: readonly Step[]): Step[] {
   let nowMs = 0;
-  const core = coreOf(cell, () => nowMs);
+  const core = coreOf(cluster, () => nowMs);
   return steps.map((step) => {
     if ('seconds' in step) nowMs += step.seconds * 1000;
     core.queue.flush();

@@ -11,7 +11,7 @@ import {
 import { planTasks } from '../../../scheduler/what-if/plan-tasks.ts';
 import { nodeOf, taskOf } from '../core-cluster.ts';
 
-interface Cell {
+interface GeneratedCluster {
   nodes: Node[];
   tasks: Task[];
   jobs: Job[];
@@ -25,7 +25,7 @@ function serve(
   cpu: string,
   spots: readonly string[],
   spec: object = {},
-): Pick<Cell, 'tasks' | 'jobs'> {
+): Pick<GeneratedCluster, 'tasks' | 'jobs'> {
   const replicas = spots.length;
   const job = {
     kind: 'Job',
@@ -42,7 +42,10 @@ function serve(
   return { tasks, jobs: [job] };
 }
 
-function cellOf(nodes: readonly string[], ...services: Pick<Cell, 'tasks' | 'jobs'>[]): Cell {
+function clusterOf(
+  nodes: readonly string[],
+  ...services: Pick<GeneratedCluster, 'tasks' | 'jobs'>[]
+): GeneratedCluster {
   return {
     nodes: nodes.map((name) =>
       nodeOf(name, { allocatable, labels: { 'topology.kubernetes.io/zone': name[0]! } }),
@@ -53,22 +56,25 @@ function cellOf(nodes: readonly string[], ...services: Pick<Cell, 'tasks' | 'job
 }
 
 function plan(
-  cell: Cell,
+  cluster: GeneratedCluster,
   objective: ObjectiveName,
   { waiting = [], ...options }: Partial<RebalanceOptions> & { waiting?: Task[] } = {},
 ): Move[] {
-  return planMoves(cell, waiting, { objectives: new Set([objective]), atMost: 100, ...options });
+  return planMoves(cluster, waiting, { objectives: new Set([objective]), atMost: 100, ...options });
 }
 
 const told = (moves: readonly Move[]): string[] =>
   moves.map(({ task, from, to, gain }) => `${task.metadata.name} ${from} > ${to}: ${gain}`);
 
 /** Schedules the pending tasks, and returns the updated cluster and the tasks that are still pending. */
-function placed(cell: Cell, waiting: readonly Task[]): { cell: Cell; waiting: Task[] } {
-  const planned = planTasks({ ...cell, preempts: false }, waiting);
+function placed(
+  cluster: GeneratedCluster,
+  waiting: readonly Task[],
+): { cluster: GeneratedCluster; waiting: Task[] } {
+  const planned = planTasks({ ...cluster, preempts: false }, waiting);
   const bound = planned.flatMap(({ task, node }) => (node === undefined ? [] : [onNode(task, node)]));
   return {
-    cell: { ...cell, tasks: [...cell.tasks, ...bound] },
+    cluster: { ...cluster, tasks: [...cluster.tasks, ...bound] },
     waiting: planned.flatMap(({ task, node }) => (node === undefined ? [task] : [])),
   };
 }
@@ -77,62 +83,62 @@ const onNode = (task: Task, nodeName: string): Task => ({ ...task, spec: { ...ta
 
 describe('a rebalance', () => {
   it('spreads tasks that were packed together while a node was down', () => {
-    const cell = cellOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
-    expect(told(plan(cell, 'spread'))).toEqual([
+    const cluster = clusterOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
+    expect(told(plan(cluster, 'spread'))).toEqual([
       'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; the move reduces this to 2',
     ]);
   });
 
   it('frees capacity for a pending task', () => {
-    const cell = cellOf(['a1', 'a2'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
+    const cluster = clusterOf(['a1', 'a2'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
     const big = taskOf('big', { requests: { cpu: '4', memory: '1Gi' } });
-    expect(told(plan(cell, 'room', { waiting: [big] }))).toEqual([
+    expect(told(plan(cluster, 'room', { waiting: [big] }))).toEqual([
       'y-0-0 a2 > a1: frees capacity on a2 for default/big (cpu 4, memory 1Gi)',
     ]);
   });
 
   it('moves several tasks if one is not enough', () => {
     const services = ['a1', 'a1', 'a2', 'a2'].map((node, at) => serve('xyzw'[at]!, '1', [node]));
-    const cell = cellOf(['a1', 'a2'], ...services);
+    const cluster = clusterOf(['a1', 'a2'], ...services);
     const big = taskOf('big', { requests: { cpu: '4' } });
-    const moves = plan(cell, 'room', { waiting: [big] });
+    const moves = plan(cluster, 'room', { waiting: [big] });
     expect(moves.map(({ task, to }) => `${task.metadata.name} > ${to}`)).toEqual([
       'x-0-0 > a2',
       'y-0-0 > a2',
     ]);
-    expect(plan(cell, 'room', { waiting: [big], atMost: 1 })).toEqual([]);
+    expect(plan(cluster, 'room', { waiting: [big], atMost: 1 })).toEqual([]);
   });
 
   it('empties machines whose tasks fit on other machines in use', () => {
-    const cell = cellOf(['a1', 'a2', 'a3'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
-    expect(told(plan(cell, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes empty']);
+    const cluster = clusterOf(['a1', 'a2', 'a3'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
+    expect(told(plan(cluster, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes empty']);
   });
 
   it('moves tasks off the fullest node', () => {
-    const cell = cellOf(
+    const cluster = clusterOf(
       ['a1', 'a2'],
       serve('x', '1', ['a1']),
       serve('y', '1', ['a1']),
       serve('z', '1', ['a1']),
     );
-    expect(told(plan(cell, 'even'))).toEqual([
+    expect(told(plan(cluster, 'even'))).toEqual([
       'x-0-0 a1 > a2: a1 is 75 % full and a2 is 0 % full, by the higher of CPU and memory requests; after the move, they are 50 % and 25 % full',
     ]);
   });
 
   it('does not move a task without a surge replacement unless gaps are allowed', () => {
-    const cell = cellOf(['a1', 'a2'], serve('web', '100m', ['a1', 'a1'], { update: { maxSurge: 0 } }));
-    expect(plan(cell, 'spread')).toEqual([]);
-    expect(plan(cell, 'spread', { allowGaps: true })).toMatchObject([{ to: 'a2', standIn: false }]);
+    const cluster = clusterOf(['a1', 'a2'], serve('web', '100m', ['a1', 'a1'], { update: { maxSurge: 0 } }));
+    expect(plan(cluster, 'spread')).toEqual([]);
+    expect(plan(cluster, 'spread', { allowGaps: true })).toMatchObject([{ to: 'a2', standIn: false }]);
   });
 
   it('does not move batch tasks, tasks of changing jobs, or do-not-disrupt tasks', () => {
     const spots = ['a1', 'a1'];
-    const batch = cellOf(['a1', 'a2'], serve('sums', '100m', spots, { type: 'Batch' }));
+    const batch = clusterOf(['a1', 'a2'], serve('sums', '100m', spots, { type: 'Batch' }));
     expect(plan(batch, 'spread', { allowGaps: true })).toEqual([]);
-    const changing = cellOf(['a1', 'a2'], serve('web', '100m', spots, { replicas: 3 }));
+    const changing = clusterOf(['a1', 'a2'], serve('web', '100m', spots, { replicas: 3 }));
     expect(plan(changing, 'spread')).toEqual([]);
-    const kept = cellOf(['a1', 'a2'], serve('web', '100m', spots));
+    const kept = clusterOf(['a1', 'a2'], serve('web', '100m', spots));
     for (const { metadata } of kept.tasks) metadata.annotations = { 'karpenter.sh/do-not-disrupt': 'true' };
     expect(plan(kept, 'spread')).toEqual([]);
   });
@@ -157,19 +163,22 @@ describe('a rebalance', () => {
         objectives,
         fc.array(fc.constantFrom('1', '2', '3'), { maxLength: 2 }),
         (services, chosen, sizes) => {
-          const initial = cellOf(nodes, ...services.map(({ cpu, spots }, at) => serve(`s${at}`, cpu, spots)));
+          const initial = clusterOf(
+            nodes,
+            ...services.map(({ cpu, spots }, at) => serve(`s${at}`, cpu, spots)),
+          );
           const asked = sizes.map((cpu, at) => taskOf(`waits-${at}`, { requests: { cpu } }));
-          let { cell, waiting } = placed(initial, asked);
+          let { cluster, waiting } = placed(initial, asked);
           const seen = new Set<string>();
           for (;;) {
-            const state = JSON.stringify(cell.tasks.map(({ spec }) => spec.nodeName));
+            const state = JSON.stringify(cluster.tasks.map(({ spec }) => spec.nodeName));
             expect(seen).not.toContain(state);
             seen.add(state);
             // Apply one move and then plan again, as `gantry rebalance` does.
-            const [move] = planMoves(cell, waiting, { objectives: new Set(chosen), atMost: 100 });
+            const [move] = planMoves(cluster, waiting, { objectives: new Set(chosen), atMost: 100 });
             if (!move) return;
-            const tasks = cell.tasks.map((task) => (task === move.task ? onNode(task, move.to) : task));
-            ({ cell, waiting } = placed({ ...cell, tasks }, waiting));
+            const tasks = cluster.tasks.map((task) => (task === move.task ? onNode(task, move.to) : task));
+            ({ cluster, waiting } = placed({ ...cluster, tasks }, waiting));
           }
         },
       ),

@@ -16,18 +16,18 @@ import { CoreCluster, nodeOf, type TestTaskOptions, taskOf } from '../core-clust
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-plugins-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-function cellWith(plugins: UserPlugins, cell: CoreCluster) {
+function clusterWith(plugins: UserPlugins, cluster: CoreCluster) {
   const profile = new Profile([...defaultPlugins, ...plugins.entries]);
   const failures: string[] = [];
   plugins.onFailure(({ plugin, message }) => {
     failures.push(`${plugin}: ${message}`);
-    cell.state.invalidateResults();
+    cluster.state.invalidateResults();
   });
-  const index = new ClassIndex(profile, cell.state.snapshot);
+  const index = new ClassIndex(profile, cluster.state.snapshot);
   const decide = (words: TestTaskOptions = {}): string => {
     const task = profile.sign(schedulingTask(taskOf('asked', words)));
     const decision = index.schedule(task);
-    expect(decision).toEqual(scheduleTask(profile, cell.state.snapshot, task));
+    expect(decision).toEqual(scheduleTask(profile, cluster.state.snapshot, task));
     return decision.node ?? decision.explanation.message;
   };
   return { decide, failures };
@@ -38,18 +38,18 @@ const of = (source: string): UserPlugins => new UserPlugins(`module.exports = ${
 describe('user plugins', () => {
   it('the example filters, scores and explains its rejections', async () => {
     const plugins = await loadUserPlugins('docs/examples/scheduler-plugins.ts');
-    const cell = new CoreCluster({
+    const cluster = new CoreCluster({
       a: {},
       b: { labels: { energy: 'solar' } },
       c: { labels: { 'licences/matlab': '' } },
     });
-    const { decide } = cellWith(plugins, cell);
+    const { decide } = clusterWith(plugins, cluster);
     expect(decide()).toBe('b');
     expect(decide({ labels: { licence: 'matlab' } })).toBe('c');
     expect(decide({ labels: { licence: 'abaqus' } })).toBe(
       '0/3 nodes are available: 3 without a licence for abaqus',
     );
-    cell.state.setNode(nodeOf('a', { labels: { 'licences/abaqus': '' } }));
+    cluster.state.setNode(nodeOf('a', { labels: { 'licences/abaqus': '' } }));
     expect(decide({ labels: { licence: 'abaqus' } })).toBe('a');
   });
 
@@ -58,12 +58,12 @@ describe('user plugins', () => {
       name: 'Half', readsFree: true,
       filter: (task, { allocatable, free }) => free.cpu > allocatable.cpu / 2 ? undefined : 'half full',
     }`);
-    const cell = new CoreCluster({ a: {}, b: {} });
-    const { decide } = cellWith(plugins, cell);
+    const cluster = new CoreCluster({ a: {}, b: {} });
+    const { decide } = clusterWith(plugins, cluster);
     expect(decide()).toBe('a');
-    cell.run('one', 'a', { requests: { cpu: '2' } }).run('two', 'b', { requests: { cpu: '3' } });
+    cluster.run('one', 'a', { requests: { cpu: '2' } }).run('two', 'b', { requests: { cpu: '3' } });
     expect(decide()).toBe('0/2 nodes are available: 2 half full');
-    cell.state.removeTask('uid-of-two');
+    cluster.state.removeTask('uid-of-two');
     expect(decide()).toBe('b');
   });
 
@@ -76,7 +76,7 @@ describe('user plugins', () => {
     ] as const) {
       const file = join(scratch, name);
       writeFileSync(file, source);
-      expect(cellWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
+      expect(clusterWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
     }
   });
 
@@ -93,7 +93,7 @@ describe('user plugins', () => {
       "import { wanted } from './names.ts';\n" +
         "export default { name: 'Only', filter: (_t: unknown, node: { name: string }) => node.name === wanted ? undefined : 'not it' };\n",
     );
-    expect(cellWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
+    expect(clusterWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
   });
 
   it.each([
@@ -119,7 +119,7 @@ describe('a plugin that', () => {
       { name: 'Bad', filter: ${filter} },
       { name: 'Good', filter: (task, node) => node.name === 'b' ? undefined : 'not b' },
     ]`);
-    const { decide, failures } = cellWith(plugins, new CoreCluster({ a: {}, b: {} }));
+    const { decide, failures } = clusterWith(plugins, new CoreCluster({ a: {}, b: {} }));
     expect([decide(), decide()]).toEqual(['b', 'b']);
     expect(failures).toHaveLength(1);
     expect(failures[0]).toMatch(problem);
@@ -130,7 +130,7 @@ describe('a plugin that', () => {
       if (task.labels.odd) throw new Error('odd');
       return 'never';
     } }`);
-    const { decide, failures } = cellWith(plugins, new CoreCluster({ a: {} }));
+    const { decide, failures } = clusterWith(plugins, new CoreCluster({ a: {} }));
     expect(decide()).toContain('1 never');
     expect(decide({ labels: { odd: 'yes' } })).toBe('a');
     expect(decide()).toBe('a');
@@ -138,7 +138,7 @@ describe('a plugin that', () => {
   });
 
   it('scores above 100 is disabled', () => {
-    const { decide, failures } = cellWith(
+    const { decide, failures } = clusterWith(
       of("{ name: 'Loud', score: () => 1000 }"),
       new CoreCluster({ a: {}, b: {} }),
     );
@@ -150,8 +150,8 @@ describe('a plugin that', () => {
     const plugins = of(
       "{ name: 'Vandal', score: (task, node) => { node.labels.zone = 'x'; task.requests.cpu = 0; return 1; } }",
     );
-    const cell = new CoreCluster({ a: { labels: { zone: 'a' } } });
-    expect(cellWith(plugins, cell).decide({ requests: { cpu: '1' } })).toBe('a');
-    expect(cell.state.snapshot.labels[0]).toMatchObject({ zone: 'a' });
+    const cluster = new CoreCluster({ a: { labels: { zone: 'a' } } });
+    expect(clusterWith(plugins, cluster).decide({ requests: { cpu: '1' } })).toBe('a');
+    expect(cluster.state.snapshot.labels[0]).toMatchObject({ zone: 'a' });
   });
 });

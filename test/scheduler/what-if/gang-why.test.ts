@@ -16,8 +16,8 @@ describe('why a gang is pending', () => {
   it('reports how many members fit, and the changes that would fit the whole gang', () => {
     const members = ranks(4);
     const there = taskOf('other', { job: 'other', nodeName: 'n2', requests: { cpu: '1' } });
-    const cell = { nodes: [node('n1'), node('n2'), node('n3')], tasks: [there] };
-    const why = whyGangPending(cell, members[0]!, members);
+    const cluster = { nodes: [node('n1'), node('n2'), node('n3')], tasks: [there] };
+    const why = whyGangPending(cluster, members[0]!, members);
     if (why.fits) throw new Error('it should not fit');
     expect(why.explanation.message).toContain('the gang needs 4 tasks scheduled together, but 2 fit');
     expect(why.counterfactuals.map(({ text }) => text)).toEqual([
@@ -38,12 +38,12 @@ describe('why a gang is pending', () => {
 it("a bound task is ranked as if it were unbound, and the top node is the scheduler's choice", () => {
   const bound = taskOf('a', { nodeName: 'n2', requests: { cpu: '2' } });
   const nodes = [node('n1'), node('n2'), nodeOf('n3', { cordoned: true })];
-  const cell = new WhatIfCluster(nodes, [bound]);
-  const ranked = cell.rank(bound);
+  const cluster = new WhatIfCluster(nodes, [bound]);
+  const ranked = cluster.rank(bound);
   expect(ranked.map((one) => one.node)).toEqual(['n1', 'n2']);
   const empty = new WhatIfCluster(nodes, []).snapshot;
   const asked = schedulingTask(taskOf('a', { requests: { cpu: '2' } }));
   expect(ranked[0]).toMatchObject({ node: scheduleTask(new Profile(), empty, asked).node });
   expect(ranked[0]?.scores.map(({ plugin }) => plugin)).toContain('BestFit');
-  expect(cell.snapshot.resource('cpu')?.free[1]).toBe(0);
+  expect(cluster.snapshot.resource('cpu')?.free[1]).toBe(0);
 });

@@ -10,9 +10,9 @@ const node = (name: string) => nodeOf(name, { allocatable: { cpu: '2', memory: '
 
 describe('a plan', () => {
   it('accounts for each placement when placing the next task', () => {
-    const cell = { nodes: [node('n1'), node('n2')], tasks: [] };
+    const cluster = { nodes: [node('n1'), node('n2')], tasks: [] };
     const tasks = ['a', 'b', 'c'].map((name) => taskOf(name, { requests: { cpu: '1500m' } }));
-    const planned = planTasks(cell, tasks);
+    const planned = planTasks(cluster, tasks);
     expect(planned.map((one) => one.node)).toEqual(['n1', 'n2', undefined]);
     const [, , last] = planned;
     expect(last && last.node === undefined && last.explanation.message).toContain('2 insufficient cpu');
@@ -47,27 +47,27 @@ describe('a plan', () => {
       "module.exports = { name: 'Only', filter: (task, node) => node.name === task.labels.on ? undefined : 'not it' };",
       'plugins.cjs',
     );
-    const cell = {
+    const cluster = {
       nodes: [node('n1'), node('n2')],
       tasks: [],
       profile: new Profile([...spreadingPlugins, ...plugins.entries]),
     };
     const tasks = ['n2', 'n1', 'n3'].map((on) => taskOf(`to-${on}`, { labels: { on } }));
-    const planned = planTasks(cell, tasks);
+    const planned = planTasks(cluster, tasks);
     expect(Object.fromEntries(planned.map((one) => [one.task.metadata.name, one.node]))).toEqual({
       'to-n1': 'n1',
       'to-n2': 'n2',
       'to-n3': undefined,
     });
-    const why = whyPending(new WhatIfCluster(cell.nodes, [], cell), tasks[2]!);
+    const why = whyPending(new WhatIfCluster(cluster.nodes, [], cluster), tasks[2]!);
     expect(why.fits || why.explanation.message).toContain('2 not it');
   });
 
   it('decides in the order of the queue: higher priority first', () => {
-    const cell = { nodes: [node('n1')], tasks: [] };
+    const cluster = { nodes: [node('n1')], tasks: [] };
     const low = taskOf('low', { requests: { cpu: '2' }, priority: 1 });
     const high = taskOf('high', { requests: { cpu: '2' }, priority: 2 });
-    const names = planTasks(cell, [low, high]).map((one) => [one.task.metadata.name, one.node]);
+    const names = planTasks(cluster, [low, high]).map((one) => [one.task.metadata.name, one.node]);
     expect(names).toEqual([
       ['high', 'n1'],
       ['low', undefined],
@@ -77,8 +77,8 @@ describe('a plan', () => {
   it('accounts for running tasks, but not for finished ones', () => {
     const running = taskOf('running', { nodeName: 'n1', requests: { cpu: '1' } });
     const over = taskOf('over', { nodeName: 'n1', requests: { cpu: '1' }, phase: 'Succeeded' });
-    const cell = { nodes: [node('n1')], tasks: [running, over] };
-    const planned = planTasks(cell, [
+    const cluster = { nodes: [node('n1')], tasks: [running, over] };
+    const planned = planTasks(cluster, [
       taskOf('a', { requests: { cpu: '1' } }),
       taskOf('b', { requests: { cpu: '1' } }),
     ]);
@@ -89,20 +89,20 @@ describe('a plan', () => {
     const there = ['a', 'b'].map((name) =>
       taskOf(name, { nodeName: name === 'a' ? 'n1' : 'n2', requests: { cpu: '2' }, priority: 0 }),
     );
-    const cell = { nodes: [node('n1'), node('n2')], tasks: there };
+    const cluster = { nodes: [node('n1'), node('n2')], tasks: there };
     const ranks = ['r-0', 'r-1'].map((name) =>
       taskOf(name, { job: 'r', gang: { minMember: 2 }, requests: { cpu: '1500m' }, priority: 200_000 }),
     );
-    expect(planTasks({ ...cell, preempts: false }, ranks).map((one) => one.node)).toEqual([
+    expect(planTasks({ ...cluster, preempts: false }, ranks).map((one) => one.node)).toEqual([
       undefined,
       undefined,
     ]);
-    const planned = planTasks(cell, ranks);
+    const planned = planTasks(cluster, ranks);
     expect(planned.map((one) => one.node !== undefined && [one.node, ...one.displaces])).toEqual([
       ['n1', 'default/a'],
       ['n2', 'default/b'],
     ]);
-    const [larger] = planTasks(cell, ranks.slice(0, 1));
+    const [larger] = planTasks(cluster, ranks.slice(0, 1));
     expect(larger && larger.node === undefined && larger.explanation.message).toContain('but only 1 exists');
   });
 });

@@ -18,8 +18,8 @@ function poolOf(name: string, cpu: string, status: Partial<NodePool['status']> =
 }
 
 function why(cpu: string, pools: NodePool[], priority = 100_000): string | undefined {
-  const cell = new WhatIfCluster([nodeOf('n1')], []);
-  return whyNoMachine(cell, taskOf('t', { requests: { cpu }, priority }), { pools, nowMs });
+  const cluster = new WhatIfCluster([nodeOf('n1')], []);
+  return whyNoMachine(cluster, taskOf('t', { requests: { cpu }, priority }), { pools, nowMs });
 }
 
 describe('the explanation for an unschedulable task', () => {
@@ -64,9 +64,9 @@ describe('the explanation for an unschedulable task', () => {
         spec: { type: 'PerNode', template },
       } as unknown as Job;
     };
-    const cell = new WhatIfCluster([], [], { jobs: [perNode('agent'), perNode('gpu', { gpu: 'yes' })] });
+    const cluster = new WhatIfCluster([], [], { jobs: [perNode('agent'), perNode('gpu', { gpu: 'yes' })] });
     const of = (cpu: string) =>
-      whyNoMachine(cell, taskOf('t', { requests: { cpu } }), { pools: [poolOf('small', '1')], nowMs });
+      whyNoMachine(cluster, taskOf('t', { requests: { cpu } }), { pools: [poolOf('small', '1')], nowMs });
     expect(of('400m')).toMatch(/^node pool "small" can run this task/);
     expect(of('401m')).toBe(
       'no node pool can run this task: small (insufficient cpu beside the DaemonSets and PerNode jobs on each machine: default/agent)',

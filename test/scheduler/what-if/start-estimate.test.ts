@@ -22,11 +22,11 @@ function running(name: string, words: TestTaskOptions, startTime: string, finish
 const asked = taskOf('large', { requests: { memory: '6Gi' }, created: '2030-01-01T00:00:00Z' });
 
 function textIn(nodes: number, tasks: ReturnType<typeof running>[]): string | undefined {
-  const cell = new WhatIfCluster(
+  const cluster = new WhatIfCluster(
     Array.from({ length: nodes }, (_, at) => nodeOf(`n${at + 1}`)),
     tasks,
   );
-  const outlook = estimateStart(cell, asked, times);
+  const outlook = estimateStart(cluster, asked, times);
   return outlook && formatStartEstimate(outlook);
 }
 
@@ -57,7 +57,7 @@ describe('a gang starts', () => {
   const ranks = Array.from({ length: 3 }, (_, at) =>
     taskOf(`r-${at}`, { job: 'r', gang: { minMember: 3 }, requests: { memory: '6Gi' } }),
   );
-  const cellOf = (...deadlines: number[]) =>
+  const clusterOf = (...deadlines: number[]) =>
     new WhatIfCluster(
       ['n1', 'n2', 'n3'].map((name) => nodeOf(name)),
       deadlines.map((activeDeadlineSeconds, at) => {
@@ -70,25 +70,25 @@ describe('a gang starts', () => {
         return running(`j${at}-0`, words, '2030-01-01T00:50:00Z');
       }),
     );
-  const textOf = (cell: WhatIfCluster): string | undefined => {
-    const outlook = estimateGangStart(cell, ranks, times);
+  const textOf = (cluster: WhatIfCluster): string | undefined => {
+    const outlook = estimateGangStart(cluster, ranks, times);
     return outlook && formatStartEstimate(outlook);
   };
 
   it('when the last blocking task has finished', () => {
-    expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 finish, on n2, n1');
+    expect(textOf(clusterOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 finish, on n2, n1');
   });
 
   it('at an unknown time if a blocking task has no deadline', () => {
     const endless = running('web-0', { job: 'web', nodeName: 'n3', requests: { memory: '4Gi' } }, '');
-    const cell = cellOf(4200, 1200);
-    expect(textOf(new WhatIfCluster(cell.nodes, [...cell.tasks, endless]))).toBeUndefined();
+    const cluster = clusterOf(4200, 1200);
+    expect(textOf(new WhatIfCluster(cluster.nodes, [...cluster.tasks, endless]))).toBeUndefined();
   });
 });
 
 describe('before capacity is held for a task', () => {
   const a = { job: 'a', requests: { memory: '4Gi' }, activeDeadlineSeconds: 900 };
-  const cell = new WhatIfCluster(
+  const cluster = new WhatIfCluster(
     [nodeOf('n1')],
     [running('a-0', { ...a, nodeName: 'n1' }, '2030-01-01T00:46:00Z')],
   );
@@ -103,7 +103,7 @@ describe('before capacity is held for a task', () => {
     toCome: Parameters<typeof longestCompetingDeadlineMs>[1],
   ): string | undefined => {
     const task = taskOf('large', { requests: { memory: '6Gi' }, created });
-    const outlook = estimateStart(cell, task, {
+    const outlook = estimateStart(cluster, task, {
       ...times,
       futureTaskDurationMs: longestCompetingDeadlineMs(task, toCome),
     });

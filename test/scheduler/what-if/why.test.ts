@@ -33,8 +33,11 @@ const large: TestNodeOptions = { allocatable: { cpu: '8', memory: '4Gi', pods: '
 
 describe('why', () => {
   it('reports the node for a task that fits', () => {
-    const cell = new WhatIfCluster([nodeOf('n1', small)], []);
-    expect(whyPending(cell, taskOf('asked', { requests: { cpu: '1' } }))).toEqual({ fits: true, node: 'n1' });
+    const cluster = new WhatIfCluster([nodeOf('n1', small)], []);
+    expect(whyPending(cluster, taskOf('asked', { requests: { cpu: '1' } }))).toEqual({
+      fits: true,
+      node: 'n1',
+    });
   });
 
   it('suggests the exact largest request that would fit', () => {
@@ -173,7 +176,7 @@ const anyTask: fc.Arbitrary<TestTaskOptions> = fc.record({
   nodeSelector: fc.constantFrom<Record<string, string>>({}, { zone: 'a' }, { zone: 'c' }),
   ports: fc.constantFrom<{ containerPort: number }[]>([], [{ containerPort: 80 }]),
 });
-const anyCell = fc.record({
+const anyCluster = fc.record({
   nodes: fc.array(anyNode, { maxLength: 4 }),
   running: fc.array(fc.record({ task: anyTask, on: fc.nat(3), job: fc.constantFrom('web', 'db') }), {
     maxLength: 6,
@@ -188,13 +191,13 @@ function applied(
   { nodes, tasks }: { nodes: Node[]; tasks: Task[] },
   asked: Task,
   { assumptions }: Counterfactual,
-): { cell: WhatIfCluster; task: Task } {
+): { cluster: WhatIfCluster; task: Task } {
   const changed = new Map(nodes.map((node) => [node.metadata.name, node]));
   for (const node of assumptions.flatMap((one) => one.nodes ?? [])) changed.set(node.metadata.name, node);
   const ended = new Set(assumptions.flatMap((one) => one.ended ?? []).map(({ metadata }) => metadata.uid));
   const left = tasks.filter(({ metadata }) => !ended.has(metadata.uid));
   return {
-    cell: new WhatIfCluster([...changed.values()], left),
+    cluster: new WhatIfCluster([...changed.values()], left),
     task: assumptions.reduce((task, one) => one.task?.(task) ?? task, asked),
   };
 }
@@ -202,7 +205,7 @@ function applied(
 describe('every counterfactual', () => {
   it('places the task when applied, and computing it does not change the cluster', () => {
     fc.assert(
-      fc.property(anyCell, ({ nodes, running, asked: words }) => {
+      fc.property(anyCluster, ({ nodes, running, asked: words }) => {
         const objects = {
           nodes: nodes.map((one, at) => nodeOf(`n${at}`, one)),
           tasks: running
@@ -210,14 +213,14 @@ describe('every counterfactual', () => {
             .map(({ task, on, job }, at) => taskOf(`t${at}`, { ...task, job, nodeName: `n${on}` })),
         };
         const asked = taskOf('asked', words);
-        const cell = new WhatIfCluster(objects.nodes, objects.tasks);
-        const answer = whyPending(cell, asked);
-        expect(whyPending(cell, asked)).toMatchObject(
+        const cluster = new WhatIfCluster(objects.nodes, objects.tasks);
+        const answer = whyPending(cluster, asked);
+        expect(whyPending(cluster, asked)).toMatchObject(
           answer.fits ? answer : { fits: false, explanation: answer.explanation },
         );
         if (answer.fits) return;
         for (const counterfactual of answer.counterfactuals) {
-          const { cell: changed, task } = applied(objects, asked, counterfactual);
+          const { cluster: changed, task } = applied(objects, asked, counterfactual);
           expect(changed.decide(task).node, counterfactual.text).toBe(counterfactual.node);
         }
       }),

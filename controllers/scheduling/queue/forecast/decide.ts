@@ -117,7 +117,8 @@ function inAdmissionOrder(
 
 function isCloseEnough(stored: Waiting | undefined, next: Waiting | undefined, nowMs: number): boolean {
   if (stored?.position !== next?.position) return false;
-  // One admission can turn one of these reasons into the other for the jobs of all queues.
+  // Far back in a queue, treat these two reasons as equal. One admission can switch between them for every
+  // job, which would cause a write for each.
   const isUnknown = (waiting: Waiting | undefined): boolean =>
     waiting?.reason === 'UnknownDuration' || waiting?.reason === 'TooFarBack';
   if (isUnknown(stored) && isUnknown(next) && next!.position >= firstRounded) return true;

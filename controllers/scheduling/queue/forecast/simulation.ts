@@ -20,7 +20,10 @@ const lookahead = 100;
 const horizonMs = 10 * 365 * 86_400_000;
 /** Bounds the cost of a simulation: the number of jobs and queues that all its steps may examine in total. */
 const budget = 20_000;
-/** After a step that costs more than this, the next one covers all ends within a further tenth of the wait. */
+/**
+ * After a simulation step that costs more than this, the next step handles together all tasks that end within
+ * a further tenth of the time simulated so far.
+ */
 const costlyStep = 200;
 /** Bounds the number of estimates, and with it the number of writes when all of them change. */
 const maxStarts = 1000;
@@ -42,7 +45,7 @@ export interface Scenario {
 }
 
 export interface Prediction {
-  /** When the queue admits the first tasks of each job that was asked for, by uid. */
+  /** The predicted start time of each requested job, by UID: when its queue admits its first tasks. */
   startsMs: ReadonlyMap<string, number>;
   /** False if the simulation reached one of its bounds before the last known end of a task. */
   isComplete: boolean;

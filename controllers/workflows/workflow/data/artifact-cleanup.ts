@@ -125,12 +125,16 @@ async function releaseDirectories(
     .filter(({ metadata }) => metadata.namespace === namespace);
   if (entries.length === 0) return unused;
   for (const entry of entries) await deleteEntry(entry, client);
-  // A step records the directory before it accepts a cache entry, so this list shows every step that has accepted one.
+  // A step records a cached directory in its workflow's status before it reuses the directory. This list
+  // therefore includes every directory that a step still relies on.
   const held = new Set((await client.list(Workflow, { namespace })).items.flatMap(heldDirectories));
   return unused.filter(([directory]) => !held.has(directory));
 }
 
-/** Steps may run as different users, who cannot delete each other's files. Steps that run alike share a job. */
+/**
+ * Returns the jobs that delete the directories. Steps may run as different users, who cannot delete each
+ * other's files, so only steps with the same identity share a job.
+ */
 async function cleanupJobs(
   workflow: Workflow,
   directories: readonly [string, WorkflowStep][],

@@ -64,7 +64,10 @@ export function withArtifacts({ metadata, spec }: Template, plan: ArtifactPlan):
   };
 }
 
-/** On a volume this container is needed too: the node would create a deleted input again, as an empty directory. */
+/**
+ * Returns the container that provides the input artifacts. A store on a volume needs it too: if an input was
+ * deleted, the node would otherwise mount an empty directory in its place.
+ */
 function providing({ inputs }: ArtifactPlan): ScriptRun | undefined {
   if (inputs.length === 0) return undefined;
   const args = inputs.flatMap(({ isGathered }, at) => (isGathered ? [] : [`${at} $(${sourceVariable(at)})`]));

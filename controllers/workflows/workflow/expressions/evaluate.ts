@@ -74,7 +74,10 @@ export async function evaluateNamed(
   return Object.fromEntries(named.map(([name], position) => [name, values[position]]));
 }
 
-/** A budget cannot interrupt the compilation of a regular expression, which may take long. */
+/**
+ * Returns whether the request may be evaluated in this process. Regular expressions never are, because the
+ * cost budget cannot interrupt their compilation.
+ */
 function looksCheap(request: EvaluationRequest, sources: readonly string[]): boolean {
   return (
     inputCharacters(request) <= cheap.inputCharacters &&

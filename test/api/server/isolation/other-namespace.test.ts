@@ -6,7 +6,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { registryPrefix } from '../../../../api/server/objects/keys.ts';
 import type { User } from '../../../../api/server/user.ts';
-import { MarkedCluster, markedNamespace, marker, ownNamespace, userNamed } from './marked-cluster.ts';
 import {
   collectionUrl,
   inTransaction,
@@ -17,14 +16,21 @@ import {
   reads,
   writes,
 } from './routes.ts';
+import {
+  markedNamespace,
+  marker,
+  ownNamespace,
+  TwoNamespaceCluster,
+  userNamed,
+} from './two-namespace-cluster.ts';
 
 const editor = userNamed('editor');
 const viewer = userNamed('viewer');
-let cluster: MarkedCluster;
+let cluster: TwoNamespaceCluster;
 let before: string[];
 
 beforeAll(async () => {
-  cluster = await MarkedCluster.start();
+  cluster = await TwoNamespaceCluster.start();
   await cluster.bind(editor, 'edit', ownNamespace);
   await cluster.bind(viewer, 'view', ownNamespace);
   before = await storedOutsideOwnNamespace();

@@ -3,8 +3,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { User } from '../../../../api/server/user.ts';
 import { admin, take } from '../test-server.ts';
-import { MarkedCluster, markedNamespace, marker, userNamed } from './marked-cluster.ts';
 import { nonResourceRequests, objectName, type Request, reads } from './routes.ts';
+import { markedNamespace, marker, TwoNamespaceCluster, userNamed } from './two-namespace-cluster.ts';
 
 const successor = userNamed('successor');
 const root = `/api/v1/namespaces/${markedNamespace}`;
@@ -13,13 +13,13 @@ describe.each([
   ['a minute later', 60_000],
   ['within the same second', 0],
 ])('a namespace that is created again %s', (_when, pauseMs) => {
-  let cluster: MarkedCluster;
+  let cluster: TwoNamespaceCluster;
   let formerWatch: AsyncGenerator<unknown>;
   let newUids: string[];
   const get = (url: string, user = successor) => cluster.send({ method: 'GET', url }, user);
 
   beforeAll(async () => {
-    cluster = await MarkedCluster.start();
+    cluster = await TwoNamespaceCluster.start();
     const former = userNamed('former');
     await cluster.bind(former, 'edit', markedNamespace);
     formerWatch = cluster.server.watch(`${root}/secrets?watch=true`, { user: former });

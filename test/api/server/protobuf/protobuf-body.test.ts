@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scalarTypes } from '../../../../api/kinds/protobuf/notation.ts';
-import { message, type ProtobufField, readMessage } from '../../../../api/server/protobuf/protobuf.ts';
+import { message, type ProtobufField, readMessage } from '../../../../api/meta/protobuf-wire.ts';
 import { decodeProtobuf, schema } from '../../../../api/server/protobuf/protobuf-body.ts';
 import { reasonOf } from '../../../reason-of.ts';
 

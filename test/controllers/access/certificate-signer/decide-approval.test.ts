@@ -25,7 +25,7 @@ const impostor = { ...n1, groups: ['system:authenticated'] };
 function decide(
   signerName: string,
   who: { username: string; groups: string[] },
-  { node, hosts = [], organizations = ['system:nodes'], living = '', vouched = 'n1,10.0.0.1' }: Case,
+  { node, hosts = [], organizations = ['system:nodes'], living = '', verified = 'n1,10.0.0.1' }: Case,
 ) {
   const requested: RequestedCertificate = {
     commonName: `system:node:${node}`,
@@ -35,7 +35,7 @@ function decide(
   const request = {
     apiVersion: 'certificates.k8s.io/v1',
     kind: 'CertificateSigningRequest',
-    metadata: { name: 'a', annotations: { 'gantry.dev/vouched-hosts': vouched } },
+    metadata: { name: 'a', annotations: { 'gantry.dev/vouched-hosts': verified } },
     spec: { request: '', signerName, usages: usages[signerName] ?? [], ...who },
     status: {},
   };
@@ -47,7 +47,7 @@ interface Case {
   hosts?: string[];
   organizations?: string[];
   living?: string;
-  vouched?: string;
+  verified?: string;
 }
 
 it.each([
@@ -71,7 +71,7 @@ it.each([
     'unverified hosts need manual approval',
     nodeServer,
     n1,
-    { node: 'n1', hosts: ['n1'], vouched: '' },
+    { node: 'n1', hosts: ['n1'], verified: '' },
     'Undecided',
   ],
   ['a node may not serve as another node', nodeServer, n1, { node: 'n2', hosts: ['n1'] }, 'Denied'],

@@ -44,7 +44,7 @@ function scoresOf(
     ],
   }: Pick<Row, 'ask' | 'machines' | 'used'>,
 ): number[] {
-  const cell = new CoreCluster(
+  const cluster = new CoreCluster(
     Object.fromEntries(
       machines.map(([cpu, memory], index) => [
         `machine${index + 1}`,
@@ -53,8 +53,8 @@ function scoresOf(
     ),
   );
   for (const [index, amounts] of used.entries())
-    cell.run(`used${index}`, `machine${index + 1}`, asks(amounts));
-  const { snapshot } = cell.state;
+    cluster.run(`used${index}`, `machine${index + 1}`, asks(amounts));
+  const { snapshot } = cluster.state;
   const task = schedulingTask(taskOf('t', asks(ask)));
   const state = plugin.preScore(task, snapshot, new Uint8Array(snapshot.size));
   const column = new Float64Array(snapshot.size);
@@ -210,10 +210,10 @@ describe('TestRequestedToCapacityRatio', () => {
       resources: { 'example.com/foo': 1 },
     });
     const foo = (count: number) => ({ 'example.com/foo': `${count}` });
-    const cell = new CoreCluster({ machine1: { allocatable: foo(8) }, machine2: { allocatable: foo(4) } });
+    const cluster = new CoreCluster({ machine1: { allocatable: foo(8) }, machine2: { allocatable: foo(4) } });
     const task = schedulingTask(taskOf('t', { requests: foo(2) }));
-    const state = plugin.preScore(task, cell.state.snapshot);
-    expect([0, 1].map((slot) => plugin.scoreSlot(state, cell.state.snapshot, slot))).toEqual([25, 50]);
+    const state = plugin.preScore(task, cluster.state.snapshot);
+    expect([0, 1].map((slot) => plugin.scoreSlot(state, cluster.state.snapshot, slot))).toEqual([25, 50]);
   });
 
   const broken = [

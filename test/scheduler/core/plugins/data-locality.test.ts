@@ -7,17 +7,17 @@ import { dataLocality } from '../../../../scheduler/core/plugins/data-locality.t
 import { schedulingTask } from '../../../../scheduler/core/snapshot/scheduling-task.ts';
 import { CoreCluster, nodeOf, taskOf } from '../../core-cluster.ts';
 
-let cell: CoreCluster;
+let cluster: CoreCluster;
 const mounts = { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] };
 
 beforeEach(() => {
-  cell = new CoreCluster();
+  cluster = new CoreCluster();
   for (const name of ['n1', 'n2', 'n3']) addNode(name, ['cephfs']);
 });
 
 function addNode(name: string, volumeTypes: string[]): void {
   const node = nodeOf(name, {});
-  cell.state.setNode({ ...node, status: { ...node.status, volumeTypes } });
+  cluster.state.setNode({ ...node, status: { ...node.status, volumeTypes } });
 }
 
 function setClaim(replicas: string, provisioner = 'gantry.dev/shared'): void {
@@ -28,25 +28,25 @@ function setClaim(replicas: string, provisioner = 'gantry.dev/shared'): void {
     annotations: { 'gantry.dev/replicas': replicas },
   };
   const spec = { accessModes: ['ReadWriteMany'], volumeName: 'data' };
-  cell.state.claims.setClaim({ metadata, spec } as unknown as PersistentVolumeClaim);
-  cell.state.claims.setVolume({
+  cluster.state.claims.setClaim({ metadata, spec } as unknown as PersistentVolumeClaim);
+  cluster.state.claims.setVolume({
     metadata: { name: 'data', annotations: { [provisionedByAnnotation]: provisioner } },
     spec: { ...spec, claimRef: metadata, cephfs: {} },
   } as unknown as PersistentVolume);
 }
 
 it('follows the replicas when they move, also with cached results', () => {
-  const index = new ClassIndex(cell.profile, cell.state.snapshot);
+  const index = new ClassIndex(cluster.profile, cluster.state.snapshot);
   for (const node of ['n3', 'n2', 'n1']) {
     setClaim(`gone,${node}`);
-    expect(cell.answer(mounts)).toBe(node);
+    expect(cluster.answer(mounts)).toBe(node);
     expect(index.place(schedulingTask(taskOf('task', mounts)))?.node).toBe(node);
   }
 });
 
 it('explains its score', () => {
   setClaim('n1');
-  const { snapshot } = cell.state;
+  const { snapshot } = cluster.state;
   const state = dataLocality.preScore(schedulingTask(taskOf('task', mounts)), snapshot)!;
   expect(dataLocality.explainScore(state, snapshot, snapshot.names.indexOf('n1'))).toBe(
     "this node holds replicas of 1 of the task's 1 shared volume",
@@ -57,12 +57,12 @@ it('skips tasks without claims, and claims of other classes', () => {
   setClaim('n3', 'example.org/ceph');
   for (const options of [{}, mounts])
     expect(
-      dataLocality.preScore(schedulingTask(taskOf('task', options)), cell.state.snapshot),
+      dataLocality.preScore(schedulingTask(taskOf('task', options)), cluster.state.snapshot),
     ).toBeUndefined();
 });
 
 it('says how to install Ceph if no node has it', () => {
   setClaim('n1');
   for (const name of ['n1', 'n2', 'n3']) addNode(name, ['nfs']);
-  expect(cell.answer(mounts)).toContain("run 'gantry storage install' there");
+  expect(cluster.answer(mounts)).toContain("run 'gantry storage install' there");
 });

@@ -15,15 +15,18 @@ const asks = (milli: number, more: Partial<TestTaskOptions> = {}): TestTaskOptio
 const large = { cpu: '16', memory: '64Gi', pods: '110' };
 
 /** Builds a cluster with the given tasks running on the given nodes. */
-function cellWith(nodes: Record<string, TestNodeOptions>, running: [string, TestTaskOptions][]): CoreCluster {
-  const cell = new CoreCluster(nodes);
+function clusterWith(
+  nodes: Record<string, TestNodeOptions>,
+  running: [string, TestTaskOptions][],
+): CoreCluster {
+  const fixture = new CoreCluster(nodes);
   for (const [at, [node, words]] of running.entries())
-    cell.state.assume(schedulingTask(taskOf(`running-${at}`, words)), node);
-  return cell;
+    fixture.state.assume(schedulingTask(taskOf(`running-${at}`, words)), node);
+  return fixture;
 }
 
-function chosen(cell: CoreCluster, words: TestTaskOptions, profile = new Profile()): string | undefined {
-  return scheduleTask(profile, cell.state.snapshot, schedulingTask(taskOf('asked', words))).node;
+function chosen(fixture: CoreCluster, words: TestTaskOptions, profile = new Profile()): string | undefined {
+  return scheduleTask(profile, fixture.state.snapshot, schedulingTask(taskOf('asked', words))).node;
 }
 
 describe('the expected fragmentation score', () => {
@@ -80,25 +83,27 @@ describe('the expected fragmentation score', () => {
   ];
 
   it.each(cases)('%s', (_name, nodes, running, words, node) => {
-    expect(chosen(cellWith(nodes, running), words)).toBe(node);
+    expect(chosen(clusterWith(nodes, running), words)).toBe(node);
   });
 
   it('replaces best fit in clusters with GPUs, and does not apply in others', () => {
-    const namesOf = (cell: CoreCluster): string[] => {
+    const namesOf = (fixture: CoreCluster): string[] => {
       const task = schedulingTask(taskOf('asked', asks(0)));
-      const [best] = rankNodes(new Profile(), cell.state.snapshot, task);
+      const [best] = rankNodes(new Profile(), fixture.state.snapshot, task);
       return best?.scores.map(({ plugin }) => plugin) ?? [];
     };
-    expect(namesOf(cellWith({ n1: {} }, []))).toContain(bestFit.name);
-    const withGpus = namesOf(cellWith({ n1: { devices: gpus(1) } }, [['n1', asks(500)]]));
+    expect(namesOf(clusterWith({ n1: {} }, []))).toContain(bestFit.name);
+    const withGpus = namesOf(clusterWith({ n1: { devices: gpus(1) } }, [['n1', asks(500)]]));
     expect(withGpus).toContain(fragmentation.name);
     expect(withGpus).not.toContain(bestFit.name);
   });
 
   it('can be left out of a profile', () => {
-    const cell = cellWith({ n1: { devices: gpus(1) }, n2: { allocatable: large } }, [['n1', asks(500)]]);
-    expect(chosen(cell, asks(0), new Profile(bestFitPlugins))).toBe('n1');
-    expect(chosen(cell, asks(0))).toBe('n2');
+    const fixture = clusterWith({ n1: { devices: gpus(1) }, n2: { allocatable: large } }, [
+      ['n1', asks(500)],
+    ]);
+    expect(chosen(fixture, asks(0), new Profile(bestFitPlugins))).toBe('n1');
+    expect(chosen(fixture, asks(0))).toBe('n2');
   });
 
   it("derives the expected GPU demand from the cluster's current tasks", () => {

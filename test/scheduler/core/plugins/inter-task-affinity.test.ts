@@ -44,16 +44,16 @@ function prefer(field: 'podAffinity' | 'podAntiAffinity', ...terms: [number, Ter
   return { affinity: { [field]: { preferredDuringSchedulingIgnoredDuringExecution: weighted } } };
 }
 
-function admitted(cell: CoreCluster, words: TestTaskOptions): string[] {
-  const { snapshot } = cell.state;
+function admitted(cluster: CoreCluster, words: TestTaskOptions): string[] {
+  const { snapshot } = cluster.state;
   const column = new Uint8Array(snapshot.size);
   const state = interTaskAffinity.preFilter(schedulingTask(taskOf('asked', words)), snapshot);
   if (state) interTaskAffinity.filter(state, snapshot, { column, mark: 1 });
   return snapshot.names.filter((_name, slot) => column[slot] === feasible);
 }
 
-function scores(cell: CoreCluster, words: TestTaskOptions): Record<string, number> | undefined {
-  const { snapshot } = cell.state;
+function scores(cluster: CoreCluster, words: TestTaskOptions): Record<string, number> | undefined {
+  const { snapshot } = cluster.state;
   const column = new Float64Array(snapshot.size);
   const task = schedulingTask(taskOf('asked', words));
   const state = interTaskAffinity.preScore(task, snapshot, new Uint8Array(snapshot.size));
@@ -90,15 +90,15 @@ describe('required affinity on one node', () => {
   });
 
   it('a namespaceSelector finds tasks by the labels of their namespace', () => {
-    const cell = new CoreCluster(one).run('there', 'machine1', { labels: security, namespace: 'team-a' });
+    const cluster = new CoreCluster(one).run('there', 'machine1', { labels: security, namespace: 'team-a' });
     const words = near(
       term('region', [is('service', 'securityscan')], { namespaceSelector: { matchLabels: { team: 'a' } } }),
     );
-    expect(admitted(cell, words)).toEqual([]);
-    cell.state.setNamespace('team-a', { team: 'a' });
-    expect(admitted(cell, words)).toEqual(['machine1']);
+    expect(admitted(cluster, words)).toEqual([]);
+    cluster.state.setNamespace('team-a', { team: 'a' });
+    expect(admitted(cluster, words)).toEqual(['machine1']);
     expect(
-      admitted(cell, near(term('region', [is('service', 'securityscan')], { namespaceSelector: {} }))),
+      admitted(cluster, near(term('region', [is('service', 'securityscan')], { namespaceSelector: {} }))),
     ).toEqual(['machine1']);
   });
 
@@ -111,17 +111,17 @@ describe('required affinity on one node', () => {
 
   it('later tasks of a group with affinity to itself must join the first', () => {
     const words = { labels: { foo: 'bar' }, ...near(term('region', [is('foo', 'bar')])) };
-    const cell = new CoreCluster(three).run('first', 'c', { labels: { foo: 'bar' } });
-    expect(admitted(cell, words)).toEqual(['c']);
+    const cluster = new CoreCluster(three).run('first', 'c', { labels: { foo: 'bar' } });
+    expect(admitted(cluster, words)).toEqual(['c']);
   });
 });
 
 describe('required anti-affinity', () => {
   it('keeps the task out of the domains of matching tasks', () => {
-    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
-    expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c']);
-    expect(admitted(cell, far(term('az', [is('service', 'securityscan')])))).toEqual(['b']);
-    expect(admitted(cell, far(term('kubernetes.io/hostname', [is('service', 'securityscan')])))).toEqual([
+    const cluster = new CoreCluster(three).run('there', 'a', { labels: security });
+    expect(admitted(cluster, far(term('region', [is('service', 'securityscan')])))).toEqual(['c']);
+    expect(admitted(cluster, far(term('az', [is('service', 'securityscan')])))).toEqual(['b']);
+    expect(admitted(cluster, far(term('kubernetes.io/hostname', [is('service', 'securityscan')])))).toEqual([
       'b',
       'c',
     ]);
@@ -129,41 +129,43 @@ describe('required anti-affinity', () => {
 
   it('uses the current labels of tasks, not their original ones', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
-    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
-    expect(admitted(cell, apart)).toEqual(['c']);
-    cell.run('there', 'a', { labels: { service: 'web' } });
-    expect(admitted(cell, apart)).toEqual(['a', 'b', 'c']);
+    const cluster = new CoreCluster(three).run('there', 'a', { labels: security });
+    expect(admitted(cluster, apart)).toEqual(['c']);
+    cluster.run('there', 'a', { labels: { service: 'web' } });
+    expect(admitted(cluster, apart)).toEqual(['a', 'b', 'c']);
   });
 
   it('requeues a rejected task when the node of a conflicting task is removed', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
-    const cell = new CoreCluster(three).run('there', 'a', { ...apart, labels: security });
-    cell.state.removeNode('a');
-    const event = cell.events.at(-1)!;
+    const cluster = new CoreCluster(three).run('there', 'a', { ...apart, labels: security });
+    cluster.state.removeNode('a');
+    const event = cluster.events.at(-1)!;
     expect(event.type).toBe('NodeRemoved');
     for (const words of [apart, { labels: security }]) {
       const task = schedulingTask(taskOf('waits', words));
       const refusedBy = new Set([interTaskAffinity.name]);
-      expect(mayBecomeSchedulable(cell.profile, cell.state.snapshot, { event, task, refusedBy })).toBe(true);
-      expect(cell.answer(words)).toBe('b');
+      expect(mayBecomeSchedulable(cluster.profile, cluster.state.snapshot, { event, task, refusedBy })).toBe(
+        true,
+      );
+      expect(cluster.answer(words)).toBe('b');
     }
   });
 
   it('allows nodes without the topology label', () => {
-    const cell = new CoreCluster({ ...three, bare: {} }).run('there', 'a', { labels: security });
-    expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c', 'bare']);
+    const cluster = new CoreCluster({ ...three, bare: {} }).run('there', 'a', { labels: security });
+    expect(admitted(cluster, far(term('region', [is('service', 'securityscan')])))).toEqual(['c', 'bare']);
   });
 
   it("is symmetric: a running task's anti-affinity also excludes new tasks", () => {
-    const cell = new CoreCluster(three).run('there', 'a', far(term('region', [is('app', 'loud')])));
-    expect(admitted(cell, { labels: { app: 'loud' } })).toEqual(['c']);
-    expect(admitted(cell, { labels: { app: 'quiet' } })).toHaveLength(3);
-    cell.state.removeTask('uid-of-there');
-    expect(admitted(cell, { labels: { app: 'loud' } })).toHaveLength(3);
+    const cluster = new CoreCluster(three).run('there', 'a', far(term('region', [is('app', 'loud')])));
+    expect(admitted(cluster, { labels: { app: 'loud' } })).toEqual(['c']);
+    expect(admitted(cluster, { labels: { app: 'quiet' } })).toHaveLength(3);
+    cluster.state.removeTask('uid-of-there');
+    expect(admitted(cluster, { labels: { app: 'loud' } })).toHaveLength(3);
   });
 
   it('applies together with affinity', () => {
-    const cell = new CoreCluster(three)
+    const cluster = new CoreCluster(three)
       .run('one', 'a', { labels: security })
       .run('other', 'b', { labels: { app: 'loud' } });
     const words = {
@@ -172,62 +174,64 @@ describe('required anti-affinity', () => {
         ...far(term('kubernetes.io/hostname', [is('app', 'loud')])).affinity,
       },
     };
-    expect(admitted(cell, words)).toEqual(['a']);
+    expect(admitted(cluster, words)).toEqual(['a']);
   });
 
   it('matchLabelKeys and mismatchLabelKeys compare with the task itself', () => {
-    const cell = new CoreCluster(three).run('v1', 'a', { labels: { app: 'x', version: '1', tenant: 't1' } });
+    const cluster = new CoreCluster(three).run('v1', 'a', {
+      labels: { app: 'x', version: '1', tenant: 't1' },
+    });
     const same = far(term('region', [is('app', 'x')], { matchLabelKeys: ['version'] }));
-    expect(admitted(cell, { ...same, labels: { app: 'x', version: '2' } })).toHaveLength(3);
-    expect(admitted(cell, { ...same, labels: { app: 'x', version: '1' } })).toEqual(['c']);
+    expect(admitted(cluster, { ...same, labels: { app: 'x', version: '2' } })).toHaveLength(3);
+    expect(admitted(cluster, { ...same, labels: { app: 'x', version: '1' } })).toEqual(['c']);
     const other = far(term('region', [is('app', 'x')], { mismatchLabelKeys: ['tenant'] }));
-    expect(admitted(cell, { ...other, labels: { tenant: 't1' } })).toHaveLength(3);
-    expect(admitted(cell, { ...other, labels: { tenant: 't2' } })).toEqual(['c']);
+    expect(admitted(cluster, { ...other, labels: { tenant: 't1' } })).toHaveLength(3);
+    expect(admitted(cluster, { ...other, labels: { tenant: 't2' } })).toEqual(['c']);
   });
 });
 
 describe('preferred affinity terms', () => {
   it('favor the domains of matching tasks', () => {
-    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
-    expect(scores(cell, prefer('podAffinity', [5, term('region', [is('service', 'securityscan')])]))).toEqual(
-      {
-        a: 100,
-        b: 100,
-        c: 0,
-      },
-    );
+    const cluster = new CoreCluster(three).run('there', 'a', { labels: security });
+    expect(
+      scores(cluster, prefer('podAffinity', [5, term('region', [is('service', 'securityscan')])])),
+    ).toEqual({
+      a: 100,
+      b: 100,
+      c: 0,
+    });
   });
 
   it('of anti-affinity penalize the domains of matching tasks', () => {
-    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
-    expect(scores(cell, prefer('podAntiAffinity', [5, term('az', [is('service', 'securityscan')])]))).toEqual(
-      {
-        a: 0,
-        b: 100,
-        c: 0,
-      },
-    );
+    const cluster = new CoreCluster(three).run('there', 'a', { labels: security });
+    expect(
+      scores(cluster, prefer('podAntiAffinity', [5, term('az', [is('service', 'securityscan')])])),
+    ).toEqual({
+      a: 0,
+      b: 100,
+      c: 0,
+    });
   });
 
   it('of running tasks also score new tasks', () => {
-    const cell = new CoreCluster(three).run(
+    const cluster = new CoreCluster(three).run(
       'there',
       'c',
       prefer('podAffinity', [8, term('region', [is('app', 'x')])]),
     );
-    expect(scores(cell, { labels: { app: 'x' } })).toEqual({ a: 0, b: 0, c: 100 });
-    expect(scores(cell, { labels: { app: 'y' } })).toBeUndefined();
+    expect(scores(cluster, { labels: { app: 'x' } })).toEqual({ a: 0, b: 0, c: 100 });
+    expect(scores(cluster, { labels: { app: 'y' } })).toBeUndefined();
   });
 
   it('are joined by the required affinity of running tasks, with weight 1', () => {
-    const cell = new CoreCluster(three)
+    const cluster = new CoreCluster(three)
       .run('there', 'c', near(term('region', [is('app', 'x')])))
       .run('more', 'a', prefer('podAffinity', [2, term('region', [is('app', 'x')])]));
-    expect(scores(cell, { labels: { app: 'x' } })).toEqual({ a: 100, b: 100, c: 0 });
+    expect(scores(cluster, { labels: { app: 'x' } })).toEqual({ a: 100, b: 100, c: 0 });
   });
 
   it('of affinity and anti-affinity are summed', () => {
-    const cell = new CoreCluster(three)
+    const cluster = new CoreCluster(three)
       .run('s', 'a', { labels: security })
       .run('l', 'b', { labels: { app: 'loud' } });
     const words: TestTaskOptions = {
@@ -236,22 +240,22 @@ describe('preferred affinity terms', () => {
         ...prefer('podAntiAffinity', [4, term('kubernetes.io/hostname', [is('app', 'loud')])]).affinity,
       },
     };
-    expect(scores(cell, words)).toEqual({ a: 100, b: 50, c: 0 });
+    expect(scores(cluster, words)).toEqual({ a: 100, b: 50, c: 0 });
   });
 });
 
 describe('unsatisfiable affinity', () => {
   it('affinity and anti-affinity to the same tasks are both reported', () => {
-    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
+    const cluster = new CoreCluster(three).run('there', 'a', { labels: security });
     const terms = term('region', [is('service', 'securityscan')]);
-    expect(cell.answer({ affinity: { ...near(terms).affinity, ...far(terms).affinity } })).toBe(
+    expect(cluster.answer({ affinity: { ...near(terms).affinity, ...far(terms).affinity } })).toBe(
       '0/3 nodes are available: 2 violating pod anti-affinity (topologyKey region), 1 not matching pod affinity (topologyKey region)',
     );
   });
 
   it('a rejection by the anti-affinity of running tasks is reported as such', () => {
-    const cell = new CoreCluster(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
-    expect(cell.answer({ labels: { app: 'x' } })).toBe(
+    const cluster = new CoreCluster(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
+    expect(cluster.answer({ labels: { app: 'x' } })).toBe(
       '0/1 nodes are available: 1 violating the pod anti-affinity of existing tasks (topologyKey region)',
     );
   });

@@ -25,49 +25,49 @@ describe('the devices of a task', () => {
   });
 
   it('two fractions that exceed one device get separate devices, and a third waits although the total would fit', () => {
-    const cell = new CoreCluster(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
-    expect(cell.decide(gpus(600)).node).toBe('n1');
-    cell.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
-    expect(cell.answer(gpus(600))).toBe(
+    const cluster = new CoreCluster(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
+    expect(cluster.decide(gpus(600)).node).toBe('n1');
+    cluster.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
+    expect(cluster.answer(gpus(600))).toBe(
       '0/1 nodes are available: 1 without any GPU that has 600 milli-GPUs (thousandths of a GPU) free',
     );
-    expect(cell.decide(gpus(400)).node).toBe('n1');
+    expect(cluster.decide(gpus(400)).node).toBe('n1');
   });
 
   it('a request for a whole device does not get a shared one', () => {
-    const cell = new CoreCluster(one).run('a', 'n1', { ...gpus(100), devices: { gpu1: 100 } });
-    expect(cell.decide(gpus(1000)).node).toBe('n1');
-    expect(cell.answer(gpus(2000))).toContain('insufficient gantry.dev/gpu-milli');
-    cell.run('b', 'n1', { ...gpus(100), devices: { gpu0: 100 } });
-    expect(cell.answer(gpus(1000))).toBe('0/1 nodes are available: 1 without 1 completely free GPU');
+    const cluster = new CoreCluster(one).run('a', 'n1', { ...gpus(100), devices: { gpu1: 100 } });
+    expect(cluster.decide(gpus(1000)).node).toBe('n1');
+    expect(cluster.answer(gpus(2000))).toContain('insufficient gantry.dev/gpu-milli');
+    cluster.run('b', 'n1', { ...gpus(100), devices: { gpu0: 100 } });
+    expect(cluster.answer(gpus(1000))).toBe('0/1 nodes are available: 1 without 1 completely free GPU');
   });
 
   it('a node without devices has no GPU capacity, whatever it reports as allocatable', () => {
-    const cell = new CoreCluster({ n1: { allocatable: { cpu: '1', 'gantry.dev/gpu-milli': '4000' } } });
-    expect(cell.answer(gpus(100))).toContain('insufficient gantry.dev/gpu-milli');
+    const cluster = new CoreCluster({ n1: { allocatable: { cpu: '1', 'gantry.dev/gpu-milli': '4000' } } });
+    expect(cluster.answer(gpus(100))).toContain('insufficient gantry.dev/gpu-milli');
   });
 
   it('the devices that the API server chose replace the assumed ones', () => {
-    const cell = new CoreCluster(one);
-    cell.state.assume(schedulingTask(taskOf('a', gpus(600))), 'n1');
-    cell.run('a', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
-    expect(cell.state.snapshot.deviceFree(0)).toEqual([1000, 400]);
-    cell.state.removeTask('uid-of-a');
-    expect(cell.state.snapshot.deviceFree(0)).toEqual([1000, 1000]);
+    const cluster = new CoreCluster(one);
+    cluster.state.assume(schedulingTask(taskOf('a', gpus(600))), 'n1');
+    cluster.run('a', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
+    expect(cluster.state.snapshot.deviceFree(0)).toEqual([1000, 400]);
+    cluster.state.removeTask('uid-of-a');
+    expect(cluster.state.snapshot.deviceFree(0)).toEqual([1000, 1000]);
   });
 
   it('no device is ever overcommitted as tasks start and stop', () => {
     const anyStep = fc.record({ milli: fc.constantFrom(100, 300, 700, 1000, 2000), ends: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
-        const cell = new CoreCluster({ ...one, n2: { devices: ['gpu0', 'gpu1', 'gpu2'] } });
+        const cluster = new CoreCluster({ ...one, n2: { devices: ['gpu0', 'gpu1', 'gpu2'] } });
         for (const [number, { milli, ends }] of steps.entries()) {
           const task = schedulingTask(taskOf(`t${number}`, gpus(milli)));
-          const { node } = cell.decide(gpus(milli), `t${number}`);
-          if (node !== undefined) cell.state.assume(task, node);
-          if (ends < number) cell.state.removeTask(`uid-of-t${ends}`);
+          const { node } = cluster.decide(gpus(milli), `t${number}`);
+          if (node !== undefined) cluster.state.assume(task, node);
+          if (ends < number) cluster.state.removeTask(`uid-of-t${ends}`);
           for (const slot of [0, 1])
-            expect(cell.state.snapshot.deviceFree(slot).every((free) => free >= 0 && free <= 1000)).toBe(
+            expect(cluster.state.snapshot.deviceFree(slot).every((free) => free >= 0 && free <= 1000)).toBe(
               true,
             );
         }

@@ -32,8 +32,8 @@ const amounts = (cpu: number, memory: number, more: ResourceList = {}): Resource
 const aaa = (count: number): ResourceList => ({ 'example.com/aaa': `${count}` });
 const bbb = { 'example.com/bbb': '1' };
 
-function lacksOf(cell: CoreCluster, ask: ResourceList[]): Lack[] {
-  const decision = cell.decide({ containers: ask });
+function lacksOf(cluster: CoreCluster, ask: ResourceList[]): Lack[] {
+  const decision = cluster.decide({ containers: ask });
   if (decision.node !== undefined) return [];
   return (decision.explanation.closest?.shortages ?? []).map(
     ({ resource, missing, requested, allocatable }) => [
@@ -109,8 +109,8 @@ describe('TestEnoughRequests', () => {
     },
   ];
   it.each(cases)('$name', ({ ask, used, lacks = [] }) => {
-    const cell = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
-    expect(lacksOf(cell, ask)).toEqual(lacks);
+    const cluster = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
+    expect(lacksOf(cluster, ask)).toEqual(lacks);
   });
 });
 
@@ -134,8 +134,8 @@ describe('TestNotEnoughRequests', () => {
     },
   ];
   it.each(cases)('$name', ({ ask, used }) => {
-    const cell = new CoreCluster({ n1: { allocatable: full } }).run('there', 'n1', { requests: used });
-    expect(lacksOf(cell, ask)).toContainEqual(['pods', 1, 1, 1]);
+    const cluster = new CoreCluster({ n1: { allocatable: full } }).run('there', 'n1', { requests: used });
+    expect(lacksOf(cluster, ask)).toContainEqual(['pods', 1, 1, 1]);
   });
 });
 
@@ -158,8 +158,8 @@ describe('TestStorageRequests', () => {
     { name: 'pod fits', ask: [storage(10)], used: amounts(2, 2) },
   ];
   it.each(cases)('$name', ({ ask, used, lacks = [] }) => {
-    const cell = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
-    expect(lacksOf(cell, ask)).toEqual(lacks);
+    const cluster = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
+    expect(lacksOf(cluster, ask)).toEqual(lacks);
   });
 });
 
@@ -172,48 +172,50 @@ describe('the resources that a task holds on its node', () => {
   });
 
   it.each(['Succeeded', 'Failed'] as const)('a task that has %s holds nothing', (phase) => {
-    const cell = new CoreCluster(one).run('there', 'n1', { ...ask, phase: 'Running' });
-    expect(cell.run('there', 'n1', { ...ask, phase }).answer(ask)).toBe('n1');
+    const cluster = new CoreCluster(one).run('there', 'n1', { ...ask, phase: 'Running' });
+    expect(cluster.run('there', 'n1', { ...ask, phase }).answer(ask)).toBe('n1');
   });
 
   it("a node that shrank below its tasks' requests accepts no more, and the message gives the shortfall", () => {
-    const cell = new CoreCluster({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run(
+    const cluster = new CoreCluster({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run(
       'there',
       'n1',
       ask,
     );
-    expect(cell.answer({ requests: { cpu: '50m' } })).toBe(
+    expect(cluster.answer({ requests: { cpu: '50m' } })).toBe(
       '0/1 nodes are available: 1 insufficient cpu; closest node n1 needs 50m more cpu',
     );
   });
 
   it('a node without a pods capacity has no task limit', () => {
-    const cell = new CoreCluster({ n1: { allocatable: { cpu: '1', memory: '1Gi' } } });
-    for (let index = 0; index < 300; index++) cell.run(`t${index}`, 'n1');
-    expect(cell.answer()).toBe('n1');
+    const cluster = new CoreCluster({ n1: { allocatable: { cpu: '1', memory: '1Gi' } } });
+    for (let index = 0; index < 300; index++) cluster.run(`t${index}`, 'n1');
+    expect(cluster.answer()).toBe('n1');
   });
 });
 
 describe('node ports', () => {
   it('a host port in use excludes the node for other tasks that need it', () => {
-    const cell = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
-    expect(cell.answer({ ports: [{ containerPort: 80, hostPort: 8080 }] })).toBe('n2');
-    cell.run('too', 'n2', { ports: [{ containerPort: 8080 }] });
-    expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe(
+    const cluster = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', {
+      ports: [{ containerPort: 8080 }],
+    });
+    expect(cluster.answer({ ports: [{ containerPort: 80, hostPort: 8080 }] })).toBe('n2');
+    cluster.run('too', 'n2', { ports: [{ containerPort: 8080 }] });
+    expect(cluster.answer({ ports: [{ containerPort: 8080 }] })).toBe(
       '0/2 nodes are available: 2 with host port TCP/8080 in use',
     );
   });
 
   it('the same port number with another protocol does not conflict', () => {
-    const cell = new CoreCluster({ n1: {} }).run('there', 'n1', {
+    const cluster = new CoreCluster({ n1: {} }).run('there', 'n1', {
       ports: [{ containerPort: 53, protocol: 'UDP' }],
     });
-    expect(cell.answer({ ports: [{ containerPort: 53 }] })).toBe('n1');
+    expect(cluster.answer({ ports: [{ containerPort: 53 }] })).toBe('n1');
   });
 
   it('a port is free again once its task is deleted', () => {
-    const cell = new CoreCluster({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
-    cell.state.removeTask('uid-of-there');
-    expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe('n1');
+    const cluster = new CoreCluster({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
+    cluster.state.removeTask('uid-of-there');
+    expect(cluster.answer({ ports: [{ containerPort: 8080 }] })).toBe('n1');
   });
 });

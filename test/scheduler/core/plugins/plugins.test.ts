@@ -48,13 +48,13 @@ describe('score explanations', () => {
   const gpu = { requests: { cpu: '1', 'gantry.dev/gpu-milli': '600' } };
 
   const whyOn = (
-    cell: CoreCluster,
+    cluster: CoreCluster,
     node: string,
     plugin: string,
     words: TestTaskOptions,
-    profile = cell.profile,
+    profile = cluster.profile,
   ): string | undefined =>
-    rankNodes(profile, cell.state.snapshot, schedulingTask(taskOf('asked', words)))
+    rankNodes(profile, cluster.state.snapshot, schedulingTask(taskOf('asked', words)))
       .find((ranked) => ranked.node === node)
       ?.scores.find((score) => score.plugin === plugin)?.why;
 
@@ -114,28 +114,28 @@ describe('score explanations', () => {
       'matches 100 % of the preferred node affinity, by weight',
     ],
   ])('%s', (plugin, task, words) => {
-    const cell = new CoreCluster({
+    const cluster = new CoreCluster({
       n1: inZone('a', { taints: [{ key: 'slow', effect: 'PreferNoSchedule' }] }),
       n2: inZone('b'),
     });
     for (const name of ['web-0', 'web-1'])
-      cell.run(name, 'n1', { job: 'web', requests: { cpu: '1' }, ...blue });
-    expect(whyOn(cell, 'n1', plugin, task)).toBe(words);
+      cluster.run(name, 'n1', { job: 'web', requests: { cpu: '1' }, ...blue });
+    expect(whyOn(cluster, 'n1', plugin, task)).toBe(words);
   });
 
   it('Fragmentation', () => {
-    const cell = new CoreCluster({ n1: { devices: ['gpu0', 'gpu1'] }, n2: { devices: ['gpu0'] } }).run(
+    const cluster = new CoreCluster({ n1: { devices: ['gpu0', 'gpu1'] }, n2: { devices: ['gpu0'] } }).run(
       'old',
       'n1',
       gpu,
     );
-    expect(whyOn(cell, 'n2', 'Fragmentation', gpu)).toBe(
+    expect(whyOn(cluster, 'n2', 'Fragmentation', gpu)).toBe(
       'placing the task here increases GPU fragmentation (free GPU capacity that typical tasks cannot use) by 400 thousandths of a GPU',
     );
   });
 
   it('plugins of other profiles', () => {
-    const cell = new CoreCluster({ n1: {} }).run('long', 'n1', {
+    const cluster = new CoreCluster({ n1: {} }).run('long', 'n1', {
       requests: { cpu: '2' },
       restartPolicy: 'Always',
     });
@@ -143,9 +143,9 @@ describe('score explanations', () => {
     const segregate = new Profile(pluginSets.get('segregate'));
     const task = { requests: { cpu: '1', memory: '2Gi' } };
     const used = "with this task, the node's resource allocation would be cpu 75 %, memory 25 %";
-    expect(whyOn(cell, 'n1', 'LeastAllocated', task, spread)).toBe(used);
-    expect(whyOn(cell, 'n1', 'BalancedAllocation', task, spread)).toBe(used);
-    expect(whyOn(cell, 'n1', 'LifeSegregation', task, segregate)).toBe(
+    expect(whyOn(cluster, 'n1', 'LeastAllocated', task, spread)).toBe(used);
+    expect(whyOn(cluster, 'n1', 'BalancedAllocation', task, spread)).toBe(used);
+    expect(whyOn(cluster, 'n1', 'LifeSegregation', task, segregate)).toBe(
       '1 long-running and 0 batch tasks on this node',
     );
   });

@@ -11,8 +11,8 @@ const dedicated: Taint = { key: 'dedicated', value: 'user1', effect: 'NoSchedule
 
 describe('cordon and readiness', () => {
   it('a cordoned node gets no new tasks', () => {
-    const cell = new CoreCluster({ n1: { cordoned: true }, n2: {} });
-    expect(cell.answer()).toBe('n2');
+    const cluster = new CoreCluster({ n1: { cordoned: true }, n2: {} });
+    expect(cluster.answer()).toBe('n2');
     expect(new CoreCluster({ n1: { cordoned: true } }).answer()).toBe('0/1 nodes are available: 1 cordoned');
   });
 

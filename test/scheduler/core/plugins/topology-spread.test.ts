@@ -35,25 +35,25 @@ const zones: Record<string, TestNodeOptions> = {
 };
 
 /** Builds a cluster with the given number of labeled tasks on each node. */
-function cellWith(
+function clusterWith(
   counts: Record<string, number>,
   nodes = zones,
   words: TestTaskOptions = { labels: foo },
 ): CoreCluster {
-  const cell = new CoreCluster(nodes);
+  const cluster = new CoreCluster(nodes);
   for (const [node, count] of Object.entries(counts))
-    for (let at = 0; at < count; at++) cell.run(`${node}-${at}`, node, words);
-  return cell;
+    for (let at = 0; at < count; at++) cluster.run(`${node}-${at}`, node, words);
+  return cluster;
 }
 
 /** Returns the nodes that pass the plugin's filter. */
 function admitted(
-  cell: CoreCluster,
+  cluster: CoreCluster,
   constraints: Constraint[],
   words: TestTaskOptions = { labels: foo },
 ): string[] {
   const task = schedulingTask(taskOf('asked', { topologySpreadConstraints: constraints, ...words }));
-  const { snapshot } = cell.state;
+  const { snapshot } = cluster.state;
   const column = new Uint8Array(snapshot.size);
   const state = topologySpread.preFilter(task, snapshot);
   if (state) topologySpread.filter(state, snapshot, { column, mark: 1 });
@@ -62,61 +62,61 @@ function admitted(
 
 describe('one constraint', () => {
   it('admits every node when no matching tasks exist', () => {
-    expect(admitted(cellWith({}), [over('zone')])).toHaveLength(4);
+    expect(admitted(clusterWith({}), [over('zone')])).toHaveLength(4);
   });
 
   it('zones with 3/2, maxSkew 1: admits only the second zone', () => {
-    expect(admitted(cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 2 }), [over('zone')])).toEqual([
+    expect(admitted(clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 2 }), [over('zone')])).toEqual([
       'node-x',
       'node-y',
     ]);
   });
 
   it('ignores tasks that do not match the selector', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1 }, zones, { labels: { bar: '' } });
-    expect(admitted(cell, [over('zone')])).toHaveLength(4);
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1 }, zones, { labels: { bar: '' } });
+    expect(admitted(cluster, [over('zone')])).toHaveLength(4);
   });
 
   it('ignores tasks in other namespaces', () => {
-    const cell = cellWith({ 'node-a': 2 }, zones, { labels: foo, namespace: 'ns1' });
-    expect(admitted(cell, [over('zone')])).toHaveLength(4);
+    const cluster = clusterWith({ 'node-a': 2 }, zones, { labels: foo, namespace: 'ns1' });
+    expect(admitted(cluster, [over('zone')])).toHaveLength(4);
   });
 
   it('without a selector matches no tasks', () => {
     const { labelSelector: _none, ...rest } = over('zone');
-    expect(admitted(cellWith({ 'node-a': 5 }), [rest])).toHaveLength(4);
+    expect(admitted(clusterWith({ 'node-a': 5 }), [rest])).toHaveLength(4);
   });
 
   it('hosts with 2/1/0/3, maxSkew 1: admits only the empty host', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
-    expect(admitted(cell, [over(host)])).toEqual(['node-x']);
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
+    expect(admitted(cluster, [over(host)])).toEqual(['node-x']);
   });
 
   it('hosts with 2/1/0/3, maxSkew 2: also admits the host with 1', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
-    expect(admitted(cell, [over(host, { maxSkew: 2 })])).toEqual(['node-b', 'node-x']);
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
+    expect(admitted(cluster, [over(host, { maxSkew: 2 })])).toEqual(['node-b', 'node-x']);
   });
 
   it('does not add to the skew for a task that does not match its own selector', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
-    expect(admitted(cell, [over(host)], { labels: { bar: '' } })).toEqual(['node-b', 'node-x']);
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
+    expect(admitted(cluster, [over(host)], { labels: { bar: '' } })).toEqual(['node-b', 'node-x']);
   });
 
   it('rejects a node without the topology label', () => {
     const nodes = { ...zones, 'node-b': {} };
-    expect(admitted(cellWith({}, nodes), [over('zone')])).toEqual(['node-a', 'node-x', 'node-y']);
+    expect(admitted(clusterWith({}, nodes), [over('zone')])).toEqual(['node-a', 'node-x', 'node-y']);
   });
 
   it('ignores terminating tasks', () => {
-    const cell = cellWith({ 'node-a': 1, 'node-b': 1 });
-    expect(admitted(cell, [over('zone')])).toEqual(['node-x', 'node-y']);
-    cell.state.setEnding('uid-of-node-a-0', true);
-    cell.state.setEnding('uid-of-node-b-0', true);
-    expect(admitted(cell, [over('zone')])).toHaveLength(4);
+    const cluster = clusterWith({ 'node-a': 1, 'node-b': 1 });
+    expect(admitted(cluster, [over('zone')])).toEqual(['node-x', 'node-y']);
+    cluster.state.setEnding('uid-of-node-a-0', true);
+    cluster.state.setEnding('uid-of-node-b-0', true);
+    expect(admitted(cluster, [over('zone')])).toHaveLength(4);
   });
 
   it('ignores domains that node affinity excludes: hosts with 2/~1~/~0~/3', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     const affinity = {
       nodeAffinity: {
         requiredDuringSchedulingIgnoredDuringExecution: {
@@ -127,19 +127,19 @@ describe('one constraint', () => {
       },
     };
     const words = { labels: foo, affinity };
-    expect(admitted(cell, [over(host)], words)).toContain('node-a');
-    expect(admitted(cell, [over(host)], words)).not.toContain('node-y');
-    expect(admitted(cell, [over(host, { nodeAffinityPolicy: 'Ignore' })], words)).toEqual(['node-x']);
+    expect(admitted(cluster, [over(host)], words)).toContain('node-a');
+    expect(admitted(cluster, [over(host)], words)).not.toContain('node-y');
+    expect(admitted(cluster, [over(host, { nodeAffinityPolicy: 'Ignore' })], words)).toEqual(['node-x']);
   });
 
   it('counts tainted nodes as domains unless nodeTaintsPolicy is Honor', () => {
     const taints = [{ key: 'gone', effect: 'NoSchedule' as const }];
-    const cell = cellWith(
+    const cluster = clusterWith(
       { 'node-a': 1, 'node-b': 1, 'node-y': 1 },
       { ...zones, 'node-x': { ...zones['node-x'], taints } },
     );
-    expect(admitted(cell, [over(host)])).toEqual(['node-x']);
-    expect(admitted(cell, [over(host, { nodeTaintsPolicy: 'Honor' })])).toEqual([
+    expect(admitted(cluster, [over(host)])).toEqual(['node-x']);
+    expect(admitted(cluster, [over(host, { nodeTaintsPolicy: 'Honor' })])).toEqual([
       'node-a',
       'node-b',
       'node-x',
@@ -148,16 +148,19 @@ describe('one constraint', () => {
   });
 
   it('treats the minimum as 0 if there are fewer domains than minDomains', () => {
-    const cell = cellWith({ 'node-a': 1, 'node-x': 1 });
-    expect(admitted(cell, [over('zone', { minDomains: 2 })])).toHaveLength(4);
-    expect(admitted(cell, [over('zone', { minDomains: 3 })])).toEqual([]);
+    const cluster = clusterWith({ 'node-a': 1, 'node-x': 1 });
+    expect(admitted(cluster, [over('zone', { minDomains: 2 })])).toHaveLength(4);
+    expect(admitted(cluster, [over('zone', { minDomains: 3 })])).toEqual([]);
   });
 
   it('spreads each version separately with matchLabelKeys', () => {
-    const cell = cellWith({ 'node-a': 2 }, zones, { labels: { ...foo, version: '1' } });
+    const cluster = clusterWith({ 'node-a': 2 }, zones, { labels: { ...foo, version: '1' } });
     const constraint = over('zone', { matchLabelKeys: ['version'] });
-    expect(admitted(cell, [constraint], { labels: { ...foo, version: '2' } })).toHaveLength(4);
-    expect(admitted(cell, [constraint], { labels: { ...foo, version: '1' } })).toEqual(['node-x', 'node-y']);
+    expect(admitted(cluster, [constraint], { labels: { ...foo, version: '2' } })).toHaveLength(4);
+    expect(admitted(cluster, [constraint], { labels: { ...foo, version: '1' } })).toEqual([
+      'node-x',
+      'node-y',
+    ]);
   });
 });
 
@@ -167,22 +170,22 @@ describe('several constraints', () => {
     ['[3/4, 2/1/0/4]: the zones forbid what the hosts want', { 'node-a': 2, 'node-b': 1, 'node-y': 4 }, []],
     ['[1/2, 1/0/0/2]: both leave b', { 'node-a': 1, 'node-y': 2 }, ['node-b']],
   ])('%s', (_name, counts, expected) => {
-    expect(admitted(cellWith(counts), [over('zone'), over(host)])).toEqual(expected);
+    expect(admitted(clusterWith(counts), [over('zone'), over(host)])).toEqual(expected);
   });
 
   it('count only nodes that have all of their topology labels', () => {
     const nodes = { ...zones, 'node-y': { labels: { other: 'zone2' } } };
-    const cell = cellWith({ 'node-a': 1, 'node-y': 5 }, nodes);
-    expect(admitted(cell, [over('zone'), over(host)])).toEqual(['node-x']);
+    const cluster = clusterWith({ 'node-a': 1, 'node-y': 5 }, nodes);
+    expect(admitted(cluster, [over('zone'), over(host)])).toEqual(['node-x']);
   });
 });
 
 describe('soft constraints', () => {
   const soft = (key: string): Constraint => over(key, { whenUnsatisfiable: 'ScheduleAnyway' });
 
-  function scores(cell: CoreCluster, constraints: Constraint[]): Record<string, number> {
+  function scores(cluster: CoreCluster, constraints: Constraint[]): Record<string, number> {
     const task = schedulingTask(taskOf('asked', { topologySpreadConstraints: constraints, labels: foo }));
-    const { snapshot } = cell.state;
+    const { snapshot } = cluster.state;
     const column = new Float64Array(snapshot.size);
     const state = topologySpread.preScore(task, snapshot, new Uint8Array(snapshot.size))!;
     topologySpread.score(state, snapshot, column);
@@ -190,7 +193,7 @@ describe('soft constraints', () => {
   }
 
   it('score every node 100 when no matching tasks exist', () => {
-    expect(scores(cellWith({}), [soft(host)])).toEqual({
+    expect(scores(clusterWith({}), [soft(host)])).toEqual({
       'node-a': 100,
       'node-b': 100,
       'node-x': 100,
@@ -199,18 +202,18 @@ describe('soft constraints', () => {
   });
 
   it('hosts with 2/1/0/3: emptier hosts score higher', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
-    expect(scores(cell, [soft(host)])).toEqual({ 'node-a': 33, 'node-b': 66, 'node-x': 100, 'node-y': 0 });
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
+    expect(scores(cluster, [soft(host)])).toEqual({ 'node-a': 33, 'node-b': 66, 'node-x': 100, 'node-y': 0 });
   });
 
   it('a node without the label scores 0', () => {
-    const cell = cellWith({ 'node-a': 1 }, { ...zones, 'node-y': {} });
-    expect(scores(cell, [soft('zone')])).toEqual({ 'node-a': 0, 'node-b': 0, 'node-x': 100, 'node-y': 0 });
+    const cluster = clusterWith({ 'node-a': 1 }, { ...zones, 'node-y': {} });
+    expect(scores(cluster, [soft('zone')])).toEqual({ 'node-a': 0, 'node-b': 0, 'node-x': 100, 'node-y': 0 });
   });
 
   it('combine the zone and host scores', () => {
-    const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-x': 1, 'node-y': 1 });
-    const { 'node-a': a, 'node-b': b, 'node-x': x } = scores(cell, [soft('zone'), soft(host)]);
+    const cluster = clusterWith({ 'node-a': 2, 'node-b': 1, 'node-x': 1, 'node-y': 1 });
+    const { 'node-a': a, 'node-b': b, 'node-x': x } = scores(cluster, [soft('zone'), soft(host)]);
     expect(x).toBeGreaterThan(b!);
     expect(b).toBeGreaterThan(a!);
   });
@@ -218,8 +221,10 @@ describe('soft constraints', () => {
 
 describe('a task with spread constraints', () => {
   it('that fits nowhere reports each constraint and its number of nodes', () => {
-    const cell = cellWith({ 'node-a': 2 }, { 'node-a': { labels: { zone: 'zone1' } }, 'node-c': {} });
-    expect(cell.answer({ labels: foo, topologySpreadConstraints: [over('zone', { minDomains: 2 })] })).toBe(
+    const cluster = clusterWith({ 'node-a': 2 }, { 'node-a': { labels: { zone: 'zone1' } }, 'node-c': {} });
+    expect(
+      cluster.answer({ labels: foo, topologySpreadConstraints: [over('zone', { minDomains: 2 })] }),
+    ).toBe(
       '0/2 nodes are available: 1 missing topology label zone, 1 violating topology spread over zone (maxSkew 1)',
     );
   });
@@ -228,11 +233,11 @@ describe('a task with spread constraints', () => {
     const nodes = Object.fromEntries(
       ['z1', 'z1', 'z1', 'z1', 'z2', 'z2', 'z3'].map((zone, at) => [`n${at}`, { labels: { zone } }]),
     );
-    const cell = new CoreCluster(nodes);
+    const cluster = new CoreCluster(nodes);
     const counts: Record<string, number> = {};
     for (let at = 0; at < 10; at++) {
-      const { node = '' } = cell.decide({ labels: foo, topologySpreadConstraints: [over('zone')] });
-      cell.run(`t${at}`, node, { labels: foo });
+      const { node = '' } = cluster.decide({ labels: foo, topologySpreadConstraints: [over('zone')] });
+      cluster.run(`t${at}`, node, { labels: foo });
       const zone = nodes[node]?.labels.zone ?? 'none';
       counts[zone] = (counts[zone] ?? 0) + 1;
     }

@@ -1,7 +1,7 @@
 # Overcommit: a service requests more than it uses, and best-effort tasks run on the reclaimed resources until it needs them.
 # Only tasks that do not fit otherwise use reclaimed resources, so try this on a small cluster that reclaims within seconds:
-#   gantry up --name lending --nodes 1 --agent-flag capacity=cpu=2,memory=1Gi --agent-flag lending-half-life-seconds=3
-#   gantry apply -f manifests/27-lent-room.yaml
+#   gantry up --name overcommit --nodes 1 --agent-flag capacity=cpu=2,memory=1Gi --agent-flag lending-half-life-seconds=3
+#   gantry apply -f manifests/27-overcommit.yaml
 #   gantry wait job/crunch --for=jsonpath={.status.running}=1 && gantry exec busy-shop-0-0 -- touch /tmp/busy
 #   gantry top nodes          gantry get tasks          gantry why crunch-0-0
 apiVersion: gantry.dev/v1

@@ -1,5 +1,8 @@
-/** A minimal protobuf wire format codec. It can read any message, but writes only length-delimited fields. */
-import { ApiError } from '../../meta/api-error.ts';
+/**
+ * A minimal protobuf wire format codec. It can read any message, but writes only length-delimited fields. The API
+ * server does not use protobufjs, whose reader accepts truncated numbers and takes 30 ms to load.
+ */
+import { ApiError } from './api-error.ts';
 
 /**
  * A protobuf field to encode: its field number, and its content as a string, raw bytes or an encoded nested

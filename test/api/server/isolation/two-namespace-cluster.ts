@@ -113,7 +113,7 @@ const required: Readonly<Record<string, object>> = {
   },
 };
 
-export class MarkedCluster {
+export class TwoNamespaceCluster {
   readonly clock = new VirtualClock(Date.parse('2030-01-07T12:00:00Z'));
   server!: TestServer;
   routes: Route[] = [];
@@ -124,8 +124,8 @@ export class MarkedCluster {
   #keptLogs!: RetainedLogs;
   #archive!: DirectoryArchive;
 
-  static async start(): Promise<MarkedCluster> {
-    const cluster = new MarkedCluster();
+  static async start(): Promise<TwoNamespaceCluster> {
+    const cluster = new TwoNamespaceCluster();
     await cluster.#startServers();
     cluster.routes = await discoverRoutes(cluster.server);
     await cluster.fill(ownNamespace, 'own');

@@ -5,7 +5,7 @@ import type { Job } from '../../api/kinds/jobs/job.ts';
 import { type Entry, line, optionalSection, timestampWithAge } from './outline.ts';
 import { amounts } from './task.ts';
 
-export function sizeEntries(job: Job, nowMs: number): Entry[] {
+export function recommendationEntries(job: Job, nowMs: number): Entry[] {
   const { recommendation } = job.status;
   if (!recommendation) return [];
   const containers = recommendation.containers.map(

@@ -62,7 +62,7 @@ const isDemanded: Predicate<Job> = (change) =>
   change.type === 'updated' &&
   change.object.status.scale?.lastDemandTime !== change.old.status.scale?.lastDemandTime;
 
-export function jobSizeController(): ControllerDefinition {
+export function jobAutoscalerController(): ControllerDefinition {
   const memory = new AutoscalingState();
   return controller(Job)
     .when((change) => usesScale(change) && (generationChanged(change) || isDemanded(change)))
