@@ -10,7 +10,9 @@
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
-#         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor
+#         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
+#         an NFS server, a C compiler, Prometheus
+#   release-test  further dependencies of the release tests: PostgreSQL, Open MPI, and the tools that build a guest
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
@@ -35,7 +37,7 @@ installed() {
 }
 
 programs="" packages="" services=""
-need() { # need PROGRAM PACKAGE [SERVICE that the package starts]
+need() { # need PROGRAM PACKAGE [SERVICES that the package starts]
   if [ -n "$list" ]; then
     echo "$1 $2"
   elif ! installed "$1"; then
@@ -106,8 +108,19 @@ for set in "$@"; do
       need runsc runsc
       need modprobe kmod
       need systemctl systemd
+      need gcc "gcc libc6-dev"
+      need prometheus prometheus prometheus
+      need prometheus-alertmanager prometheus-alertmanager prometheus-alertmanager
+      # Only a guest runs the NFS server.
+      need rpcbind rpcbind "rpcbind rpcbind.socket"
+      need exportfs nfs-kernel-server "nfs-server nfs-kernel-server nfs-mountd nfs-blkmap nfsdcld"
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, test)" >&2; exit 2 ;;
+    release-test)
+      need pgbench postgresql postgresql
+      need mpicc "openmpi-bin libopenmpi-dev"
+      for program in debootstrap make flex bison bc; do need "$program" "$program"; done
+      ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, test, release-test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

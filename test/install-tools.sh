@@ -1,29 +1,45 @@
 #!/bin/sh
-# Installs the programs that the integration and end-to-end tests run. Exits quickly if all are installed.
-# Installing Debian packages requires root. Programs that are missing or outdated in Debian are installed from conda-forge with
-# micromamba, into a directory that vitest.config.ts appends to the PATH.
+# Installs the programs that the tests run. Exits quickly if all are installed.
+#
+#   install-tools.sh            the programs of the tier `ci`
+#   install-tools.sh release    also those of the tier `release`
+#
+# Installing Debian packages requires root, and starts none of their services. Programs that are missing or outdated in
+# Debian are installed from conda-forge with micromamba, into node_modules/.cache/test-tools. vitest.config.ts appends
+# its `bin` to the PATH.
 set -eu
 cd "$(dirname "$0")/.."
-sh cluster/system-packages.sh
+tier=${1:-ci}
+case "$tier" in
+  ci) sh cluster/system-packages.sh node cri etcd build storage test ;;
+  release) sh cluster/system-packages.sh node cri etcd build storage test release-test ;;
+  *) echo "install-tools.sh: unknown tier '$tier' (known: ci, release)" >&2; exit 2 ;;
+esac
 
-tools=$PWD/node_modules/.cache/test-tools
-packages="kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 traefik=3.7.1"
-packages="$packages docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0 prometheus=2.34.0"
-# Each version of Node.js and of Open MPI gets its own directory, which is not on the PATH.
-nodes="22.22.3 24.16.0 25.8.2 26.10.0"
-mpis="4.1.6 5.0.11"
-[ "$(cat "$tools/.packages" 2>/dev/null)" != "$packages $nodes $mpis" ] || exit 0
-if ! command -v micromamba >/dev/null; then
-  echo "micromamba is not installed, so tests that need these programs are skipped: $packages" >&2
-  exit 0
-fi
-echo "installing from conda-forge: $packages" >&2
-rm -rf "$tools"
+# Several checkouts can share the directory through a symbolic link. They install one at a time.
+mkdir -p node_modules/.cache
+tools=$(readlink -f node_modules/.cache/test-tools)
+exec 9>"$tools.lock"
+flock 9
+
+# Each environment records its own packages. An existing one is updated in place, because running tests may use it.
 install() { # install DIRECTORY PACKAGE...
-  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$@" >/dev/null
+  prefix=$1
+  shift
+  [ "$(cat "$prefix/.installed" 2>/dev/null)" != "$*" ] || return 0
+  if ! command -v micromamba >/dev/null; then
+    echo "micromamba is not installed, so tests that need these programs are skipped: $*" >&2
+    return 0
+  fi
+  echo "installing from conda-forge: $*" >&2
+  if [ -d "$prefix/conda-meta" ]; then action=install; else action=create; fi
+  micromamba "$action" --yes --quiet --override-channels --channel conda-forge --prefix "$prefix" "$@" >/dev/null
+  echo "$*" >"$prefix/.installed"
 }
-# shellcheck disable=SC2086
-install "$tools" $packages
-for version in $nodes; do install "$tools/nodejs/$version" "nodejs=$version"; done
-for version in $mpis; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
-echo "$packages $nodes $mpis" >"$tools/.packages"
+
+install "$tools" kubernetes-client=1.34.3 kubernetes-server=1.34.3 runc=1.4.1 minio-server=2025.01.20.14.49.07 \
+  traefik=3.7.1 docker-compose=5.5.1 postgresql=16.14 cosign=3.0.4 kubernetes-helm=4.2.0 prometheus=2.34.0
+# These environments are not on the PATH.
+for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$version" "nodejs=$version"; done
+for version in 4.1.6 5.0.11; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
+if [ "$tier" = release ]; then install "$tools/pytorch" pytorch-cpu=2.14.1; fi
