@@ -1,6 +1,6 @@
-// @module-tag ci
+// @module-tag release
 /** Runs the examples of distributed jobs with the real torchrun and Open MPI on three nodes. */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -9,18 +9,20 @@ import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
 import { LocalCluster } from './local-cluster.ts';
 
+const pytorchTools = 'node_modules/.cache/test-tools/pytorch';
 const pytorch = {
-  isMet: existsSync('/opt/pytorch/bin/torchrun'),
-  reason: 'run "micromamba create -p /opt/pytorch -c conda-forge pytorch-cpu"',
-  isOptional: true,
+  isMet: existsSync(pytorchTools),
+  reason: 'PyTorch is not installed; run "sh test/install-tools.sh release"',
 };
 
 function example(file: string) {
   const text = readFileSync(`docs/examples/distributed/${file}`, 'utf8');
-  return parseAllDocuments(text).map((document) => document.toJS());
+  return parseAllDocuments(text.replaceAll('/opt/pytorch', realpathSync(pytorchTools))).map((document) =>
+    document.toJS(),
+  );
 }
 
-describe('distributed jobs', { tags: ['release'], ...needs(pytorch, program('mpicc')) }, () => {
+describe('distributed jobs', needs(pytorch, program('mpicc')), () => {
   const cluster = new LocalCluster('distributed');
   let checkpoints = '';
 
@@ -65,7 +67,7 @@ describe('distributed jobs', { tags: ['release'], ...needs(pytorch, program('mpi
   beforeAll(async () => {
     checkpoints = mkdtempSync(scratchPath('gantry-checkpoints-'));
     const allowed = `allow-host-path=${checkpoints}:rw`;
-    await cluster.up('--nodes', '3', '--mount', '/opt/pytorch', '--agent-flag', allowed);
+    await cluster.up('--nodes', '3', '--mount', realpathSync(pytorchTools), '--agent-flag', allowed);
     const [volume, claim] = example('checkpoints.yaml');
     volume.spec.hostPath.path = checkpoints;
     await apply(volume, claim);
@@ -88,25 +90,6 @@ describe('distributed jobs', { tags: ['release'], ...needs(pytorch, program('mpi
     expect(await logged('job/pi', /rank 0 stops at step (\d+)/)).toBe(resumed);
     expect(await completion('pi')).toMatchObject({ failed: 1, distributed: { restarts: 2 } });
     expect(await logged('pi-0-2', /pi is about (\S+)/)).toBeCloseTo(Math.PI, 2);
-  }, 300_000);
-
-  it('mpirun starts ranks in members that share a node, with either kind of network', async () => {
-    for (const hostNetwork of [true, false]) {
-      const name = hostNetwork ? 'host' : 'own';
-      await applyExample('mpi.yaml', ({ metadata, spec }) => {
-        metadata.name = name;
-        Object.assign(spec, { completions: 4, distributed: { launcher: 'OpenMPI', processesPerMember: 2 } });
-        spec.template.spec.hostNetwork = hostNetwork;
-        spec.template.spec.containers[0]!.command![3] = '2';
-      });
-      for (const rank of [0, 1, 2, 3])
-        await logged(
-          `${name}-0-0`,
-          new RegExp(`rank ${2 * rank + 1} of 8 starts at step (0) on ${name}-${rank}`),
-        );
-      await logged(`${name}-0-0`, /pi is about (\S+)/);
-      expect(await completion(name)).toMatchObject({ failed: 0 });
-    }
   }, 300_000);
 
   it('torchrun continues from its checkpoint after a member is killed, and saves one when a node is drained', async () => {

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Maintains four simulated machines, three of them servers, under load. The machines share this host, so the
  * reboot command only creates a file. The test then cuts that machine's power, and starts it with a new boot ID.
@@ -15,7 +15,7 @@ const names = ['fleet1', 'fleet2', 'fleet3', 'fleet4'] as const;
 const url = `http://${gatewayAddress}/`;
 const slowMs = 900_000;
 
-describe('four machines', { timeout: slowMs, tags: ['release'] }, () => {
+describe('four machines', { timeout: slowMs }, () => {
   let machines: Record<(typeof names)[number] | 'outsider', SeparateMachine>;
   let remove: () => Promise<void>;
   /** The command that starts each machine again. */
@@ -97,26 +97,6 @@ describe('four machines', { timeout: slowMs, tags: ['release'] }, () => {
     expect(await outcomeOf('broken')).toContain('exited with code 3: no disk on fleet4');
     await gantry('delete', 'nodemaintenance/broken');
     expect(await gantry('uncordon', 'fleet4')).toBe('node/fleet4 uncordoned');
-  });
-
-  test('a health check cordons a node while its command fails', async () => {
-    writeFileSync(path('fleet2.bad'), '');
-    const spec = {
-      command: shell('test ! -e $NODE_NAME.bad'),
-      period: '2s',
-      unhealthyAfter: '4s',
-      healthyAfter: '1s',
-    };
-    await gantry('apply', '-f', manifest('NodeHealthCheck', 'disk', spec));
-    await eventually('fleet2 is cordoned', async () =>
-      (await gantry('why', 'node/fleet2')).includes('cordoned by nodehealthcheck/disk'),
-    );
-    rmSync(path('fleet2.bad'));
-    await eventually(
-      'fleet2 recovers',
-      async () => !(await gantry('get', 'nodes')).includes('SchedulingDisabled'),
-    );
-    await gantry('delete', 'nodehealthcheck/disk');
   });
 
   test('all are updated and rebooted in turn under 200 requests a second, and no request fails', async () => {

@@ -23,7 +23,7 @@ rpc.nfsd -N 3 --grace-time 10 --lease-time 10 2`;
 /** The guest's /var is an overlay, on which the agent cannot create the overlays of containers. */
 const mountDataDisk = 'mkdir /var/lib/gantry; mount -t tmpfs -o mode=755,size=50g tmpfs /var/lib/gantry';
 
-describe('an NFS volume', { tags: ['release'], ...needs(program('linux.uml'), program('exportfs')) }, () => {
+describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () => {
   const scratch = scratchPath('gantry-test-nfs-');
   let machine: SystemdMachine;
   beforeAll(async () => {
@@ -83,7 +83,7 @@ describe('an NFS volume', { tags: ['release'], ...needs(program('linux.uml'), pr
     expect(await nfsMounts()).toContain('nosuid,nodev,noatime,vers=4.1');
   });
 
-  it('is mounted inline, and an export that does not exist is reported', async () => {
+  it('is mounted inline, and an export that does not exist is reported', { tags: ['release'] }, async () => {
     await apply(
       podWith('reader', { nfs: { server, path: '/files/sub', readOnly: true } }, host),
       podWith('lost', { nfs: { server, path: '/missing' } }, host),
@@ -96,7 +96,9 @@ describe('an NFS volume', { tags: ['release'], ...needs(program('linux.uml'), pr
     await machine.run(gantry, 'delete', 'pod', 'reader', 'lost');
   });
 
-  it('whose server has stopped blocks no other task, and is unmounted by a restarted agent', async () => {
+  it('whose server has stopped blocks no other task, and is unmounted by a restarted agent', {
+    tags: ['release'],
+  }, async () => {
     await machine.run('rpc.nfsd', '0');
     await apply(podWith('waiting', claim, host), podWith('other', { emptyDir: {} }, host));
     await untilReady('other');
@@ -109,7 +111,7 @@ describe('an NFS volume', { tags: ['release'], ...needs(program('linux.uml'), pr
     expect(await machine.run('cat', '/run/export/files/sub/greeting')).toBe('hello');
   });
 
-  it('keeps its files when the machine leaves while a task uses it', async () => {
+  it('keeps its files when the machine leaves while a task uses it', { tags: ['release'] }, async () => {
     await machine.run('rpc.nfsd', '-N', '3', '--grace-time', '10', '--lease-time', '10', '2');
     await apply(podWith('last', claim, host));
     await untilReady('last');

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * A real PostgreSQL under pgbench: its volume fills and is expanded, its node is drained, and its new node is
  * destroyed. A client notes each transaction that the database acknowledges, and none of them may be missing.
@@ -54,7 +54,7 @@ const items = [
   },
 ];
 
-describe('PostgreSQL under load', { tags: ['release'], ...needs(program('pgbench')) }, () => {
+describe('PostgreSQL under load', needs(program('pgbench')), () => {
   const cluster = new DatabaseCluster('postgresql');
   const env = { PGHOST: '', PGUSER: 'postgres', PGCONNECT_TIMEOUT: '2' };
   const stop = new AbortController();

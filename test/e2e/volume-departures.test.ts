@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Tests what becomes of the images of volumes when their machine leaves the cluster, or its node pool releases it. */
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -8,8 +8,6 @@ import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { separateMachines } from './separate-machines.ts';
 import { podWith } from './volume-manifests.ts';
-
-const requested = { tags: ['release'] };
 
 function podWithClaim(name: string, spec: Record<string, unknown> = {}): object[] {
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '20Mi' } } };
@@ -30,7 +28,7 @@ async function expectNothingMounted(directory: string): Promise<void> {
   );
 }
 
-it('a machine that leaves keeps its image unmounted and usable, until it is deleted', requested, async () => {
+it('a machine that leaves keeps its image unmounted and usable, until it is deleted', async () => {
   const { machines, remove } = await separateMachines('only');
   onTestFinished(remove);
   const { only: machine } = machines;
@@ -50,7 +48,7 @@ it('a machine that leaves keeps its image unmounted and usable, until it is dele
   await expectNothingMounted(machine.directory);
 });
 
-it('a node pool releases a machine only after its image has moved', requested, async () => {
+it('a node pool releases a machine only after its image has moved', async () => {
   const cluster = new LocalCluster('volume-pool');
   onTestFinished(() => cluster.remove());
   await cluster.up('--nodes', '1');

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Backups and restores with real restic and MinIO, under failures. Takes several minutes. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ import { powerOffNode } from '../power-off.ts';
 import { claimOf } from '../volume-manifests.ts';
 import { claim, DatabaseCluster } from './database-cluster.ts';
 
-const requested = { tags: ['release'], ...needs(program('restic'), program('minio')) };
+const needsTools = needs(program('restic'), program('minio'));
 
 function startCluster(name: string): DatabaseCluster {
   const cluster = new DatabaseCluster(name);
@@ -63,7 +63,7 @@ async function addS3Target(cluster: DatabaseCluster): Promise<{ minio: ChildProc
   return { minio, directory };
 }
 
-describe('a damaged directory target', requested, () => {
+describe('a damaged directory target', needsTools, () => {
   const cluster = startCluster('backup-damage');
   const repository = (): string =>
     join(
@@ -138,7 +138,7 @@ describe('a damaged directory target', requested, () => {
   });
 });
 
-describe('an unusable target', requested, () => {
+describe('an unusable target', needsTools, () => {
   const cluster = startCluster('backup-targets');
   const addTarget = (name: string, place: string): string[] => [
     'volume',
@@ -182,7 +182,6 @@ describe('an unusable target', requested, () => {
 });
 
 describe('a deleted namespace', {
-  tags: ['release'],
   ...needs(...['restic', 'minio', 'rclone'].map((name) => program(name))),
 }, () => {
   const cluster = new DatabaseCluster('backup-import');
@@ -224,7 +223,7 @@ describe('a deleted namespace', {
   });
 });
 
-describe('a node that fails', requested, () => {
+describe('a node that fails', needsTools, () => {
   const cluster = startCluster('backup-nodes');
   const checksum = (): Promise<string> => cluster.inVolume('sha256sum table');
   const untilFillRuns = (): Promise<unknown> =>
@@ -280,7 +279,7 @@ describe('a node that fails', requested, () => {
   }, 600_000);
 });
 
-describe('a ReadWriteOnce hostPath volume that two nodes can mount', requested, () => {
+describe('a ReadWriteOnce hostPath volume that two nodes can mount', needsTools, () => {
   const cluster = new DatabaseCluster('backup-host-path');
   const path = join(cluster.outside, 'shared');
   let password: string;
@@ -330,7 +329,7 @@ describe('a ReadWriteOnce hostPath volume that two nodes can mount', requested, 
   });
 });
 
-describe('a lost cluster', requested, () => {
+describe('a lost cluster', needsTools, () => {
   const cluster = startCluster('backup-disaster');
 
   it('returns with its data', async () => {

@@ -1,7 +1,7 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Follows the installation page on a freshly installed machine that really boots. Containers hide what this
- * test finds: services that packages start, udev, and the order of a boot. It runs on request.
+ * test finds: services that packages start, udev, and the order of a boot.
  */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,7 @@ const items = [
   },
 ].map((item) => ({ ...item, metadata: { name: 'web' } }));
 
-const options = { tags: ['release'], ...needs(asRoot), timeout: 2 * guestPatienceMs };
+const options = { ...needs(asRoot), timeout: 2 * guestPatienceMs };
 
 describe(`a freshly installed ${release} machine`, options, () => {
   let scratch: string;

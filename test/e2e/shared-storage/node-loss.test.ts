@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Cuts the power of a machine while three tasks write to one shared claim and PostgreSQL runs on another. The
  * victim also runs Ceph's active metadata server, which is the worst case.
@@ -30,7 +30,6 @@ echo postgres:x:70:70::/tmp:/bin/sh >>/etc/passwd; as="setpriv --reuid 70 --regi
 exec $as postgres -k /tmp -h '*'`;
 
 describe('shared storage on machines that fail', {
-  tags: ['release'],
   ...needs(program('ceph-osd'), program('pgbench')),
   timeout: 900_000,
 }, () => {
