@@ -67,7 +67,8 @@ export const imageRows: readonly CommandRow[] = [
   {
     name: 'image load',
     arguments: '[archive...]',
-    summary: 'load images from archives onto the nodes',
+    summary:
+      "load archives onto the present nodes, for cases that 'gantry build' and 'gantry image copy' do not cover",
     flags: [
       {
         flags: '-f, --filename <archive>',

@@ -4,10 +4,17 @@
  */
 import type { CommandRow } from '../command.ts';
 import { all, type CommandFlag, dryRun, selector } from '../command-flags.ts';
+import { watch } from '../workflows/workflow-rows.ts';
 
 const container: CommandFlag = {
   flags: '-c, --container <name>',
   description: 'name of the container to update (default: all containers)',
+};
+
+const parameter: CommandFlag = {
+  flags: '-p, --parameter <name=value>',
+  description: "value of a workflow template's parameter, with lists and objects as JSON; may be repeated",
+  repeatable: true,
 };
 
 export const jobRows: readonly CommandRow[] = [
@@ -52,16 +59,27 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'trigger',
     arguments: '[type-or-name...]',
-    summary: 'start a run of a cron job or cron workflow immediately',
+    summary: 'start a run of a cron job, cron workflow or workflow template immediately',
     flags: [
+      parameter,
+      watch,
       { flags: '--wait', description: 'wait until the run finishes, and exit with code 1 if it fails' },
       {
         flags: '--timeout <duration>',
         description: 'maximum time to wait; the run continues (default: no limit)',
       },
     ],
-    examples: '  gantry trigger cronjob/report --wait\n  gantry trigger cronworkflow/daily',
+    examples: `  gantry trigger cronjob/report --wait
+  gantry trigger cronworkflow/daily
+  gantry trigger workflowtemplate/train -p day=2026-12-01 -p 'rates=[0.1, 0.01]' --watch`,
     load: async () => (await import('./trigger.ts')).trigger,
+  },
+  {
+    name: 'submit',
+    arguments: '[template...]',
+    summary: "same as 'gantry trigger workflowtemplate/NAME'",
+    flags: [parameter, watch],
+    load: async () => (await import('./trigger.ts')).submit,
   },
   {
     name: 'rollout status',
@@ -81,7 +99,8 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'rollout history',
     arguments: '[type-or-name...]',
-    summary: 'list the revisions of a Deployment, StatefulSet or DaemonSet, or the changes to a job',
+    summary:
+      "list the revisions of a Kubernetes workload, as kubectl does; for a job, same as 'gantry history'",
     flags: [{ flags: '--revision <number>', description: 'show the template of this revision' }],
     examples: '  gantry rollout history deploy/web --revision 3',
     load: async () => (await import('./rollout-history.ts')).rolloutHistory,
@@ -89,7 +108,8 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'rollout undo',
     arguments: '[type-or-name...]',
-    summary: 'roll back to the previous revision, or to a specified one',
+    summary:
+      "roll a Kubernetes workload back to a revision, as kubectl does; for a job, same as 'gantry undo'",
     flags: [
       {
         flags: '--to-revision <number>',
@@ -120,7 +140,7 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'rollout promote',
     arguments: '[type-or-name...]',
-    summary: 'promote canaries, or end the current pause of a staged release',
+    summary: 'end the current pause of a staged release, or promote the canaries of a PerNode job',
     flags: [{ flags: '--full', description: 'skip all remaining steps and gates of a staged release' }],
     examples: '  gantry rollout promote job/web',
     load: async () => (await import('./rollout.ts')).rolloutPromote,

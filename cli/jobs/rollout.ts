@@ -64,7 +64,7 @@ async function setPaused(context: CommandContext, args: string[], paused: boolea
   const other = located.find(({ resource }) => resource.kind !== Deployment.kind);
   if (other) {
     const hint = isJob(other)
-      ? "; to make a job's update wait until you run 'gantry rollout promote', set spec.update.canary"
+      ? "; to make a job's update wait until you run 'gantry rollout promote', give spec.update.release a step with pause: manual (in a PerNode job, set spec.update.canary)"
       : '';
     throw new UsageError(`only Deployments can be paused, not ${other.resource.plural}${hint}`);
   }

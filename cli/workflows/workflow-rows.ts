@@ -2,7 +2,7 @@
 import type { CommandRow } from '../command.ts';
 import type { CommandFlag } from '../command-flags.ts';
 
-const watch: CommandFlag = {
+export const watch: CommandFlag = {
   flags: '-w, --watch',
   description: 'show the steps until the workflow finishes; exit with 0 if it completes and 1 if it fails',
 };
@@ -13,22 +13,6 @@ const decisionFlags: readonly CommandFlag[] = [
 ];
 
 export const workflowRows: readonly CommandRow[] = [
-  {
-    name: 'submit',
-    arguments: '[template...]',
-    summary: 'start a workflow from a workflow template',
-    flags: [
-      {
-        flags: '-p, --parameter <name=value>',
-        description: 'value of a parameter, with lists and objects as JSON; may be repeated',
-        repeatable: true,
-      },
-      watch,
-    ],
-    examples: `  gantry submit workflowtemplate/train -p day=2026-12-01 --watch
-  gantry submit train -p epochs=3 -p 'rates=[0.1, 0.01]'`,
-    load: async () => (await import('./commands.ts')).submit,
-  },
   {
     name: 'retry',
     arguments: '[workflow...]',

@@ -48,7 +48,7 @@ export async function explainTemplate(
     runs.length === 0 ? 'has no runs' : `has ${running} running and ${runs.length - running} finished runs`;
   return explanation(template, {
     state,
-    details: [`start one with: gantry submit workflowtemplate/${name}${scope.namespaceFlag ?? ''}${flags}`],
+    details: [`start one with: gantry trigger workflowtemplate/${name}${scope.namespaceFlag ?? ''}${flags}`],
     runs,
   });
 }

@@ -152,7 +152,7 @@ it('starts a workflow from a form, draws it, and retries it after a rejection', 
   await showPage(page, samplePages.template);
   await page.getByLabel('title').fill('$(a) <b>');
   await page.getByLabel('region').selectOption('Asia');
-  await shows(`gantry submit workflowtemplate/report -p 'title=$(a) <b>'`);
+  await shows(`gantry trigger workflowtemplate/report -p 'title=$(a) <b>'`);
   await button('Start').click();
   await shows('title="$(a) <b>"');
   await act('Reject', 'step review rejected');

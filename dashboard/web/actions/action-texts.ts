@@ -51,7 +51,7 @@ export const actionTexts = {
   },
   approve: { button: 'Approve', text: 'Lets the workflow continue.', command: 'approve' },
   reject: { button: 'Reject', text: 'Fails the step.', command: 'reject' },
-  submit: { button: 'Start', text: 'Starts a workflow from this template.', command: 'submit' },
+  submit: { button: 'Start', text: 'Starts a workflow from this template.', command: 'trigger' },
 } as const;
 
 export type ActionName = keyof typeof actionTexts;

@@ -24,7 +24,7 @@ const chain = [
 ];
 
 async function submit(template: string): Promise<string> {
-  return (await line.gantry(`submit workflowtemplate/${template}`)).out.split(' ')[0] ?? '';
+  return (await line.gantry(`trigger workflowtemplate/${template}`)).out.split(' ')[0] ?? '';
 }
 
 const printed = async (command: string) => (await line.gantry(command)).out.replaceAll(/ +/g, ' ');
@@ -99,6 +99,33 @@ test('--watch prints each step and exits with the result, and retry keeps the su
   await line.gantry(`retry ${out.split(' ')[0]} --from split`);
   await line.cluster.until(async () => (await line.runningJobs()).length > 0);
   expect(await line.runningJobs()).toEqual([expect.stringContaining('split')]);
+});
+
+test('trigger starts a workflow template with parameters, and follows it with --wait or --watch', async () => {
+  await line.createTemplate('train', { parameters, steps: [{ name: 'fit', job }] });
+  for (const [flag, end] of [
+    ['--wait', /1 of 1 steps finished\n$/],
+    ['--watch', /step fit: Complete .* completed\n$/s],
+  ] as const) {
+    const run = line.gantry(`trigger workflowtemplate/train -p day=monday ${flag}`);
+    await line.finish(/fit/);
+    expect(await run).toMatchObject({ code: 0, out: expect.stringMatching(end) });
+  }
+  expect((await line.workflows()).map(({ spec }) => spec.arguments?.['day'])).toEqual(['monday', 'monday']);
+});
+
+test('trigger refuses flags that do not apply, before it starts anything', async () => {
+  await line.createTemplate('train', { steps: chain });
+  for (const [words, message] of Object.entries({
+    'workflowtemplate/train cronjob/dump -p day=1': '--parameter applies only to workflow templates',
+    'workflowtemplate train train --watch': '--watch shows a single run',
+    'workflowtemplate/train --watch --wait': 'cannot be combined with --wait',
+  }))
+    expect(await line.gantry(`trigger ${words}`)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(message),
+    });
+  expect(await line.workflows()).toEqual([]);
 });
 
 test('Ctrl-C ends --watch and leaves the workflow running', async () => {
