@@ -280,7 +280,7 @@ const writeRows: readonly CommandRow[] = [
   {
     name: 'undo',
     arguments: '[type-or-name...]',
-    summary: 'revert the last change to objects, or restore deleted objects',
+    summary: 'revert the last change to objects of any kind, or restore deleted objects',
     flags: [
       { flags: '--to <version>', description: 'version to revert to, such as v3; see gantry history' },
       { flags: '--to-revision <revision>', description: 'same as --to' },
@@ -422,6 +422,13 @@ const mesosRow: CommandRow = {
 
 const programRows: readonly CommandRow[] = [
   {
+    name: 'help',
+    arguments: '[command...]',
+    summary: 'list the everyday commands, or show the help of one command',
+    flags: [{ flags: '--all', description: 'list all commands and the global flags' }],
+    load: async () => (await import('./commands/help.ts')).help(commandTable),
+  },
+  {
     name: 'completion',
     arguments: '<shell>',
     summary: 'print the shell completion script for bash, zsh or fish',
@@ -440,7 +447,7 @@ const programRows: readonly CommandRow[] = [
   },
 ];
 
-/** The commands, grouped by their section in `gantry --help`. */
+/** The commands, grouped by their section in `gantry help --all`. */
 const sections: Record<string, readonly CommandRow[]> = {
   'Local cluster': localClusterRows,
   'Multi-machine cluster': machineRows,

@@ -56,7 +56,7 @@ export interface CommandRow {
   aliases?: readonly string[];
   /** Whether this subcommand runs when its group is invoked without a subcommand. */
   isDefault?: true;
-  /** The section of `gantry --help` that lists the command. */
+  /** The section of `gantry help --all` that lists the command. */
   section?: string;
   load: () => Promise<CommandFunction>;
 }

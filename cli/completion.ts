@@ -75,7 +75,7 @@ async function candidates(
   const { row, operands, flag, current } = line;
   if (flag) return flag.choices ? [...flag.choices] : valuesOf(flag, context);
   if (current.startsWith('-')) return [...(row?.flags ?? []), ...globalFlags].flatMap(longNames);
-  if (!row) {
+  if (!row || row.name === 'help') {
     const group = operands.map((word) => `${word} `).join('');
     return rows
       .filter(({ name }) => name.startsWith(group))

@@ -41,7 +41,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         ...filename,
         description:
-          'apply this manifest or Compose file once the cluster is up, and wait until its jobs are ready; may be repeated',
+          "once the cluster is up, deploy this manifest or Compose file as 'gantry apply' does, and wait until its jobs are ready; may be repeated",
       },
       ...composeFlags,
       {

@@ -6,6 +6,7 @@ import { UsageError } from '../lib/usage-error.ts';
 import type { CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
 import { type CliEnvironment, commandContext } from './context.ts';
+import { everydayHelp } from './help.ts';
 import { kubectlHint } from './kubectl-hint.ts';
 import { exitCodes, reportFailure } from './output/failure.ts';
 import type { GlobalOptions } from './session.ts';
@@ -23,9 +24,11 @@ export const globalFlags: readonly CommandFlag[] = [
   { flags: '-n, --namespace <name>', description: 'namespace to use for this command' },
 ];
 
+export const versionFlag: CommandFlag = { flags: '--version', description: 'print the client version' };
+
 /** The summary of each command that only groups subcommands. */
 export const groups: Record<string, string> = {
-  image: 'manage the images on the nodes',
+  image: 'manage the stored images, and those on the nodes',
   rollout: 'manage the rollout of jobs and workloads',
   set: 'update the images, environment or resources of containers',
   top: 'show the CPU and memory that nodes and tasks use',
@@ -38,10 +41,6 @@ export const groups: Record<string, string> = {
   storage: 'set up and inspect replicated storage that all nodes share',
   member: 'register the clusters to which this one sends work',
 };
-
-const firstSteps = `
-Start a local cluster with a first job:  gantry up -f manifests/quickstart.yaml
-More about a command:                    gantry COMMAND --help`;
 
 /** Runs `gantry <words>` and returns the exit code. Never throws. */
 export async function runProgram(
@@ -86,12 +85,10 @@ function buildProgram(
   done: (code: number) => void,
 ): Command {
   const program = new Command('gantry')
-    .description('A cluster manager: runs services and batch jobs on many machines.')
-    .version(clientVersion, '--version', 'print the client version')
+    .version(clientVersion, versionFlag.flags)
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false)
     .configureHelp({ subcommandTerm: (command) => command.name() })
-    .addHelpText('after', firstSteps)
     .showSuggestionAfterError()
     .exitOverride()
     .configureOutput({
@@ -99,6 +96,8 @@ function buildProgram(
       writeErr: world.io.err,
       outputError: withHelpHint('gantry'),
     });
+  // Hiding the other commands instead would also remove them from the suggestions for typos.
+  program.helpInformation = everydayHelp;
   for (const flag of globalFlags) program.addOption(optionOf(flag));
   for (const row of rows) addCommand(program, row, world, done);
   return program;
@@ -111,13 +110,12 @@ function addCommand(
   done: (code: number) => void,
 ): void {
   const [first = '', second] = row.name.split(' ');
-  const parent = second === undefined ? program : groupOf(program, first, row);
+  const parent = second === undefined ? program : groupOf(program, first);
   const command = parent
     .command(`${second ?? first} ${row.arguments ?? ''}`.trim(), { isDefault: row.isDefault ?? false })
     .description(row.summary)
     .helpOption('-h, --help', 'show this help')
     .configureOutput({ outputError: withHelpHint(`gantry ${row.name}`) });
-  if (second === undefined && row.section) command.helpGroup(`${row.section}:`);
   for (const alias of row.aliases ?? []) command.alias(alias);
   for (const flag of row.flags ?? []) command.addOption(optionOf(flag));
   if (row.examples) command.addHelpText('after', `\nExamples:\n${row.examples.trimEnd()}`);
@@ -145,11 +143,9 @@ function checkCommandLine(
   throw new UsageError(isLikeKubectl ? `${usage}\nTo start a single Pod, use 'kubectl run'.` : usage);
 }
 
-function groupOf(program: Command, name: string, { section }: CommandRow): Command {
+function groupOf(program: Command, name: string): Command {
   const known = program.commands.find((command) => command.name() === name);
-  if (known) return known;
-  const group = program.command(name).description(groups[name] ?? '');
-  return section ? group.helpGroup(`${section}:`) : group;
+  return known ?? program.command(name).description(groups[name] ?? '');
 }
 
 function pathOf(command: Command): string {

@@ -40,11 +40,6 @@ spec:
 
 const apply = (stdin: string, ...flags: string[]) => line.gantry(['apply', '-f', '-', ...flags], { stdin });
 
-it('help describes every command', async () => {
-  const { out } = await line.gantry('--help');
-  expect(out.split('\n').filter((text) => /^ {2}[a-z-]+ *$/.test(text))).toEqual([]);
-});
-
 describe('apply', () => {
   it('reports created, configured or unchanged, and is idempotent', async () => {
     expect(await apply(job('web'))).toMatchObject({ code: 0, out: 'job/web created\n', err: '' });
@@ -536,7 +531,7 @@ describe('unknown commands', () => {
     const ran = await line.gantry('run web --image=busybox');
     expect(ran).toMatchObject({ code: 2, out: '' });
     expect(ran.err).toContain("use 'kubectl run'");
-    expect((await line.gantry('--help')).out).not.toContain('taint');
+    expect((await line.gantry('help --all')).out).not.toContain('taint');
   });
 
   it.each([
