@@ -4,6 +4,7 @@
 import type { Node } from '../api/kinds/resources.ts';
 import type { Unavailability } from '../client/mesos/messages.ts';
 
+/** Annotation on Node, set by the Mesos master. The node's Mesos maintenance schedule, as JSON. */
 export const maintenanceAnnotation = 'gantry.dev/mesos-maintenance';
 
 export interface MachineId {

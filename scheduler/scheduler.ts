@@ -42,7 +42,7 @@ import { provisioningMessage, VolumeProvisioning } from './volume-provisioning.t
 
 const component = 'gantry-scheduler';
 
-/** The annotation on a scheduler's Lease that holds its profile settings as JSON. */
+/** Annotation on a scheduler's Lease, set by the scheduler. Its profile settings, as JSON. */
 export const profileAnnotation = 'gantry.dev/scheduler-profile';
 
 /**

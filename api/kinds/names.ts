@@ -381,19 +381,22 @@ export const rootCertificates = 'kube-root-ca.crt';
 /** The directory in containers that holds the service account token and the CA certificate. */
 export const apiAccessPath = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** The finalizer that the namespace controller removes once the namespace is empty. */
+/** Finalizer on Namespace, set by the API server. Keeps the namespace until it is empty. */
 export const namespaceFinalizer = 'gantry.dev/namespace-content';
 
 /** The finalizer that the API server removes from a CRD once all its custom resources are deleted. */
 export const customResourceFinalizer = 'customresourcecleanup.apiextensions.k8s.io';
 
-/** The finalizer that keeps a deleted Workflow until the jobs that delete its artifacts exist. */
+/**
+ * Finalizer on Workflow, set by the workflow controller. Keeps the workflow until the jobs that delete its
+ * artifacts exist.
+ */
 export const artifactsFinalizer = 'gantry.dev/delete-artifacts';
 
-/** The finalizer on a Queue. The queue controller removes it once no job in the queue has any tasks. */
+/** Finalizer on Queue, set by the API server. Keeps the queue until none of its jobs has any tasks. */
 export const queueFinalizer = 'gantry.dev/queue-in-use';
 
-/** The finalizer that the node pool controller removes once all machines of the pool are deprovisioned. */
+/** Finalizer on NodePool, set by the API server. Keeps the pool until all its machines are deprovisioned. */
 export const poolFinalizer = 'gantry.dev/machines';
 
 /** The node label that holds the node's name. */
@@ -406,27 +409,26 @@ export const leaderPortName = 'gantry-leader';
 export const taskNetworksCondition = 'TaskNetworks';
 
 /**
- * Annotation on a task that names the Kubernetes workload that the task belongs to, such as a Deployment.
- * Gantry runs each such workload by creating a Gantry Job for it.
+ * Annotation on Task, set by the control plane. The Kubernetes workload, such as a Deployment, that the task
+ * belongs to.
  */
 export const workloadAnnotation = 'gantry.dev/workload';
 
 /**
- * Annotation that sets the vertical autoscaling policy of a Kubernetes workload, such as a Deployment. Its
- * value is JSON, in the same format as `spec.resources` of a Gantry Job.
+ * Annotation on Kubernetes workloads, set by users. The vertical autoscaling policy, as JSON in the format of a
+ * Gantry Job's `spec.resources`.
  */
 export const resourcesAnnotation = 'gantry.dev/resources';
 
 /**
- * An annotation for a Deployment or StatefulSet. With the value `settings`, a change to a ConfigMap or Secret
- * that the pod template references triggers a rolling update. The value becomes `spec.update.follow` of the
- * Gantry Job that runs the workload's pods.
+ * Annotation on Deployment and StatefulSet, set by users. With the value `settings`, a change to a ConfigMap or
+ * Secret that the pod template references starts a rolling update.
  */
 export const followAnnotation = 'gantry.dev/follow';
 
 /**
- * An annotation for a StatefulSet. Its value sets the runPolicy of the Gantry Job that runs the StatefulSet's
- * pods. An annotation is needed because Kubernetes has no field for the run policy.
+ * Annotation on StatefulSet, set by users. The `runPolicy` of the Gantry Job that runs its pods, such as
+ * `AtMostOnce`.
  */
 export const runPolicyAnnotation = 'gantry.dev/run-policy';
 
@@ -437,5 +439,5 @@ export const runPolicyAnnotation = 'gantry.dev/run-policy';
  */
 export const defaultRunPolicy = 'AtLeastOnce';
 
-/** The task annotation that stores, as JSON, the Pod fields that Task has no equivalent for. */
+/** Annotation on Task, set by the control plane. The Pod fields that Task has no equivalent for, as JSON. */
 export const podAnnotation = 'gantry.dev/pod';

@@ -14,7 +14,10 @@ import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 
-/** The annotation that names an object's cluster in formats other than tables. */
+/**
+ * Annotation on listed objects, set by `gantry get --all-clusters`. The object's cluster, in formats other than
+ * tables. It is not stored.
+ */
 const clusterAnnotation = 'gantry.dev/cluster';
 
 export async function getAllClusters(

@@ -8,7 +8,7 @@ import { connect } from '../http-client.ts';
 
 /** The Lease that the Mesos masters use for leader election. */
 export const masterLease = { namespace: systemNamespace, name: 'gantry-mesos' };
-/** Annotation of the Lease: `host:port` of the leading master. */
+/** Annotation on the Lease of the Mesos masters, set by the leading master. The master's `host:port`. */
 export const masterAddressAnnotation = 'gantry.dev/address';
 
 /**

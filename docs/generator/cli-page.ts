@@ -14,6 +14,9 @@ export function cliPage(): string {
     paragraph(`This page lists every command of the \`gantry\` program. Add \`--help\` to a command to see the
       same text in a terminal. In a usage line, \`<name>\` is a required argument, \`[name]\` is an optional
       one, and \`...\` allows several. The other programs are in [Component flags](components.md).`),
+    paragraph(
+      `On a command with \`--timeout\`, \`--wait DURATION\` is an alias of \`--wait --timeout DURATION\`.`,
+    ),
     table(
       ['Section', 'Commands'],
       sections.map(({ title, rows }) => [

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { apiPages } from './api-pages.ts';
 import { cliPage } from './cli-page.ts';
 import { componentsPage } from './components-page.ts';
+import { keysPage } from './keys-page.ts';
 import { generatedMarker } from './markdown.ts';
 import { metricsPage } from './metrics-page.ts';
 import { portsPage } from './ports-page.ts';
@@ -15,6 +16,7 @@ export async function referencePages(): Promise<Map<string, string>> {
   return new Map([
     ['cli.md', cliPage()],
     ['components.md', componentsPage()],
+    ['labels-and-annotations.md', keysPage()],
     ['metrics.md', await metricsPage()],
     ['ports.md', portsPage()],
     ...apiPages().map(([file, text]) => [`api/${file}`, text] as const),
@@ -27,6 +29,6 @@ export function generatedFiles(): string[] {
   return readdirSync(referenceDirectory, { recursive: true, encoding: 'utf8' }).filter(
     (file) =>
       file.endsWith('.md') &&
-      readFileSync(join(referenceDirectory, file), 'utf8').startsWith(generatedMarker),
+      readFileSync(join(referenceDirectory, file), 'utf8').includes(`\n${generatedMarker}`),
   );
 }

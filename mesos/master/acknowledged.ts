@@ -11,6 +11,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Batches } from './batches.ts';
 
+/** Annotation on Task, set by the Mesos master. The Mesos task IDs whose terminal updates were acknowledged. */
 export const acknowledgedAnnotation = 'gantry.dev/mesos-acknowledged';
 
 export function acknowledgedIn({ metadata }: Task): ReadonlySet<string> {

@@ -33,6 +33,7 @@ export interface StoredReservation {
   room: ResourceAmounts;
 }
 
+/** Annotation on Reservation, set by the Mesos master. The agent, role and reserved resources, as JSON. */
 export const mesosReservedAnnotation = 'gantry.dev/mesos-reserved';
 
 export function storedReservationName({ agent, role }: Pick<StoredReservation, 'agent' | 'role'>): string {

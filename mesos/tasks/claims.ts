@@ -27,6 +27,9 @@ export function claimName({ agent, role, id }: VolumeIdentity): string {
     .slice(0, digits)}`;
 }
 
+/** Annotation on PersistentVolumeClaim, set by the Mesos master. The Mesos volume's identity, as JSON. */
+const volumeAnnotation = 'gantry.dev/mesos-volume';
+
 /**
  * Returns the PersistentVolumeClaim to create for a new Mesos persistent volume. The volume is provisioned on
  * the node of the first task that uses it.
@@ -40,7 +43,7 @@ export function claimDraft(
     metadata: {
       name: claimName(identity),
       namespace,
-      annotations: { 'gantry.dev/mesos-volume': JSON.stringify(identity) },
+      annotations: { [volumeAnnotation]: JSON.stringify(identity) },
     },
     spec: {
       accessModes: ['ReadWriteOnce'],

@@ -22,12 +22,12 @@ interface Place {
 }
 
 /**
- * The annotation that holds the Mesos task ID. Environment variables such as MESOS_TASK_ID read it through
- * the downward API, which keeps the ID out of the spec. Similar tasks then have identical specs, which
- * reduces the API server's work.
+ * Annotation on Task, set by the Mesos master. The Mesos task ID.
  *
- * A Mesos task group is an exception. Its members are containers of one Task object and have different IDs,
- * so each container has its ID as a literal value.
+ * Environment variables such as MESOS_TASK_ID read it through the downward API, which keeps the ID out of the spec.
+ * Similar tasks then have identical specs, which reduces the API server's work. A Mesos task group is an exception.
+ * Its members are containers of one Task object and have different IDs, so each container has its ID as a literal
+ * value.
  */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 

@@ -2,6 +2,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Labels, TaskInfo } from '../../client/mesos/messages.ts';
 
+/** Annotation on Task, set by the Mesos master. The launch details that later status updates need, as JSON. */
 export const originAnnotation = 'gantry.dev/mesos';
 
 /**

@@ -1,12 +1,16 @@
 /**
- * Makes up the outputs of a task on a simulated node, which runs no program. The annotation
- * `output.simulated.gantry.dev/NAME` holds the content of an output's file, and may refer to the first container's
- * variables as `$(NAME)`. Without it, the output has the empty value of its type. Pure functions.
+ * Makes up the outputs of a task on a simulated node, which runs no program. An output that no annotation
+ * provides has the empty value of its type. Pure functions.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { checkOutputs, type TaskOutputs } from '../../api/kinds/tasks/output-values.ts';
 import { withVariables } from '../hooks/variable-references.ts';
 
+/**
+ * Annotation on Task, set by users. On a simulated node, the content of the output whose name ends the key. It may
+ * refer to the first container's variables as `$(NAME)`.
+ */
+const outputPrefix = 'output.simulated.gantry.dev/';
 const emptyValues = { string: '', integer: '0', number: '0', boolean: 'false', list: '[]', object: '{}' };
 
 export function simulatedOutputs(task: Task): TaskOutputs | undefined {
@@ -14,7 +18,7 @@ export function simulatedOutputs(task: Task): TaskOutputs | undefined {
   if (!spec.outputs) return undefined;
   const variables = variablesOf(task);
   const files = spec.outputs.map(({ name, type }) => {
-    const written = metadata.annotations?.[`output.simulated.gantry.dev/${name}`];
+    const written = metadata.annotations?.[outputPrefix + name];
     return { content: written === undefined ? emptyValues[type] : withVariables(written, variables) };
   });
   return checkOutputs(spec, files);

@@ -18,7 +18,7 @@ export interface BackupSettings {
   labels?: Record<string, string> | undefined;
 }
 
-/** The label of the backups that belong to one series of `gantry backup --volumes --keep`. */
+/** Label on VolumeBackup, set by `gantry backup --volumes --keep`. The series that the backup belongs to. */
 export const seriesLabel = 'gantry.dev/backup-series';
 /** Bounds the load that a backup of all claims puts on the nodes and the target. */
 const backupsAtOnce = 4;

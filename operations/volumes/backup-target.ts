@@ -27,13 +27,22 @@ export interface SavedTarget {
   newPassword?: string;
 }
 
-/** Changing this annotation makes the controller check the target again. */
+/**
+ * Annotation on a backup target's Secret, set by `gantry volume backup-target`. The time of the last setup. A
+ * change makes the controller check the target again.
+ */
 const updatedAnnotation = 'gantry.dev/updated-at';
 /**
- * The user has not seen the password while the Secret has the first annotation and the target lacks the second. That
- * one is on the target, because any change of the Secret starts another check.
+ * Annotation on a backup target's Secret, set by `gantry volume backup-target`. Marks a generated password. The
+ * user has not seen it unless the target has `gantry.dev/password-shown`.
  */
 const generatedAnnotation = 'gantry.dev/generated-password';
+/**
+ * Annotation on BackupTarget, set by `gantry volume backup-target`. "true" once the generated password has been
+ * printed.
+ *
+ * This annotation is on the target, because any change of the Secret starts another check.
+ */
 const shownAnnotation = 'gantry.dev/password-shown';
 
 export async function saveTarget(

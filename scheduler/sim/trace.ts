@@ -38,6 +38,7 @@ export interface SimTask {
 }
 
 const gpuMilli = 'gantry.dev/gpu-milli';
+/** Label on the nodes of a replayed trace, set by `gantry sim`. The model of the node's GPUs. */
 const gpuModel = 'gantry.dev/gpu-model';
 
 const resourceNames = ['cpu', 'memory', 'pods', 'ephemeral-storage', gpuMilli];

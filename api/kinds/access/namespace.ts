@@ -36,7 +36,7 @@ export type Namespace = Static<typeof namespaceShape>;
 
 export { namespaceFinalizer };
 
-/** Limits the total stored size of the namespace's objects, for example `2Gi`. */
+/** Annotation on Namespace, set by administrators. Limits the stored size of its objects, such as `2Gi`. */
 export const storageLimitAnnotation = 'gantry.dev/storage-limit';
 
 export const namespaceKind = defineKind<Namespace>({

@@ -50,6 +50,7 @@ export const reportKey = ({ reportPrefix }: RotationNames, address: string): str
 export const caRotation: RotationNames = {
   key: 'ca-rotation',
   reportPrefix: 'ca-report.',
+  /** Annotation on Node, set by the node agent. The last step of a CA rotation that the node has completed. */
   nodeAnnotation: 'gantry.dev/ca-rotation',
 };
 
@@ -81,6 +82,7 @@ export function hasReached({ phase }: CaRotation, wanted: CaPhase): boolean {
 export const tokenKeyRotation: RotationNames = {
   key: 'token-key-rotation',
   reportPrefix: 'token-key-report.',
+  /** Annotation on Node, set by the node agent. The node's progress in a rotation of the service account keys. */
   nodeAnnotation: 'gantry.dev/token-key-rotation',
 };
 

@@ -17,16 +17,22 @@ export const targetSecretKeys = {
   noProxy: 'noProxy',
 } as const;
 
-/** The finalizer that keeps a VolumeBackup until its data has been deleted from the target. */
+/** Finalizer on VolumeBackup, set by the API server. Keeps it until its data is deleted from the target. */
 export const backupFinalizer = 'gantry.dev/backup-data';
 
-/** The label that names the schedule of a VolumeBackup. Retention applies only to backups that have it. */
+/**
+ * Label on VolumeBackup, set by the backup schedule controller. The name of the schedule. Retention applies only to
+ * backups that have this label.
+ */
 export const scheduleLabel = 'gantry.dev/backup-schedule';
 
-/** The annotation on a claim with the start time of its newest completed backup, in RFC 3339 format. */
+/** Annotation on PersistentVolumeClaim, set by the backup controller. When the last completed backup began. */
 export const lastBackupAnnotation = 'gantry.dev/last-backup';
 
-/** The annotation that makes a VolumeRestore fail if its claim has its data back before the switch. */
+/**
+ * Annotation on VolumeRestore, set by `gantry volume restore`. Makes the restore fail if the claim has its data
+ * back before the switch.
+ */
 export const onlyIfLostAnnotation = 'gantry.dev/only-if-lost';
 
 /** The condition that is False on a backup whose files need a larger volume than the claim had. */

@@ -6,23 +6,23 @@ import { publicNamespace } from '../access/cluster-info.ts';
 import { systemNamespace } from '../names.ts';
 
 /**
- * Annotation on an object with TLS settings, such as an Ingress. If the value is `auto`, the cluster creates
- * and renews the TLS Secrets that the object references (controllers/networking/certificates).
+ * Annotation on Ingress and Gateway, set by users. With the value `auto`, the cluster creates and renews the TLS
+ * Secrets that the object references.
  */
 export const certificateAnnotation = 'gantry.dev/certificate';
 export const automatic = 'auto';
 
 /**
- * Annotation in which the certificate controller reports its progress. The value explains why the
- * certificates have not been issued yet, or states when they expire.
+ * Annotation on Ingress and Gateway, set by the certificate controller. Why the certificates have not been issued
+ * yet, or when they expire.
  */
 export const certificateStatusAnnotation = 'gantry.dev/certificate-status';
 
 /**
- * The annotation that holds the thumbprint of the ACME account key (RFC 8555, 8.1). It is set on the object
- * that requests a certificate, such as an Ingress, while the request is in progress. Ingress proxies need the
- * thumbprint to respond to ACME challenges. Writes to the annotation need not be restricted, because a user
- * who can write the object already controls the routing of its hosts.
+ * Annotation on Ingress and Gateway, set by the certificate controller. While a certificate is being requested, the
+ * thumbprint of the ACME account key (RFC 8555, 8.1), which proxies need to respond to challenges.
+ *
+ * Writes need not be restricted, because a user who can write the object already controls the routing of its hosts.
  */
 export const challengeAnnotation = 'gantry.dev/acme-thumbprint';
 

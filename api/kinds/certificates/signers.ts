@@ -21,7 +21,9 @@ export const kubernetesSigners = {
  * intermediate CA to sign cluster or etcd certificates. The private key of that CA never leaves the server.
  */
 export const gantrySigners = {
+  /** The signer of the intermediate CAs with which servers sign cluster certificates. */
   authority: 'gantry.dev/authority',
+  /** The signer of the intermediate CAs with which servers sign etcd certificates. */
   storeAuthority: 'gantry.dev/store-authority',
 } as const;
 

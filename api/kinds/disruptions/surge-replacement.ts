@@ -16,13 +16,12 @@ import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
 /**
- * Annotation that requests a surge eviction when its value is `first`. In a surge eviction, the evicted task
- * keeps running until a new task is ready to replace it. If the annotation is on an Eviction, it applies to
- * that eviction only. If it is on a task, it applies to every eviction of that task.
+ * Annotation on Eviction and Task, set by users. The value `first` requests a surge eviction: the task keeps
+ * running until its replacement is ready. On a task, it applies to every eviction of that task.
  */
 export const surgeAnnotation = 'gantry.dev/stand-in';
 export const replacementFirst = 'first';
-/** Annotation on a surge Eviction: a human-readable reason for moving the task. */
+/** Annotation on Eviction, set by the client that requests a surge eviction. Why the task is being moved. */
 export const moveReasonAnnotation = 'gantry.dev/reason';
 
 /**

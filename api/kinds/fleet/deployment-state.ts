@@ -3,10 +3,10 @@ import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, health } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** The label that names the FleetDeployment of an object in a member. */
+/** Label on objects in a member cluster, set by the hub. The name of the object's FleetDeployment. */
 export const fleetDeploymentLabel = 'gantry.dev/fleet-deployment';
 
-/** Keeps a FleetDeployment until its objects in the members are deleted. */
+/** Finalizer on FleetDeployment, set by the hub. Keeps it until its objects in the members are deleted. */
 export const memberObjectsFinalizer = 'gantry.dev/member-objects';
 
 /** The reason of the Progressing condition once every reachable cluster runs its share of the current template. */

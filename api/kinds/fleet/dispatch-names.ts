@@ -3,10 +3,10 @@
 import { jsonAnnotation } from '../../meta/json-annotation.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** The annotation that gives a batch/v1 Job a placement, in JSON. */
+/** Annotation on Job of `batch/v1`, set by users. Says in which member clusters the job may run, as JSON. */
 export const placementAnnotation = 'gantry.dev/placement';
 
-/** The finalizer that keeps a job at the hub until its copy in the member is gone. */
+/** Finalizer on jobs with a placement, set by the hub. Keeps the job until its copy in the member cluster is gone. */
 export const dispatchFinalizer = 'gantry.dev/member-copy';
 
 /** The fields of a job's spec whose changes the hub forwards to the copy. */

@@ -4,7 +4,7 @@ import { formatLabelSelector, matchesLabels, requirementsOf } from '../../meta/l
 import type { MemberCluster } from './member-cluster.ts';
 import type { Placement } from './placement.ts';
 
-/** The label on every object that a hub creates in a member. Its value is the UID of the hub's kube-system. */
+/** Label on objects in a member cluster, set by the hub. The UID of the hub's namespace kube-system. */
 export const hubLabel = 'gantry.dev/hub';
 
 /**

@@ -4,7 +4,10 @@
  */
 import { isJsonObject } from '../../../lib/json.ts';
 
-/** The value is a JSON object that maps image references, as the task's spec has them, to an `ImagePin`. */
+/**
+ * Annotation on Task, set by the API server. A JSON object that maps each image reference of the spec to the
+ * version of the stored image that it runs.
+ */
 export const imagePinsAnnotation = 'gantry.dev/stored-images';
 
 export interface ImagePin {

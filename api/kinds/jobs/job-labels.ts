@@ -2,96 +2,98 @@
  * Well-known labels and annotations of jobs and their tasks. Separate from job.ts, so that clients need not
  * load the Job schema.
  */
+
+/** Label on Task, set by the job controller. The name of the task's job. */
 export const jobNameLabel = 'gantry.dev/job';
 /**
  * The maximum length of a job name. It equals the limit for a label value, because the name is stored in the
  * `gantry.dev/job` label.
  */
 export const maxJobNameLength = 63;
+/** Label on Task, set by the job controller. The task's index in its job. */
 export const taskIndexLabel = 'gantry.dev/index';
+/** Label on Task, set by the job controller. The hash of the template from which the task was created. */
 export const templateHashLabel = 'gantry.dev/template-hash';
 /** The template hash label starts with this while the job controller resizes the task. */
 export const resizingPrefix = 'resizing-';
-/** Label on the tasks beyond a job's core replicas (`spec.surplus`): the name of their PriorityClass. */
+/**
+ * Label on Task, set by the job controller. Marks a task beyond the job's core replicas (`spec.surplus`). The value
+ * is the name of its PriorityClass.
+ */
 export const surplusLabel = 'gantry.dev/surplus';
 
-/**
- * Annotation on a task that was created during a rolling update, but from the job's previous template instead
- * of the new one.
- */
+/** Annotation on Task, set by the job controller. Marks a task that an update created from the previous template. */
 export const keptVersionAnnotation = 'gantry.dev/kept-version';
 
-/** Annotation on a task: the number of earlier attempts of its index that failed. */
+/** Annotation on Task, set by the job controller. The number of earlier attempts of the task's index that failed. */
 export const indexFailureCountAnnotation = 'gantry.dev/index-failure-count';
 
-/**
- * Annotation on a job. It records that a canary rollout has been promoted, which allows the new template to
- * be rolled out beyond the canary tasks. The value is the hash of the promoted template.
- */
+/** Annotation on Job, set by `gantry rollout promote`. The template hash that may go beyond the canaries. */
 export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 
 /**
- * Annotation on a job with `spec.update.follow: settings`. Such a job starts a rollout when one of its
- * ConfigMaps or Secrets changes. The annotation lists the versions of those objects that were last rolled
- * out. See config-pins.ts for the format.
+ * Annotation on Job, set by the job controller. With `spec.update.follow: settings`, the versions of the job's
+ * ConfigMaps and Secrets that were last rolled out.
+ *
+ * See config-pins.ts for the format.
  */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 
 /**
- * Annotation on a job that runs the pods of Kubernetes workloads. It lists the workloads that were deleted
- * with `--cascade=orphan`, separated by commas. The job neither replaces nor deletes their pods.
+ * Annotation on Job, set by the control plane. The Kubernetes workloads that were deleted with `--cascade=orphan`,
+ * separated by commas. The job neither replaces nor deletes their pods.
  */
 export const orphanedAnnotation = 'gantry.dev/orphaned';
 
 /** Annotation on a template, which `gantry rollout restart` and `kubectl rollout restart` set. */
 export const restartedAtAnnotation = 'kubectl.kubernetes.io/restartedAt';
 
-/** Annotation on a Batch job: `gantry apply` replaces the job if it has changed or failed. */
+/** Annotation on Job, set by users. With `on-change`, `gantry apply` replaces a changed or failed Batch job. */
 export const rerunAnnotation = 'gantry.dev/rerun';
 /** The only value of `rerunAnnotation`. */
 export const rerunOnChange = 'on-change';
 
-/** Annotation on the jobs of a CronJob, their tasks, and the runs of a CronWorkflow: the scheduled time. */
+/**
+ * Annotation on Job, Task and Workflow, set by the controller of their CronJob or CronWorkflow. The scheduled time
+ * of the run.
+ */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 
 /**
- * Label that names a queue. On a task, it is the queue that the task belongs to. On a namespace, it is the
- * default queue for the namespace's jobs, Pods and Reservations.
+ * Label on Namespace, Pod and Task, set by users and the control plane. The queue of the task. On a namespace, the
+ * default queue for its jobs, Pods and Reservations.
  */
 export const queueLabel = 'gantry.dev/queue';
 
-/**
- * Label that users set on a task to let it use reserved capacity. The value is the name of a Reservation in
- * the task's namespace.
- */
+/** Label on Task, set by users. The name of a Reservation in the task's namespace, whose capacity the task may use. */
 export const reservationLabel = 'gantry.dev/reservation';
 
-/** Label on the jobs of a Workflow: the name of the Workflow. */
+/** Label on Job, set by the workflow controller. The name of the job's Workflow. */
 export const workflowLabel = 'gantry.dev/workflow';
 
-/** Label on the jobs of a Workflow: the name of the step. */
+/** Label on Job, set by the workflow controller. The name of the job's workflow step. */
 export const workflowStepLabel = 'gantry.dev/workflow-step';
 
 /**
- * Annotation on a task: the name of a container that starts only after all other containers have succeeded. Workflows
- * upload artifacts in such a container.
+ * Annotation on Task, set by the workflow controller. The name of a container that starts only after all other
+ * containers have succeeded, to upload artifacts.
  */
 export const finalContainerAnnotation = 'gantry.dev/final-container';
 
-/** Label on the ConfigMaps that hold the outputs of a job: the name of the job. */
+/** Label on ConfigMap, set by the job controller. The name of the job whose outputs the ConfigMap holds. */
 export const outputsOfLabel = 'gantry.dev/outputs-of';
 
-/** Label on the Workflows that a CronWorkflow starts: the name of the CronWorkflow. */
+/** Label on Workflow, set by the cron workflow controller. The name of the workflow's CronWorkflow. */
 export const cronWorkflowLabel = 'gantry.dev/cron-workflow';
 
-/** Label on the Workflows that a Backfill starts: the name of the Backfill. */
+/** Label on Workflow, set by the backfill controller. The name of the Backfill that started the workflow. */
 export const backfillLabel = 'gantry.dev/backfill';
 
-/** Label on the tasks of a Mesos framework: the name of the Framework. */
+/** Label on Task, set by the Mesos master. The name of the task's Framework. */
 export const frameworkLabel = 'gantry.dev/framework';
 
 /** The default Mesos role, under which a framework that specifies no role receives offers. */
 export const defaultMesosRole = '*';
 
-/** The label of a namespace that names the RuntimeClass which all of its tasks get. */
+/** Label on Namespace, set by administrators. The RuntimeClass that all tasks of the namespace get. */
 export const runtimeClassLabel = 'gantry.dev/runtime-class';

@@ -9,11 +9,12 @@ import type { Task } from '../tasks/task.ts';
 import { frameworkLabel, queueLabel } from './job-labels.ts';
 
 /**
- * Marks a task that is in a queue but belongs to no job, such as a bare Pod. The API server sets this label
- * to "true". The queue controller selects on it to find the tasks that it must admit individually.
+ * Label on Task, set by the API server. "true" on a task that is in a queue but belongs to no job, such as a bare
+ * Pod. The queue controller admits such tasks individually.
  */
 export const standaloneLabel = 'gantry.dev/standalone';
 
+/** The scheduling gate that holds a task back until its queue admits it. */
 export const queueGate = 'gantry.dev/queue';
 
 export function isStandalone({ metadata }: { metadata: Pick<Task['metadata'], 'labels'> }): boolean {

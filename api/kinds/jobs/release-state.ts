@@ -4,10 +4,15 @@ import type { ReleaseStatus } from './staged-release.ts';
 /** The condition that a job or Deployment has while a staged release holds some of its tasks back. */
 export const releasingCondition = 'Releasing';
 
-/** Annotation on a job, which `gantry rollout promote` sets to a `promotionToken`. */
+/**
+ * Annotation on Job, set by `gantry rollout promote`. Identifies the step of a staged release that a user has
+ * promoted.
+ *
+ * The value is a `promotionToken`.
+ */
 export const promotedStepAnnotation = 'gantry.dev/promoted-step';
 
-/** Annotation on a job, which `gantry rollout abort` sets to a `releaseId`. */
+/** Annotation on Job, set by `gantry rollout abort`. The ID of the staged release to roll back. */
 export const abortedReleaseAnnotation = 'gantry.dev/aborted-release';
 
 export function releaseId({ version, generation }: ReleaseStatus): string {

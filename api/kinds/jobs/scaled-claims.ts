@@ -7,7 +7,10 @@ import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { apiVersionOf, type KindNames, names } from '../names.ts';
 import { claimNameOf } from './claim-names.ts';
 
-/** Set to "true" on a claim that `whenScaled: Delete` must not delete. */
+/**
+ * Annotation on PersistentVolumeClaim, set by users, restores and `gantry undo`. With "true", `whenScaled: Delete`
+ * does not delete the claim.
+ */
 export const retainWhenScaledAnnotation = 'gantry.dev/retain-when-scaled';
 
 export function isRetainedWhenScaled({ metadata }: KubeObject): boolean {

@@ -9,13 +9,13 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import type { Ingress } from './ingress.ts';
 
 /**
- * The annotation that records when an Ingress or route first requested each of its host names. The value is a
- * JSON object that maps each host name to an RFC 3339 time. Only the API server writes the annotation.
+ * Annotation on Ingress and routes, set by the API server. A JSON object with the RFC 3339 time at which the object
+ * first requested each of its host names.
  */
 export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 /**
- * Annotation on an Ingress that has a wildcard host. It lists the namespaces that may use hosts matching the
- * wildcard. The value is a comma-separated list, or `*` for all namespaces.
+ * Annotation on Ingress, set by users. The namespaces that may use hosts which match the Ingress's wildcard host,
+ * separated by commas, or `*` for all.
  */
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
 

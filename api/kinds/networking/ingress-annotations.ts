@@ -7,8 +7,8 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
- * Lists the keys of annotations, separated by commas, that Gantry treats as absent. It neither applies them,
- * warns about them, nor refuses to serve the Ingress because of them.
+ * Annotation on Ingress, set by users. The keys of annotations, separated by commas, that Gantry treats as absent.
+ * It neither applies them, warns about them, nor refuses to serve the Ingress because of them.
  */
 export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
 

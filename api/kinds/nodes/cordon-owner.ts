@@ -1,16 +1,22 @@
 /** Records which object cordoned a node, so that a controller never lifts an operator's cordon. */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** An annotation on a Node, such as `nodemaintenance/patch`. `gantry cordon` and `gantry uncordon` remove it. */
+/**
+ * Annotation on Node, set by the controller that cordons it. The object that cordoned the node, such as
+ * `nodemaintenance/patch`. `gantry cordon` and `gantry uncordon` remove it.
+ */
 export const cordonedByAnnotation = 'gantry.dev/cordoned-by';
 
 /**
- * The node pool controller sets this annotation when it cordons a node in order to remove it. The annotation
- * distinguishes such a node from one that a user cordoned.
+ * Annotation on Node, set by the node pool controller. Marks a node that the controller has cordoned in order to
+ * remove it, unlike one that a user cordoned.
  */
 export const leavingAnnotation = 'gantry.dev/leaves-pool';
 
-/** Delays the deletion of an object until it has released the nodes that it cordoned. */
+/**
+ * Finalizer on NodeMaintenance and NodeHealthCheck, set by the API server. Keeps the object until it has released
+ * the nodes that it cordoned.
+ */
 export const cordonFinalizer = 'gantry.dev/cordons';
 
 /** Ignores a malformed annotation, because agents can write it and `gantry why` puts it in a command. */

@@ -1,21 +1,17 @@
 /** Node labels: Gantry's own, and deprecated Kubernetes labels with their replacements. */
 
 /**
- * Label that holds the node's CPU policy, `none` or `static`. With `static`, a task of the Guaranteed QoS
- * class gets exclusive use of the whole cores that it requests.
+ * Label on Node, set by the node agent. `none` or `static`. With `static`, a task of the Guaranteed QoS class gets
+ * exclusive use of the whole cores that it requests.
  */
 export const cpuPolicyLabel = 'gantry.dev/cpu-policy';
 
-/**
- * Marks a simulated node, which has no machine: tasks only appear to run on it, and no metrics are collected.
- */
+/** Label on Node, set by its simulated agent. Marks a node without a machine, on which tasks only appear to run. */
 export const simulatedLabel = 'gantry.dev/simulated';
 
-/**
- * The labels of a node that a NodePool provisioned: the name of the pool, and the ID of the machine within
- * the pool.
- */
+/** Label on Node, set by the node pool controller. The name of the NodePool that provisioned the node. */
 export const poolLabel = 'gantry.dev/node-pool';
+/** Label on Node, set by the node pool controller. The ID of the machine within its NodePool. */
 export const machineLabel = 'gantry.dev/machine';
 
 /** The topology labels for a node's failure zone and region. */

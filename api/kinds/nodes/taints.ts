@@ -13,6 +13,6 @@ export const taints = {
   memoryPressure: 'node.kubernetes.io/memory-pressure',
   diskPressure: 'node.kubernetes.io/disk-pressure',
   pidPressure: 'node.kubernetes.io/pid-pressure',
-  /** Set on a node that runs tasks as plain processes, without resource limits. */
+  /** Taint on Node, set by the node agent. Marks a node that runs tasks as plain processes, without resource limits. */
   unconfined: 'gantry.dev/unconfined',
 } as const;

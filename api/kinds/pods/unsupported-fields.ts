@@ -164,7 +164,9 @@ export function fieldsWithoutEffect(spec: Json, specPath: string): string[] {
   });
 }
 
-const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
+/** The scheduling gate of a Pod that needs an unsupported field. The field's name ends the key. */
+const gatePrefix = 'unsupported.gantry.dev/';
+const gateOf = ({ field }: Rule): string => gatePrefix + field;
 
 /**
  * Keeps a pod Pending if it needs a field that Gantry does not support, so that the pod never runs

@@ -17,8 +17,8 @@ import { taskRequests } from '../tasks/task-request.ts';
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
 /**
- * An annotation that lets a task use its Reservation even if the remaining reserved capacity is too small.
- * The task takes what is left of the Reservation, and gets the rest from the node's free capacity.
+ * Annotation on Task, set by the Mesos master. Lets the task use a Reservation whose remaining capacity is too
+ * small. The task gets the rest from the node's free capacity.
  */
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 

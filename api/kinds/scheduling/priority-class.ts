@@ -43,8 +43,8 @@ const priorityClassShape = objectShape(
 export type PriorityClass = Static<typeof priorityClassShape>;
 
 /**
- * Annotation on a PriorityClass, with the value `true` or `false`. If it is `true`, a user may refer to the
- * class only if RBAC grants that user the `use` verb on the class.
+ * Annotation on PriorityClass, set by administrators. `true` or `false`: whether a user needs the RBAC verb `use`
+ * on the class to refer to it.
  */
 const requireUseAnnotation = 'gantry.dev/require-use';
 

@@ -61,10 +61,7 @@ export function hasDedicatedCapacity({ priority = 0 }: { priority?: number }): b
   return band === 'production' || band === 'monitoring';
 }
 
-/**
- * The annotation with which the pod template of a Kubernetes workload sets `lentRoom`, a field that Pods do not
- * have.
- */
+/** Annotation on pod templates, set by users. `Allowed` or `Never`: whether the pods may run on reclaimed resources. */
 export const reclaimedResourcesAnnotation = 'gantry.dev/reclaimed-resources';
 export const reclaimedResourcesPolicies = ['Allowed', 'Never'] as const;
 

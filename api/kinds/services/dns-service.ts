@@ -8,7 +8,7 @@ import type { Service } from './service-schema.ts';
 
 export const dnsService = { namespace: systemNamespace, name: 'kube-dns' } as const;
 
-/** The label that distinguishes the built-in Service from one of the same name that a user created. */
+/** Label on Service, set by the API server. Distinguishes the built-in DNS Service from a user's. */
 export const nodeDnsLabel = 'gantry.dev/node-dns';
 
 /** The Service's ports, with the names that they have in Kubernetes. */

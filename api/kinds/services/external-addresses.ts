@@ -16,6 +16,7 @@ import { isConditionTrue } from '../../meta/conditions.ts';
 import type { Claim } from '../define-kind.ts';
 import type { Service } from './service-schema.ts';
 
+/** The type of the Service condition that says whether the Service may use its external addresses. */
 export const externalAddressesCondition = 'gantry.dev/ExternalAddressesAdmitted';
 
 /**

@@ -10,14 +10,13 @@ import { splitKey } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
 
 /**
- * The label that links the job running a Gateway's proxies, and the Service in front of those proxies, to the
- * Gateway. The value is a short hash of the Gateway's `namespace/name`, because the full name may be too long
- * for a label.
+ * Label on Job and Service, set by the gateway controller. Links the proxies of a Gateway to it. The value is a
+ * short hash of the Gateway's `namespace/name`, which may be too long for a label.
  */
 export const gatewayLabel = 'gantry.dev/gateway';
 /**
- * The annotation that holds a Gateway's `namespace/name`. It is set on the job that runs the Gateway's
- * proxies, and on the Service in front of them.
+ * Annotation on Job and Service, set by the gateway controller. The `namespace/name` of the Gateway whose proxies
+ * the job runs, or the Service exposes.
  */
 export const gatewayAnnotation = 'gantry.dev/gateway';
 

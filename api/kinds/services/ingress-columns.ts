@@ -5,15 +5,18 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
- * The annotation on an Ingress or Gateway that shows how many of its backends have a ready task. A backend is
- * one port of a Service. For example, `1/2` means one of two backends.
+ * Annotation on Ingress and Gateway, set by their controllers. How many backends (ports of Services) have a ready
+ * task, such as `1/2`.
  */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
-/** The date on which the first TLS certificate expires, such as `2027-03-24`. */
+/**
+ * Annotation on Ingress and Gateway, set by their controllers. The date on which the first TLS certificate expires,
+ * such as `2027-03-24`.
+ */
 export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';
 /**
- * Annotation that lists the problems of an Ingress, because an Ingress status has no conditions to report
- * them in. Each line is one problem, such as `HostTaken: host shop.example: …`.
+ * Annotation on Ingress, set by the ingress controller. One problem on each line, such as `HostTaken: host
+ * shop.example: …`, because the status of an Ingress has no conditions.
  */
 export const problemsAnnotation = 'gantry.dev/problems';
 

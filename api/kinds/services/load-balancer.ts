@@ -29,7 +29,7 @@ export const addressAllocatedCondition = 'gantry.dev/AddressAllotted';
  */
 export const pendingCondition = 'gantry.dev/AddressPending';
 
-/** The Service annotation that names the node announcing the Service's addresses on the local network. */
+/** Annotation on Service, set by the load balancer controller. The node that announces its addresses. */
 export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 
 /**
@@ -38,12 +38,11 @@ export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 export const builtInLoadBalancerClass = 'gantry.dev/load-balancer';
 
 /**
- * A node reports to the built-in load balancer through annotations on its Lease:
- * - `gantry.dev/links` lists the networks that the node is directly connected to, such as
- *   `10.0.0.0/24,192.168.1.0/24`.
- * - `gantry.dev/answers` is "true" while the node is announcing load balancer addresses on the local network.
+ * Annotation on a node's Lease, set by the node agent. The networks that the node is directly connected to, such as
+ * `10.0.0.0/24,192.168.1.0/24`. The built-in load balancer reads it.
  */
 export const linksAnnotation = 'gantry.dev/links';
+/** Annotation on a node's Lease, set by the node agent. "true" while it announces load balancer addresses. */
 export const announcingAnnotation = 'gantry.dev/answers';
 
 /**

@@ -14,12 +14,9 @@ export const managedByLabel = 'endpointslice.kubernetes.io/managed-by';
  */
 export const endpointsManager = 'endpointslice-controller.gantry.dev';
 
-/**
- * The annotation on the `kubernetes` Service that holds the CIDR from which cluster IPs are allocated, such
- * as `10.96.0.0/16`.
- */
+/** Annotation on the Service `kubernetes`, set by the API server. The CIDR of the cluster IPs. */
 export const serviceRangeAnnotation = 'gantry.dev/service-range';
-/** The annotation that holds the IPv6 Service CIDR in a dual-stack cluster. */
+/** Annotation on the Service `kubernetes`, set by the API server. The IPv6 Service CIDR of a dual-stack cluster. */
 export const ipv6RangeAnnotation = 'gantry.dev/service-range-ipv6';
 
 /**

@@ -7,7 +7,7 @@
  */
 import type { Endpoint } from './endpoint-slice.ts';
 
-/** The key in an endpoint's `hints` whose value is a `TrafficShare`. */
+/** The key in an endpoint's `hints` that holds the share of traffic for a new version. */
 export const trafficShareHint = 'gantry.dev/traffic-share';
 
 export interface TrafficShare {

@@ -4,7 +4,10 @@
  */
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 
-/** The annotation on a held claim. Its value names the holder, such as `VolumeMove/data`. */
+/**
+ * Annotation on PersistentVolumeClaim, set by the controller that replaces its volume. The holder, such as
+ * `VolumeMove/data`. No task that uses a held claim is bound to a node.
+ */
 export const heldByAnnotation = 'gantry.dev/held-by';
 
 /** Returns a claim template's annotations without a hold, which its author must not set through a controller. */

@@ -8,11 +8,16 @@ import { dnsSubdomainError } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 
 /**
- * The annotation on a PersistentVolume that does not hold its source's data yet. It is on the volume from its
- * creation, where tenants cannot remove it. No claim is bound to such a volume, and no task mounts its claim.
+ * Annotation on PersistentVolume, set by its provisioner. Marks a volume that does not hold its source's data yet.
+ * No claim is bound to it, and no task mounts its claim.
+ *
+ * The annotation is on the volume, where tenants cannot remove it, from the volume's creation.
  */
 export const unpopulatedAnnotation = 'gantry.dev/unpopulated';
-/** Set to "true" on a claim with a data source to have it filled without waiting for its first task. */
+/**
+ * Annotation on PersistentVolumeClaim, set by users and restores. With "true", a claim with a data source is filled
+ * without waiting for its first task.
+ */
 export const populateNowAnnotation = 'gantry.dev/populate-now';
 /** The condition on a claim that reports whether its volume holds the data of its source. */
 export const populatedCondition = 'Populated';

@@ -8,8 +8,9 @@ import { isPlainPath } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { hasData, provisionedByAnnotation } from './volume-names.ts';
 
+/** The provisioner of volumes that are subdirectories of a directory which the nodes share. */
 export const directoryProvisioner = 'gantry.dev/shared-directory';
-/** The finalizer that blocks the deletion of a volume until its reclaim policy has been applied. */
+/** Finalizer on PersistentVolume, set by the shared directory controller. Waits for the reclaim policy. */
 export const directoryFinalizer = 'gantry.dev/shared-directory';
 /** The file that an administrator creates in the shared directory. An empty mount point lacks it. */
 export const directoryMarker = '.gantry-volumes';

@@ -8,6 +8,7 @@ import type { CsiVolumeId } from './csi-volumes.ts';
 import type { AccessMode } from './persistent-volume-claim.ts';
 import { provisionedByAnnotation } from './volume-names.ts';
 
+/** The provisioner of the replicated storage class `shared`. */
 export const sharedProvisioner = 'gantry.dev/shared';
 export const sharedClassName = 'shared';
 /** The volume type of shared volumes. A node lists it once Ceph is installed there. */
@@ -16,13 +17,17 @@ export const sharedVolumeType = 'cephfs';
 export const sharedStorage = { namespace: systemNamespace, name: 'shared-storage' } as const;
 /** The Lease that the operator renews each time it has examined Ceph. */
 export const statusLease = { namespace: systemNamespace, name: 'shared-storage-status' } as const;
+/** Annotation on the Lease `shared-storage-status`, set by the shared storage operator. The state of Ceph, as JSON. */
 export const statusAnnotation = 'gantry.dev/status';
 
-/** The label of the jobs, tasks and local volumes that make up shared storage. Its value is their role. */
+/** Label on the jobs, tasks and local volumes of shared storage, set by its operator. The object's role. */
 export const roleLabel = 'storage.gantry.dev/role';
-/** A node whose label has the value "false" holds no shared data. It can still mount shared volumes. */
+/** Label on Node, set by administrators. With "false", the node holds no shared data, but can mount it. */
 export const storageNodeLabel = 'gantry.dev/shared-storage';
-/** The claim annotation that lists the nodes with copies of its data, separated by commas. */
+/**
+ * Annotation on PersistentVolumeClaim, set by the shared storage operator. The nodes with copies of the claim's
+ * data, separated by commas.
+ */
 export const replicasAnnotation = 'gantry.dev/replicas';
 /** The start of the name of the local volume that holds a node's part of the data. */
 export const storePrefix = 'shared-storage-';

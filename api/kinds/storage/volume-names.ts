@@ -25,10 +25,13 @@ export const selectedNodeAnnotation = 'volume.kubernetes.io/selected-node';
 /** The annotation on a bound claim. kube-scheduler treats a claim without it as unbound. */
 export const bindCompletedAnnotation = 'pv.kubernetes.io/bind-completed';
 
-/** The label of the tasks that copy, back up or restore volumes. Its value is the task's purpose. */
+/** Label on Task, set by the storage controllers. The purpose of a task that copies, backs up or restores a volume. */
 export const dataTaskLabel = 'gantry.dev/data-task';
 
-/** The label of the task that `gantry cp` starts to reach a claim. A controller deletes such a task once it ends. */
+/**
+ * Label on Task, set by `gantry cp`. Marks a task that gives access to a claim. A controller deletes the task once
+ * it ends.
+ */
 export const claimAccessLabel = 'gantry.dev/claim-access';
 
 /** Any user can set the label, so only tasks in kube-system count. */
@@ -78,7 +81,10 @@ export function pathOfVolume({
  */
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';
-/** The finalizer that blocks deletion of a volume until the node agent has removed its data. */
+/**
+ * Finalizer on PersistentVolume, set by its provisioner. Keeps a local volume until the node agent has removed its
+ * data.
+ */
 export const localVolumeFinalizer = 'gantry.dev/local-volume';
 
 interface VolumeAffinity {
@@ -86,29 +92,34 @@ interface VolumeAffinity {
 }
 
 /**
- * Annotation on a local volume, set to "true" once the node has created the volume's directory. After that,
- * the node must not create the directory again, even if it is missing when a task mounts the volume.
+ * Annotation on PersistentVolume, set by the node agent or the provisioner. "true" once the volume's directory has
+ * been created. A directory that is missing after that is never created again.
  */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
 /**
- * This annotation is set to "true" on a volume if the volume's directory was created but has since
- * disappeared from the node. The volume's claim then enters the Lost phase.
+ * Annotation on PersistentVolume, set by the node agent. "true" if the volume's directory has disappeared from the
+ * node. Its claim then enters the Lost phase.
  */
 export const dataMissingAnnotation = 'gantry.dev/data-missing';
 
-/** The annotation that says why the node cannot mount a volume. Such a volume counts as missing, but may be intact. */
+/**
+ * Annotation on PersistentVolume, set by the node agent. Why the node cannot mount the volume. Such a volume counts
+ * as missing, but may be intact.
+ */
 export const mountErrorAnnotation = 'gantry.dev/mount-error';
 
 /**
- * The annotation on a Lost claim's former volume, which had the reclaim policy Delete and got Retain when it was
- * replaced. Its PersistentVolume is removed once no node knows of any data.
+ * Annotation on PersistentVolume, set by the controller that replaces it. Marks the former volume of a Lost claim,
+ * whose reclaim policy was changed from Delete to Retain. The PersistentVolume is removed once no node knows of any
+ * data.
  */
 export const replacedWhileLostAnnotation = 'gantry.dev/replaced-while-lost';
 
 /**
- * The annotation on a volume that `gantry restore` or `gantry undo` has put back. A restore sets it to its own time.
- * It is removed when the node has looked for a local volume's data, or when a task has mounted any other volume.
+ * Annotation on PersistentVolume, set by `gantry restore` and `gantry undo`. Marks a volume that was put back; a
+ * restore sets it to its own time. It is removed when the node has looked for a local volume's data, or when a task
+ * has mounted any other volume.
  */
 export const unconfirmedAnnotation = 'gantry.dev/unconfirmed';
 /** The condition on a claim whose volume has that annotation. Its status is always Unknown. */
@@ -121,8 +132,8 @@ export function isUnconfirmed({ metadata }: { metadata: ObjectMeta }): boolean {
 }
 
 /**
- * The annotation on a volume whose directory `gantry down` has kept from an earlier cluster. Gantry did not provision
- * it in this cluster, but may move its data into a provisioned volume.
+ * Annotation on PersistentVolume, set by `gantry down`. Marks a volume whose directory was kept from an earlier
+ * cluster. Gantry may move its data into a provisioned volume.
  */
 export const keptVolumeAnnotation = 'gantry.dev/kept-volume';
 

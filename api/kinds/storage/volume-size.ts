@@ -6,13 +6,16 @@
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { isQuantity, wholeUnits } from '../../meta/quantity.ts';
 
-/** The annotation on a volume and its claim with the bytes in use. It is updated only after a notable change. */
+/**
+ * Annotation on volumes and their claims, set by the node agent and the storage controllers. The bytes in use. It
+ * is updated only after a notable change.
+ */
 export const usedBytesAnnotation = 'gantry.dev/used-bytes';
 
 /**
- * The annotation on a local volume and its claim that says how the size is enforced. With `hard`, the volume
- * has its own file system, and writes fail when it is full. With `soft`, it is a directory, and the agent evicts
- * the tasks that overfill it. A new volume that already has the value `soft` is created as a directory.
+ * Annotation on local volumes and their claims, set by the node agent and the storage controllers. With `hard`, the
+ * volume has its own file system, and writes fail when it is full. With `soft`, it is a directory, and the agent
+ * evicts the tasks that overfill it. A new volume that already has the value `soft` is created as a directory.
  */
 export const sizeLimitAnnotation = 'gantry.dev/size-limit';
 /** The StorageClass parameter that selects the kind of limit for new local volumes. */
@@ -20,9 +23,12 @@ export const sizeLimitParameter = 'sizeLimit';
 export const sizeLimits = ['hard', 'soft'] as const;
 export type SizeLimit = (typeof sizeLimits)[number];
 
-/** The annotation on a local volume with a hard limit: the capacity that its file system provides so far. */
+/**
+ * Annotation on PersistentVolume, set by the node agent. The capacity that the file system of a local volume with a
+ * hard limit provides so far.
+ */
 export const fileSystemSizeAnnotation = 'gantry.dev/file-system-size';
-/** The annotation on a local volume that says why its node cannot expand the file system. */
+/** Annotation on PersistentVolume, set by the node agent. Why the node cannot expand a local volume's file system. */
 export const resizeErrorAnnotation = 'gantry.dev/resize-error';
 
 /** The annotations that a node agent writes on its own volumes. */
@@ -33,15 +39,18 @@ export const reportedSizeAnnotations = [
   resizeErrorAnnotation,
 ];
 
-/** The annotation on a claim that names the only node on which its volume can be mounted. */
+/**
+ * Annotation on PersistentVolumeClaim, set by the storage controllers. The only node on which the claim's volume
+ * can be mounted.
+ */
 export const volumeNodeAnnotation = 'gantry.dev/volume-node';
 
-/** The annotation on a claim that turns on automatic growth. Its value is the largest size, such as `100Gi`. */
+/** Annotation on PersistentVolumeClaim, set by users. Turns on automatic growth up to this size, such as `100Gi`. */
 export const autoGrowAnnotation = 'gantry.dev/auto-grow-max';
 
 /**
- * The annotation on a claim that has grown automatically: the size that its user last requested. A manifest that
- * still has that size is not a request to shrink.
+ * Annotation on PersistentVolumeClaim, set by the control plane. The size that the user last requested for a claim
+ * that has grown automatically. A manifest that still has that size is not a request to shrink.
  */
 export const grownFromAnnotation = 'gantry.dev/auto-grown-from';
 

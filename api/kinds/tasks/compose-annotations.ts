@@ -1,17 +1,23 @@
 /** Annotations that ask for behavior that Docker has and Kubernetes lacks (docs/design/0079). */
 
-/** On a task: replaces the USER of its images, so unlike `runAsUser` it can be a name. */
+/** Annotation on Task, set by the Compose converter. Replaces the USER of its images, and can be a name. */
 export const userAnnotation = 'compose.gantry.dev/user';
 
-/** On a task: the volumes, separated by commas, that get the image's files at their mount path if they are empty. */
+/**
+ * Annotation on Task, set by the Compose converter. The volumes, separated by commas, that get the image's files at
+ * their mount path if they are empty.
+ */
 export const populateAnnotation = 'compose.gantry.dev/populate-volumes';
 
-/** On a task: how long its startup probe may fail before that counts as a problem. The container keeps running. */
+/**
+ * Annotation on Task, set by the Compose converter. How long the startup probe may fail before that counts as a
+ * problem. The container keeps running.
+ */
 export const unhealthyAfterAnnotation = 'compose.gantry.dev/unhealthy-after-seconds';
 
 /**
- * On a headless Service: its host name in the Compose file, which may contain `_` and `.`. That name resolves to
- * the starting tasks while none is ready.
+ * Annotation on a headless Service, set by the Compose converter. The host name in the Compose file, which may
+ * contain `_` and `.`. That name resolves to the starting tasks while none is ready.
  */
 export const hostAnnotation = 'compose.gantry.dev/host';
 

@@ -8,9 +8,9 @@ import { taskReferences } from './task-references.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
 /**
- * The annotation that pins a job's template, and its tasks, to specific versions of ConfigMaps and Secrets.
- * The value is a space-separated list. Each entry has the form `<kind>/<name>@<store revision>@<time when
- * that version was written>`, for example `configmap/conf@1234@2026-12-24T14:02:00Z`.
+ * Annotation on Task and task templates, set by the job controller. Pins the versions of ConfigMaps and Secrets,
+ * separated by spaces. Each entry has the form `<kind>/<name>@<store revision>@<time when it was written>`, such as
+ * `configmap/conf@1234@2026-12-24T14:02:00Z`.
  */
 export const settingsAnnotation = 'gantry.dev/settings';
 

@@ -8,6 +8,7 @@
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';
 
+/** The resource name for GPUs, in thousandths of a device. */
 export const gpuMilli = 'gantry.dev/gpu-milli';
 export const wholeDevice = 1000;
 

@@ -23,7 +23,7 @@ export const terminationCauses = [
 ] as const;
 export type TerminationCause = (typeof terminationCauses)[number];
 
-/** Holds the cause that a delete request gave, until the task has stopped. */
+/** Annotation on Task, set by the API server. The cause that a delete request gave, until the task has stopped. */
 export const terminationCauseAnnotation = 'gantry.dev/termination-cause';
 
 export function asTerminationCause(value: unknown): TerminationCause | undefined {

@@ -20,7 +20,12 @@ import {
 } from './security-level.ts';
 
 export const securityPrefix = 'pod-security.kubernetes.io';
+/**
+ * Label on Namespace, set by administrators. `allow` or `forbid`: whether tasks may share their node's network. The
+ * default is `forbid` at the level `restricted`, and otherwise `allow`.
+ */
 const hostNetworkLabel = 'gantry.dev/host-network';
+/** Label on Namespace, set by administrators. `allow` (the default) or `forbid` containers without an image. */
 export const imagelessLabel = 'gantry.dev/imageless-tasks';
 
 export type Mode = 'enforce' | 'warn' | 'audit';

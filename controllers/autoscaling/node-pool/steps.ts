@@ -21,8 +21,8 @@ export type Step =
   | { do: 'delete'; node: Node };
 
 /**
- * The node pool controller sets this annotation on a Node when it applies the pool's labels and taints, so
- * that it applies them only once. The value is the ID of the Node's machine in the pool's `status.machines`.
+ * Annotation on Node, set by the node pool controller. The ID of the node's machine in the pool's
+ * `status.machines`. It records that the pool's labels and taints were applied, which happens only once.
  */
 export const joinedAsAnnotation = 'gantry.dev/joined-as';
 

@@ -6,6 +6,7 @@ import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { withSortedKeys } from '../../toolkit/sort-keys.ts';
 import type { Member } from '../members/member.ts';
 
+/** Annotation on objects in a member cluster, set by the hub. The hash of the FleetDeployment's template. */
 const hashAnnotation = 'gantry.dev/fleet-template-hash';
 
 /** Covers everything that is rolled out region by region. */

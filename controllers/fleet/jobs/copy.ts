@@ -8,8 +8,12 @@ import { type JsonObject, omitFields } from '../../../lib/json.ts';
 export type Copy = Job | BatchJob;
 export const copyResources: readonly Resource<Copy>[] = [Job, BatchJob];
 
-/** The annotation on a copy that has never been started. It holds `attemptId`, and is emptied at the start. */
+/**
+ * Annotation on a job's copy in a member cluster, set by the hub. The ID of the dispatch attempt. It is emptied
+ * when the copy starts.
+ */
 const preparedAnnotation = 'gantry.dev/prepared-for';
+/** Annotation on a job's copy in a member cluster, set by the hub. The UID of the job at the hub. */
 const hubJobAnnotation = 'gantry.dev/hub-job-uid';
 
 /** A member must not delete a finished copy before the hub has read the result, so the TTL stays at the hub too. */

@@ -14,6 +14,7 @@ import { newKey } from './signing-request.ts';
 type Context = Pick<ReconcileContext, 'client' | 'clock' | 'signal'>;
 
 const accountSecret = { namespace: systemNamespace, name: 'gantry-acme-account' } as const;
+/** The type of the Secret that holds the key of the cluster's ACME account. */
 const accountType = 'gantry.dev/acme-account';
 
 interface Account {

@@ -11,6 +11,7 @@ import { Secret } from '../../../api/kinds/resources.ts';
 import { splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../../client/client.ts';
 
+/** The type of the Secrets that hold the state of pending certificate orders. */
 export const attemptType = 'gantry.dev/certificate-order';
 
 export interface Attempt {

@@ -6,8 +6,8 @@ import { certificateIn } from '../ingress/certificate.ts';
 import type { Attempt } from './attempt.ts';
 
 /**
- * The annotation on a Secret that records the certificate's issuer. A Secret without it is user-managed, and
- * is never modified.
+ * Annotation on Secret, set by the certificate controller. The certificate's issuer. The controller never modifies
+ * a Secret without it.
  */
 export const issuerAnnotation = 'gantry.dev/issued-by';
 

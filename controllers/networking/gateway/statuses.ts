@@ -148,6 +148,9 @@ function listenerConditions(
   return [...conditions(gateway, known, { verdicts, nowMs }), ...extra];
 }
 
+/** The type of the route condition that lists the settings which Gantry ignores. */
+const ignoredSettingsCondition = 'gantry.dev/PassedOver';
+
 /** Returns a route's status entry for one parent. `before` is the previous entry. */
 export function parentStatus(
   { route, parent, refusal, partly, ignoredSettings, unresolved }: RouteParentResult,
@@ -156,7 +159,7 @@ export function parentStatus(
 ): ParentStatus {
   // Each of these conditions reports a problem when it is True. If there is no problem, the condition is
   // omitted instead of being set to False.
-  const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': ignoredSettings };
+  const flaws = { PartiallyInvalid: partly, [ignoredSettingsCondition]: ignoredSettings };
   const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
   const since = (type: string) => before?.conditions?.filter((each) => each.type === type);
   const observedGeneration = route.object.metadata.generation ?? 1;

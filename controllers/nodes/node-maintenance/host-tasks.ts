@@ -11,6 +11,9 @@ type ContainerDraft = NonNullable<SpecDraft['containers']>[number];
 export type CommandStep = 'update' | 'reboot' | 'check';
 
 export const hostRoot = '/host';
+/** Label on Task, set by the node maintenance controller. The name of the task's NodeMaintenance. */
+const maintenanceLabel = 'gantry.dev/maintenance';
+/** Label on Task, set by the node maintenance controller. The task's step: `update`, `reboot` or `check`. */
 export const stepLabel = 'gantry.dev/maintenance-step';
 /** The termination message of a reboot task that found no reason to reboot. */
 export const rebootNotRequired = 'no reboot is required';
@@ -75,7 +78,7 @@ export function stepTask(
     metadata: {
       namespace: systemNamespace,
       name: `${metadata.name.slice(0, 40)}-${step}-${shortHash(metadata.uid, metadata.resourceVersion, nodeName)}`,
-      labels: { 'gantry.dev/maintenance': metadata.name, [stepLabel]: step },
+      labels: { [maintenanceLabel]: metadata.name, [stepLabel]: step },
       ownerReferences: [ownerReference(maintenance)],
     },
     spec: { ...hostTaskSpec({ command: command.map(escapeVariables) }), nodeName, restartPolicy: 'Never' },

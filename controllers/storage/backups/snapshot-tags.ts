@@ -8,9 +8,14 @@ import { isJsonObject } from '../../../lib/json.ts';
 /** What a snapshot records about its VolumeBackup. */
 export type BackupDescription = Pick<VolumeBackup['status'], 'startTime' | 'claim'> & { name?: string };
 
-export const tagPrefixes = { description: 'gantry.dev/backup=', bytes: 'gantry.dev/restore-bytes=' } as const;
+export const tagPrefixes = {
+  /** Starts the tag of a restic snapshot that describes its VolumeBackup. */
+  description: 'gantry.dev/backup=',
+  /** Starts the tag of a restic snapshot that holds the size of a restore. */
+  bytes: 'gantry.dev/restore-bytes=',
+} as const;
 
-/** Marks a snapshot that restic has saved although its backup failed. */
+/** The tag of a snapshot that restic has saved although its backup failed. */
 export const failedTag = 'gantry.dev/failed';
 
 /** restic splits tags at commas, so the JSON is encoded. */

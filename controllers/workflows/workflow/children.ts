@@ -21,7 +21,7 @@ import { writeStatus } from './write-status.ts';
 
 export type Child = Job | Workflow;
 
-/** Label on a sub-workflow: the UID of the workflow at the top, which a user created. */
+/** Label on Workflow, set by the workflow controller. The UID of the top-level workflow of a sub-workflow. */
 export const rootWorkflowLabel = 'gantry.dev/root-workflow';
 const maxDepth = 20;
 const maxSubWorkflows = 1000;

@@ -17,7 +17,10 @@ export interface StepState {
 
 export type StepChange = Partial<Omit<StepStatus, 'name'>>;
 
-/** Annotation on a job that the controller has suspended for good. A value says why the service failed. */
+/**
+ * Annotation on Job, set by the workflow controller. Marks a job that is suspended permanently. A value says why
+ * the service failed.
+ */
 export const stoppedAnnotation = 'gantry.dev/stopped-by-workflow';
 
 export const stopped: StepChange = {

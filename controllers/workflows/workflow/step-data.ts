@@ -27,9 +27,9 @@ export interface JobDraft {
   spec: StepJobSpec;
 }
 
-/** Annotation on the job of a step with `cache`: the digest of everything that determines the step's result. */
+/** Annotation on Job, set by the workflow controller. The digest of the inputs of a step with `cache`. */
 const inputsAnnotation = 'gantry.dev/step-inputs';
-/** Annotation on a job that only checks the artifacts of a cache entry: the UID of the entry. */
+/** Annotation on Job, set by the workflow controller. The UID of the cache entry whose artifacts the job checks. */
 const checkAnnotation = 'gantry.dev/checks-cache-entry';
 
 /**

@@ -22,19 +22,16 @@ import {
  * clients, so the agent uses these labels to find its own.
  */
 export const labels = {
-  /**
-   * The label that identifies the agent that created the container or sandbox. Its value is that agent's root
-   * directory.
-   */
+  /** Label on CRI containers and sandboxes, set by the node agent. The root directory of the agent. */
   agent: 'gantry.dev/agent',
-  /** The label that holds the UID of the task. */
+  /** Label on CRI containers and sandboxes, set by the node agent. The UID of the task. */
   task: 'gantry.dev/task',
   /**
-   * The label that holds the agent's own ID for a container. The container engine assigns a different ID. On
-   * a pod sandbox, the label holds the ID of the sandbox's first container.
+   * Label on CRI containers and sandboxes, set by the node agent. The agent's own ID for the container, which
+   * differs from the engine's. On a sandbox, the ID of its first container.
    */
   cid: 'gantry.dev/cid',
-  /** The path of the container's cgroup. */
+  /** Label on CRI containers, set by the node agent. The path of the container's cgroup. */
   group: 'gantry.dev/group',
 } as const;
 

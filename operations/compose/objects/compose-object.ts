@@ -7,8 +7,12 @@ import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import type { Value } from '../file/value.ts';
 
+/** Label on the objects of a Compose project, set by the Compose converter. The name of the project. */
 export const projectLabel = 'compose.gantry.dev/project';
-/** Claims do not have this label, because they outlive the services. */
+/**
+ * Label on the objects of a Compose service, set by the Compose converter. The name of the service. Claims do not
+ * have this label, because they outlive the services.
+ */
 export const serviceLabel = 'compose.gantry.dev/service';
 
 export interface ComposeObject {

@@ -25,7 +25,10 @@ import { unhealthyAfterSeconds } from './probes.ts';
 import { namedUser, taskSecurity } from './security.ts';
 import { type ProjectStorage, TaskVolumes } from './task-volumes.ts';
 
-/** Changes the template, and so replaces the tasks, when something outside the template changes. */
+/**
+ * Annotation on Task, set by the Compose converter. A checksum of the service's inputs outside the template, so
+ * that a change to them replaces the tasks.
+ */
 const checksumAnnotation = 'compose.gantry.dev/checksum';
 
 export interface JobInputs extends ProjectStorage {

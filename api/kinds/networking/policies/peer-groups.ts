@@ -20,9 +20,10 @@ import type { Task } from '../../tasks/task-schema.ts';
 import type { PolicyPeer, Protocol } from './network-policy.ts';
 
 /**
- * Label on the EndpointSlices that list the addresses of a peer group. A peer group is the set of pods that a
- * selector in a NetworkPolicy rule matches. The label's value is the group ID. These EndpointSlices are in
- * the system namespace, so that ordinary users cannot write them.
+ * Label on EndpointSlice, set by the network policy controller. The ID of the peer group whose addresses the slice
+ * lists. A peer group is the set of pods that a selector in a NetworkPolicy rule matches.
+ *
+ * These EndpointSlices are in the system namespace, so that ordinary users cannot write them.
  */
 export const peersLabel = 'gantry.dev/network-peers';
 

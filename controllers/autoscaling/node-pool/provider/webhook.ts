@@ -17,6 +17,7 @@ import { type MachineRequest, maxResponseBytes, parseProviderResponse, sanitizeO
 
 export type Webhook = NonNullable<ProviderCall['webhook']>;
 
+/** The type of the Secret for a node pool's webhook provider. */
 export const secretType = 'gantry.dev/machine-provider';
 
 export interface WebhookCall {

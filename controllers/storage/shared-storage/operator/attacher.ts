@@ -19,6 +19,10 @@ import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import type { Ceph } from './ceph.ts';
 import { evictMount, listMounts, type Mount } from './mounts.ts';
 
+/**
+ * Finalizer on VolumeAttachment, set by the shared storage operator. Keeps the attachment until Ceph has confirmed
+ * that the node has no mount of the volume.
+ */
 const fenceFinalizer = 'gantry.dev/fence';
 /** How long a ready node gets to write what it has buffered and unmount. */
 const unmountMs = 60_000;

@@ -19,7 +19,7 @@ import type { Caches, ReconcileContext } from '../../../../client/controller.ts'
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { monitorAddress } from '../ceph-config.ts';
 
-/** The finalizer that blocks deletion of a shared volume until the operator has applied its reclaim policy. */
+/** Finalizer on PersistentVolume, set by the shared storage operator. Waits for the reclaim policy. */
 export const sharedVolumeFinalizer = 'gantry.dev/shared-volume';
 
 /** The name of the PersistentVolume, and of its subvolume and user in Ceph. */

@@ -23,9 +23,9 @@ import { replacementVolume } from '../claim-switch.ts';
 import { dataTask } from '../data-task.ts';
 import { receiverScript, senderScript } from './scripts.ts';
 
-/** The annotation whose value is the `namespace/name` of the move that an object was created for. */
+/** Annotation on the objects that a VolumeMove creates, set by its controller. The `namespace/name` of the move. */
 export const moveAnnotation = 'gantry.dev/volume-move';
-/** Set to "true" on the sender when the volumes have no writers any more. */
+/** Annotation on Task, set by the volume move controller. "true" on the sender once the volumes have no writers. */
 export const finishAnnotation = 'gantry.dev/finish-move';
 
 const idOf = ({ metadata: { uid = '' } }: VolumeMove): string => uid.slice(-12);

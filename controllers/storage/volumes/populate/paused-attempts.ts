@@ -5,9 +5,17 @@
  */
 import type { PersistentVolume, Task } from '../../../../api/kinds/resources.ts';
 
-/** The UIDs of the data tasks that have failed. Unlike a count, a UID can safely be recorded twice. */
+/**
+ * Annotation on PersistentVolume, set by the storage controllers. The UIDs of the tasks that have failed to fill
+ * the volume.
+ *
+ * Unlike a count, a UID can safely be recorded twice.
+ */
 export const failedCopiesAnnotation = 'gantry.dev/failed-copies';
-/** The cause of the last failure. It is set only when no attempt is left. */
+/**
+ * Annotation on PersistentVolume, set by the storage controllers. Why the last attempt to fill the volume failed,
+ * once no attempt is left.
+ */
 const lastFailureAnnotation = 'gantry.dev/copy-abandoned';
 
 const maxAttempts = 3;

@@ -16,12 +16,15 @@ import type { StepContext } from '../step-context.ts';
 import { stepDirectory } from './artifact-volumes.ts';
 import { chunkBytes, digestOfEntries, readConfigMap } from './stored-entries.ts';
 
-/** Label on a cache entry: the name of the step that stored it. */
+/** Label on ConfigMap, set by the workflow controller. The name of the step that stored this cache entry. */
 const cacheLabel = 'gantry.dev/step-cache';
+/** Annotation on ConfigMap, set by the workflow controller. When the cache entry expires. */
 const expiresAnnotation = 'gantry.dev/expires-at';
+/** Annotation on ConfigMap, set by the workflow controller. The number of ConfigMaps that hold the cached result. */
 const partsAnnotation = 'gantry.dev/parts';
+/** Annotation on ConfigMap, set by the workflow controller. The digest of the cached result. */
 const digestAnnotation = 'gantry.dev/result-digest';
-/** Annotation on a cache entry: the step's directory in the artifact store. */
+/** Annotation on ConfigMap, set by the workflow controller. The cached step's directory in the artifact store. */
 export const artifactsAnnotation = 'gantry.dev/artifacts';
 
 export interface CachedResult {

@@ -58,6 +58,12 @@ function parseVariables(text: string): Variables | undefined {
   }
 }
 
+/**
+ * Annotation on Task, set by the job controller. The value of one of the environment variables of the task's index.
+ * The key ends with the variable's position.
+ */
+const indexEnvPrefix = 'gantry.dev/index-env-';
+
 /** The variables come first, so that the template's variables can refer to them. They replace any of the same name. */
 export function withIndexEnv(draft: Draft<Task>, variables: Variables | undefined): Draft<Task> {
   if (!variables) return draft;
@@ -66,7 +72,7 @@ export function withIndexEnv(draft: Draft<Task>, variables: Variables | undefine
   const annotations = { ...metadata.annotations };
   const env = Object.entries(variables).map(([name, value], position) => {
     // The name of a variable need not be a valid annotation key.
-    const key = `gantry.dev/index-env-${position}`;
+    const key = `${indexEnvPrefix}${position}`;
     annotations[key] = value;
     return { name, valueFrom: { fieldRef: { fieldPath: `metadata.annotations['${key}']` } } };
   });
