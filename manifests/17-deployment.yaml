@@ -1,5 +1,5 @@
 # A standard Deployment. Gantry runs it as a job of the same name, whose tasks are the Deployment's Pods.
-#   kubectl rollout status deploy/bakery          kubectl set env deploy/bakery BREAD=rye          kubectl rollout undo deploy/bakery
+#   kubectl rollout status deploy/bakery          kubectl set env deploy/bakery BREAD=rye          gantry undo deploy/bakery
 #   gantry why deploy/bakery                      gantry tree deploy/bakery
 apiVersion: apps/v1
 kind: Deployment

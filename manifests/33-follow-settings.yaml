@@ -15,7 +15,7 @@ metadata:
 spec:
   type: Service
   replicas: 2
-  update: {follow: settings, maxUnavailable: 1, autoRevert: true}
+  update: {follow: settings, maxUnavailable: 1, release: {steps: [{replicas: 100%}]}}
   template:
     metadata:
       labels: {app: lantern}

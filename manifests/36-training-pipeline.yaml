@@ -5,7 +5,7 @@
 #   gantry logs workflow/first-run --step publish
 # To make a run fail midway, create this ConfigMap first. A retry then resumes it without repeating finished work:
 #   kubectl create configmap training-faults --from-literal part=part-2
-#   gantry submit workflowtemplate/training -p parts=4 --watch
+#   gantry trigger workflowtemplate/training -p parts=4 --watch
 #   gantry delete configmap training-faults    # nodes notice within three seconds
 #   gantry retry workflow/NAME --watch
 apiVersion: v1

@@ -36,6 +36,16 @@ it('each standard term is in a heading of the manual', () => {
   expect(missing).toEqual([]);
 });
 
+it('the index links to each page by its title, and no two pages have the same title', () => {
+  const links = [...textOf('docs/README.md').matchAll(/^\| \[(.+?)\]\((\S+)\)/gm)];
+  const titles = links.map(([, title]) => title);
+  expect(titles.length).toBeGreaterThan(100);
+  expect(links.map(([, , page]) => textOf(`docs/${page}`).split('\n')[0])).toEqual(
+    titles.map((title) => `# ${title}`),
+  );
+  expect(titles.filter((title, at) => titles.indexOf(title) !== at)).toEqual([]);
+});
+
 it('each page is listed in the nearest index above it', () => {
   const indexOf = (page: string, folder = dirname(page)): string => {
     const index = join(folder, 'README.md');

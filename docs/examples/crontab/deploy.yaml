@@ -50,6 +50,6 @@ spec:
       serviceAccountName: crontab-controller
       containers:
         - name: main
-          image: registry.example.com/crontab-controller:1
+          image: crontab-controller:1
           resources:
             requests: {cpu: 100m, memory: 128Mi}
