@@ -1,12 +1,13 @@
 /**
- * Creates the CA, the API server's certificates and the service account signing key of a cluster. Existing
- * files are kept unless they are about to expire or were issued for other addresses.
+ * Declares the identity of each component, and issues its certificate. Existing files are kept unless they are
+ * about to expire or were issued for other addresses.
  */
 
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { nodeUserPrefix } from '../api/kinds/certificates/signers.ts';
 import { readCertificate, renewalMs, validityOf } from '../api/meta/certificates/certificate.ts';
 import { isSignedBy } from '../api/meta/certificates/trust.ts';
 import {
@@ -16,64 +17,76 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../api/server/access/pki.ts';
-import {
-  defaultServiceCidr,
-  kubernetesServiceHosts,
-} from '../api/server/reconcilers/kubernetes-service-names.ts';
+import { kubernetesServiceHosts } from '../api/server/reconcilers/kubernetes-service-names.ts';
+import { componentNames, groupNames } from '../api/server/user.ts';
+import { kubeconfigOf, writeKubeconfig } from '../client/access/kubeconfig-file.ts';
 import { replaceFile } from '../client/access/shared-file.ts';
 import { systemClock } from '../lib/clock.ts';
 import { parseRanges } from '../lib/ip-address.ts';
 import { readPolledFile } from '../lib/polled-file.ts';
 import { kubernetesZone } from '../nodeagent/dns/zone.ts';
 import { readJson, writeJson } from './host/json-file.ts';
+import { type ControlPlanePlan, signingCaPath } from './plan.ts';
 
-/**
- * The validity period of certificates, in days. In practice, a local cluster's certificates are replaced long
- * before they expire. They are reissued whenever an address changes or the cluster is recreated.
- */
-export const validityDays = 5 * 365;
+/** The validity period of the certificates that a server or a local cluster issues to its own components. */
+const days = 5 * 365;
+const componentsGroup = 'system:gantry';
 
-/**
- * The user name and group of each control plane client, as the API server's authorization rules expect them.
- */
-export const controlPlaneClients = [
-  { file: 'admin', commonName: 'gantry-admin', organization: 'system:masters' },
-  { file: 'controllers', commonName: 'system:gantry-controllers', organization: 'system:gantry' },
-  { file: 'scheduler', commonName: 'system:gantry-scheduler', organization: 'system:gantry' },
-] as const;
+function clientRequest(commonName: string, group: string): CertificateRequest {
+  return { commonName, organizations: [group], usage: 'client', days };
+}
 
-export interface ServerNames {
-  /** The cluster name, which is the suffix of in-cluster DNS names. */
-  cell: string;
-  /** The host names and IP addresses at which clients reach the API server. */
-  hosts: readonly string[];
-  serviceRange?: string | undefined;
+/** The user name and group of each control plane client, as the API server's authorization rules expect them. */
+export const clientRequests = {
+  admin: clientRequest('gantry-admin', groupNames.masters),
+  controllers: clientRequest(componentNames.controllers, componentsGroup),
+  scheduler: clientRequest(componentNames.scheduler, componentsGroup),
+  apiServer: clientRequest(componentNames.apiServer, componentsGroup),
+  supervisor: clientRequest('system:gantry-supervisor', groupNames.masters),
+};
+
+export function nodeRequest(
+  { name, address }: { name: string; address: string },
+  usage: CertificateRequest['usage'],
+): CertificateRequest {
+  const hosts = usage === 'client' ? {} : { hosts: [name, address] };
+  return { commonName: `${nodeUserPrefix}${name}`, organizations: [groupNames.nodes], ...hosts, usage, days };
 }
 
 /**
- * Creates the API server's serving certificate, client certificate and token signing key in --pki-dir. Does
- * not create the CA.
+ * Creates the CAs, the certificates of the control plane, and the token signing key. Returns the CA that signed
+ * them, and the key pairs of the clients for which the caller writes kubeconfigs.
  */
-export async function ensureServerCertificates(
-  pki: string,
-  authority: KeyPair,
-  { cell, hosts, serviceRange = defaultServiceCidr }: ServerNames,
+export async function ensureControlPlaneCertificates(
+  plan: ControlPlanePlan,
+): Promise<{ authority: KeyPair; clients: { user: string; pair: KeyPair }[] }> {
+  const { cluster, home, addresses, names = [], ranges, etcd } = plan;
+  const authority = await ensureSigningCa(home.pki, plan);
+  const ensure = (file: string, request: CertificateRequest): Promise<KeyPair> =>
+    ensureKeyPair(authority, join(home.pki, file), request);
+  const inCluster = kubernetesServiceHosts(parseRanges(ranges.services), [cluster, kubernetesZone]);
+  const hosts = ['localhost', 'gantry', ...new Set([...addresses, ...names]), ...inCluster];
+  await ensure('apiserver', { commonName: 'gantry-apiserver', hosts, usage: 'server', days });
+  await ensure('apiserver-client', clientRequests.apiServer);
+  await ensureTokenKey(join(home.pki, 'sa.key'));
+  if (etcd) {
+    const request = { commonName: etcd.commonName, hosts: etcd.hosts, usage: 'both', days } as const;
+    await ensureKeyPair(await ensureSigningCa(home.storePki, plan), join(home.storePki, 'member'), request);
+  }
+  const clients = [];
+  for (const user of ['admin', 'controllers', 'scheduler'] as const)
+    clients.push({ user, pair: await ensure(user, clientRequests[user]) });
+  return { authority, clients };
+}
+
+/** Writes a kubeconfig with embedded certificates, which also works when it is copied to another machine. */
+export function writeEmbeddedKubeconfig(
+  file: string,
+  { certPem: clientCertificate, keyPem: clientKey }: KeyPair,
+  { context, ...cluster }: { context: string; server: string; servers?: string[]; ca: string },
 ): Promise<void> {
-  const inCluster = kubernetesServiceHosts(parseRanges(serviceRange), [cell, kubernetesZone]);
-  await ensureKeyPair(authority, join(pki, 'apiserver'), {
-    commonName: 'gantry-apiserver',
-    hosts: ['localhost', 'gantry', ...new Set(hosts), ...inCluster],
-    usage: 'server',
-    days: validityDays,
-  });
-  const organizations = ['system:gantry'];
-  await ensureKeyPair(authority, join(pki, 'apiserver-client'), {
-    commonName: 'system:gantry-apiserver',
-    organizations,
-    usage: 'client',
-    days: validityDays,
-  });
-  await ensureTokenKey(join(pki, 'sa.key'));
+  const config = { ...cluster, clientCertificate, clientKey, namespace: 'default' };
+  return writeKubeconfig(file, kubeconfigOf(context, config));
 }
 
 /**
@@ -82,6 +95,12 @@ export async function ensureServerCertificates(
  */
 async function ensureTokenKey(file: string): Promise<void> {
   if (!existsSync(file)) await writeFile(file, createTokenKey(), { mode: 0o600 });
+}
+
+/** Returns the CA with which this machine signs. Creates the root CA of a new cluster, but no intermediate CA. */
+function ensureSigningCa(pki: string, plan: ControlPlanePlan): Promise<KeyPair> {
+  const base = signingCaPath(pki, plan);
+  return base === join(pki, 'ca') ? ensureCa(pki) : readKeyPair(base);
 }
 
 export async function ensureCa(pki: string): Promise<KeyPair> {
@@ -111,7 +130,6 @@ export async function ensureKeyPair(
     if (isReusable(known, authority)) return known;
   }
   const pair = await issueCertificate(authority, request);
-  await mkdir(dirname(base), { recursive: true, mode: 0o700 });
   await writeKeyPair(base, pair);
   await writeJson(`${base}.request.json`, request);
   return pair;
@@ -131,6 +149,7 @@ export async function readKeyPair(base: string): Promise<KeyPair> {
 }
 
 async function writeKeyPair(base: string, { certPem, keyPem }: KeyPair): Promise<void> {
+  await mkdir(dirname(base), { recursive: true, mode: 0o700 });
   // Replace each file atomically, because running components may read it at any time.
   await replaceFile(`${base}.key`, keyPem, 0o600);
   await replaceFile(`${base}.crt`, certPem, 0o644);

@@ -20,6 +20,11 @@ export interface Component {
   apiPort?: number;
 }
 
+export const agentComponentName = (node: string): string => `node-${node}`;
+export const isAgentComponent = (name: string): boolean => name.startsWith('node-');
+export const logFileOf = ({ logs }: { logs: string }, component: string): string =>
+  join(logs, `${component}.log`);
+
 /** The paths of the Gantry installation that components run from. */
 export interface Installation {
   /** The path of the Node.js binary. */
@@ -33,7 +38,7 @@ export interface Program {
   /** The entry script's path, relative to dist/. */
   entry: string;
   args: readonly string[];
-  env?: Record<string, string>;
+  env?: Record<string, string> | undefined;
   role: Role;
 }
 

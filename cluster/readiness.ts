@@ -2,17 +2,17 @@
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { desiredTaskCount, isFinished } from '../api/kinds/jobs/job-state.ts';
 import { type Job, Job as JobResource, type Node, Node as NodeResource } from '../api/kinds/resources.ts';
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import type { Clock } from '../lib/clock.ts';
-import { pollPause } from '../lib/poll-pause.ts';
-import type { SupervisedHome } from './component.ts';
+import { growingInterval, poll } from '../lib/poll.ts';
+import { agentComponentName, logFileOf, type SupervisedHome } from './component.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
+import type { Output } from './output.ts';
 import { type ComponentsRecord, type RunningComponent, readComponents } from './supervisor.ts';
 
 /** The number of log lines to show for a failed component. */
@@ -39,6 +39,11 @@ export class ComponentFailure extends ApiError {
     this.part = part;
     this.logTail = logTail;
   }
+}
+
+/** Prints the end of the failed component's log, if `error` has one. */
+export function showLogTail(error: unknown, output: Output): void {
+  if (error instanceof ComponentFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);
 }
 
 export async function waitForApiServer(
@@ -114,11 +119,11 @@ export async function waitForNodes(
     const { parts } = await readComponents(waiting.home);
     const ready = new Set(
       items
-        .filter((node) => isReadyNow(node, parts[`node-${node.metadata.name}`], waiting.agent))
+        .filter((node) => isReadyNow(node, parts[agentComponentName(node.metadata.name)], waiting.agent))
         .map(({ metadata }) => metadata.name),
     );
     const late = [...wanted].find((name) => !ready.has(name));
-    return late && `node-${late}`;
+    return late && agentComponentName(late);
   };
   await waitFor('nodes', waiting, missing);
 }
@@ -148,35 +153,30 @@ export async function waitForJobs(
   const waiting = new Set(
     applied.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length)),
   );
-  const deadline = clock.monotonicMs() + timeoutMs;
+  if (waiting.size === 0) return;
   const availableAtMs = new Map<string, number>();
-  const isDone = (job: Job): boolean => {
+  const isDone = (job: Job, isLast: boolean): boolean => {
     if (!isSettled(job)) return false;
     if (isFinished(job) || (job.status.readyReplicas ?? 0) >= desiredTaskCount(job)) return true;
     const sinceMs = availableAtMs.get(job.metadata.name) ?? clock.monotonicMs();
     availableAtMs.set(job.metadata.name, sinceMs);
-    return clock.monotonicMs() > Math.min(sinceMs + lastTasksMs, deadline);
+    return isLast || clock.monotonicMs() > sinceMs + lastTasksMs;
   };
-  const pause = pollPause(clock, 50);
-  while (waiting.size > 0) {
-    const isTooLate = clock.monotonicMs() > deadline;
+  const areDone = async (isLast: boolean): Promise<boolean> => {
     try {
       const { items } = await client.list<Job>(JobResource);
-      for (const job of items) if (isDone(job)) waiting.delete(job.metadata.name);
+      for (const job of items) if (isDone(job, isLast)) waiting.delete(job.metadata.name);
     } catch (error) {
       refuseRemoved(home);
-      if (isTooLate) throw error;
+      if (isLast) throw error;
     }
-    if (waiting.size === 0) return;
-    if (isTooLate) {
-      const names = [...waiting].join(', ');
-      throw new ApiError(
-        'Timeout',
-        `timed out after ${timeoutMs / 1000} s waiting for these jobs to become available: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
-      );
-    }
-    await pause();
-  }
+    return waiting.size === 0;
+  };
+  if (await poll(areDone, { clock, intervalMs: growingInterval(50), timeoutMs })) return;
+  throw new ApiError(
+    'Timeout',
+    `timed out after ${timeoutMs / 1000} s waiting for these jobs to become available: ${[...waiting].join(', ')}; see 'gantry describe job ${[...waiting][0]}'`,
+  );
 }
 
 /** Throws ApiError Conflict if the cluster was removed while the command was waiting. */
@@ -201,26 +201,28 @@ export async function waitFor(
   { home, clock, timeoutMs }: WaitOptions,
   check: () => Promise<string | undefined>,
 ): Promise<void> {
-  const deadline = clock.monotonicMs() + timeoutMs;
   const before = await readComponents(home);
-  const pause = pollPause(clock, 40);
-  for (let late: string | undefined = part, problem = 'is not ready'; ; await pause()) {
+  let [late, problem] = [part, 'is not ready'];
+  const isReady = async (isLast: boolean): Promise<boolean> => {
     try {
-      late = await check();
-      if (late === undefined) return;
+      const unready = await check();
+      if (unready === undefined) return true;
+      late = unready;
     } catch (error) {
       problem = asApiError(error).message;
     }
     refuseRemoved(home);
-    if (clock.monotonicMs() > deadline)
+    if (isLast)
       throw await failure(
         home,
-        late ?? part,
-        `${late ?? part} did not become ready within ${timeoutMs / 1000} s: ${problem}`,
+        late,
+        `${late} did not become ready within ${timeoutMs / 1000} s: ${problem}`,
       );
     const dead = await crashLoopingComponent(home, before);
     if (dead) throw await failure(home, dead, `${dead} exits as soon as it is started`);
-  }
+    return false;
+  };
+  await poll(isReady, { clock, intervalMs: growingInterval(40), timeoutMs });
 }
 
 /**
@@ -238,7 +240,7 @@ async function crashLoopingComponent(
 }
 
 async function failure(home: SupervisedHome, part: string, message: string): Promise<ComponentFailure> {
-  const file = join(home.logs, `${part}.log`);
+  const file = logFileOf(home, part);
   const text = await readFile(file, 'utf8').catch(() => '');
   const lines = text.trimEnd().split('\n').slice(-shownLines).map(readableLine);
   return new ComponentFailure(

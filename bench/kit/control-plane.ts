@@ -15,12 +15,13 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client, Draft, ObjectKey } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import type { Component } from '../../cluster/component.ts';
-import { ensureCertificates, kubeconfigOf } from '../../cluster/local/certificates.ts';
+import { ensureCertificates } from '../../cluster/local/certificates.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
   clusterHome,
   createHome,
+  kubeconfigOf,
 } from '../../cluster/local/cluster-home.ts';
 import { componentsOf } from '../../cluster/local/components.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';

@@ -16,7 +16,8 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { readCredentialsRecord } from '../../client/access/credentials-record.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { storeDirectory } from '../install/store-directory.ts';
 import type { Output } from '../output.ts';
 
@@ -147,9 +148,9 @@ export async function awaitReports(
 ): Promise<RecordData> {
   const { client, clock, output, timeoutMs } = context;
   const step = stepOf(rotation);
-  const startMs = clock.monotonicMs();
-  let lastProgressMs = startMs;
-  for (;;) {
+  let lastProgressMs = clock.monotonicMs();
+  let pauseMs = pollMs;
+  const allReported = async (isLast: boolean): Promise<RecordData | undefined> => {
     const [data, machines] = await Promise.all([readCredentialsRecord(client), machinesOf(context)]);
     const current = entryIn<Rotation<string>>(data, names.key);
     if (!current || stepOf(current) !== step)
@@ -164,18 +165,20 @@ export async function awaitReports(
         (reporters.node?.(machine) && machine.node?.metadata.annotations?.[names.nodeAnnotation] !== step),
     );
     if (behind.length === 0) return data;
-    const nowMs = clock.monotonicMs();
-    if (nowMs - startMs >= timeoutMs)
+    if (isLast)
       throw new ApiError(
         'Timeout',
         `${describe(behind)} did not complete the rotation phase ${rotation.phase} within ${timeoutMs / 1000} s. Check that each machine runs this version of Gantry, and read its logs. Run the command again to continue; add --skip NAME to skip a machine`,
       );
+    const nowMs = clock.monotonicMs();
     if (nowMs - lastProgressMs >= progressIntervalMs) {
       output.err(`waiting for ${describe(behind)}\n`);
       lastProgressMs = nowMs;
     }
-    await sleep(clock, pollMs + pollMsPerMachine * machines.length);
-  }
+    pauseMs = pollMs + pollMsPerMachine * machines.length;
+    return undefined;
+  };
+  return (await poll(allReported, { clock, intervalMs: () => pauseMs, timeoutMs }))!;
 }
 
 function describe(machines: readonly Machine[]): string {

@@ -33,9 +33,8 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
-import { readKeyPair } from '../certificates.ts';
+import { clientRequests, readKeyPair } from '../certificates.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
-import { signingCaPath } from '../install/machine-components.ts';
 import {
   kubeconfigIn,
   type MachineHome,
@@ -44,6 +43,7 @@ import {
   type ServerRecord,
 } from '../install/machine-home.ts';
 import { writeIdentity } from '../install/node-identity.ts';
+import { signingCaPath } from '../plan.ts';
 import { refreshCopies } from './renew-admin.ts';
 
 export interface ServerFollower {
@@ -102,12 +102,10 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
  * be revoked.
  */
 async function supervisorClient({ port }: ServerRecord, authority: KeyPair, ca: string): Promise<HttpClient> {
-  const { certPem: clientCertificate, keyPem: clientKey } = await issueCertificate(authority, {
-    commonName: 'system:gantry-supervisor',
-    organizations: ['system:masters'],
-    usage: 'client',
-    days: 5 * 365,
-  });
+  const { certPem: clientCertificate, keyPem: clientKey } = await issueCertificate(
+    authority,
+    clientRequests.supervisor,
+  );
   const server = `https://127.0.0.1:${port}`;
   return connect({ server, ca, clientCertificate, clientKey, namespace: 'default' });
 }

@@ -3,7 +3,7 @@ import { defaultNamespace, nodeLeaseNamespace, taskNetworksCondition } from '../
 import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Lease, Node, Service } from '../../api/kinds/resources.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import type { Client } from '../../client/client.ts';
@@ -44,7 +44,9 @@ export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> 
     const [{ items: nodes }, { items: leases }, service] = await Promise.all([
       client.list(Node),
       client.list(Lease, { namespace: nodeLeaseNamespace }),
-      client.get(Service, { namespace: defaultNamespace, name: kubernetesServiceName }).catch(unlessMissing),
+      client
+        .get(Service, { namespace: defaultNamespace, name: kubernetesServiceName })
+        .catch(undefinedIfNotFound),
     ]);
     const nowMs = clock.now();
     const [components, ports] = await Promise.all([
@@ -65,11 +67,6 @@ export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> 
       : "run 'gantry status', and 'gantry doctor --only host' on each server";
     return [findingsOf('access').failure(`cannot check the cluster: ${messageOf(error)}`, advice)];
   }
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (hasReason(error, 'NotFound')) return undefined;
-  throw error;
 }
 
 async function checkControlPlane({ client, clock }: CheckedCluster): Promise<Finding[]> {

@@ -3,7 +3,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type CommandOutcome, tryCommand } from '../../nodeagent/command.ts';
 import { type AgentFlags, parseFlags } from '../../nodeagent/flags.ts';
-import { agentArgs } from '../install/machine-components.ts';
+import { nodeProgram } from '../install/machine-components.ts';
 import type { MachineHome, MachineRecord } from '../install/machine-home.ts';
 
 export interface Host {
@@ -23,7 +23,7 @@ export interface Host {
 
 /** Returns the settings of the machine's node agent, or undefined if it runs none. */
 export function agentOf({ home, machine, runsAsRoot }: Host): AgentFlags | undefined {
-  return machine.agent && parseFlags(agentArgs(home, machine, runsAsRoot));
+  return machine.agent && parseFlags(nodeProgram(home, machine, runsAsRoot).args);
 }
 
 /** Runs a program that only reports something. The exit code is undefined if it is missing or hangs. */

@@ -1,9 +1,9 @@
 /** Checks that no other program holds the ports of the machine's components, now or after the next boot. */
 import { proxyPorts } from '../../controllers/networking/ingress/proxy-job.ts';
+import { agentComponentName } from '../component.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
 import { isPortTaken, type Listener, listenerOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
-import { agentComponentName } from '../install/machine-components.ts';
 import { usesSystemd } from '../install/start-supervisor.ts';
 import { unitName } from '../install/systemd-unit.ts';
 import { readComponents } from '../supervisor.ts';
@@ -53,7 +53,7 @@ function wantedPorts(host: Host): WantedPort[] {
     );
   const agent = agentOf(host);
   if (!agent) return ports;
-  const onNode = { addresses: [agent.address], component: agentComponentName(host.machine) };
+  const onNode = { addresses: [agent.address], component: agentComponentName(host.machine.name) };
   ports.push({ ...onNode, port: agent.port, user: 'the node agent', flag: '--agent-flag port=PORT' });
   if (agent.dnsPort > 0)
     ports.push({

@@ -13,7 +13,7 @@ import {
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
 import { addressIn } from '../etcd/store-member.ts';
 import { type RangeUse, rangeFlags, rangesOf, rangeUses } from '../install/cluster-ranges.ts';
-import type { ClusterRanges } from '../install/machine-home.ts';
+import type { ClusterRanges } from '../plan.ts';
 import { type Finding, findingsOf, problemsOr } from './finding.ts';
 import type { Host } from './host.ts';
 

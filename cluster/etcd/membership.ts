@@ -16,7 +16,8 @@ import {
   promoteById,
   removeById,
 } from '../../api/store/etcd-members.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 
@@ -110,15 +111,14 @@ export async function removeMember(store: EtcdEndpoints, name: string, clock: Cl
  * shortly after a previous change.
  */
 async function retryUntilAccepted(clock: Clock, change: () => Promise<unknown>): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + changeTimeoutMs;
-  for (;;) {
+  const isAccepted = async (isLast: boolean): Promise<boolean> => {
     try {
       await change();
-      return;
+      return true;
     } catch (error) {
-      const mayPass = hasReason(error, 'ServiceUnavailable', 'Timeout');
-      if (!mayPass || clock.monotonicMs() > deadlineMs) throw error;
+      if (isLast || !hasReason(error, 'ServiceUnavailable', 'Timeout')) throw error;
+      return false;
     }
-    await sleep(clock, pauseMs);
-  }
+  };
+  await poll(isAccepted, { clock, intervalMs: pauseMs, timeoutMs: changeTimeoutMs });
 }

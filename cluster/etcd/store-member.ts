@@ -1,5 +1,5 @@
 /**
- * Builds the command line and URLs of a server's etcd member. Pure functions.
+ * Builds the command line and URLs of an etcd member that Gantry runs. Pure functions.
  *
  * The member uses `ca.crt`, `member.crt` and `member.key` from one directory. The CA is dedicated to etcd,
  * because any certificate that it signs grants full read and write access. The member certificate is valid
@@ -12,12 +12,14 @@ import { hostAndPort } from '../../lib/ip-address.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
 
 export interface StoreMember {
-  /** The member name, which is the name of its machine. */
+  /** The member name. On a server, this is the name of the machine. */
   name: string;
   address: string;
   /** The etcd client and peer ports. They default to 2379 and 2380. */
   clientPort?: number;
   peerPort?: number;
+  /** Defaults to https. */
+  peerScheme?: 'https' | 'http';
 }
 
 export interface MemberSetting {
@@ -30,6 +32,8 @@ export interface MemberSetting {
    * only when the member has no data yet.
    */
   joining?: string | undefined;
+  /** The members that create the cluster together, and its unique token. Defaults to this member alone. */
+  bootstrap?: { members: readonly StoreMember[]; token: string };
   /**
    * Whether to start etcd with `--force-new-cluster`, which removes all other members and keeps the data. Set
    * it for one start only.
@@ -37,8 +41,8 @@ export interface MemberSetting {
   forceNewCluster?: boolean;
 }
 
-export const peerUrl = ({ address, peerPort = etcdPeerPort }: StoreMember): string =>
-  `https://${hostAndPort(address, peerPort)}`;
+export const peerUrl = ({ address, peerPort = etcdPeerPort, peerScheme = 'https' }: StoreMember): string =>
+  `${peerScheme}://${hostAndPort(address, peerPort)}`;
 export const clientEndpoint = ({ address, clientPort = etcdClientPort }: Omit<StoreMember, 'name'>): string =>
   hostAndPort(address, clientPort);
 
@@ -58,8 +62,9 @@ export function endpointsInUrl(url: string): string[] {
 
 /** Returns the etcd command-line arguments for a member. Requires etcd 3.4 or newer. */
 export function memberArgs(member: StoreMember, setting: MemberSetting): string[] {
-  const { directory, pki, joining, forceNewCluster } = setting;
+  const { directory, pki, joining, bootstrap, forceNewCluster } = setting;
   const { name, clientPort = etcdClientPort } = member;
+  const initial = (bootstrap?.members ?? [member]).map((each) => `${each.name}=${peerUrl(each)}`).join(',');
   const flags = {
     name,
     'data-dir': directory,
@@ -69,8 +74,9 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
     'advertise-client-urls': `https://${clientEndpoint(member)}`,
     'listen-peer-urls': peerUrl(member),
     'initial-advertise-peer-urls': peerUrl(member),
-    'initial-cluster': joining ?? `${name}=${peerUrl(member)}`,
+    'initial-cluster': joining ?? initial,
     'initial-cluster-state': joining === undefined ? 'new' : 'existing',
+    ...(bootstrap ? { 'initial-cluster-token': bootstrap.token } : {}),
     ...tlsFlags(pki),
     'quota-backend-bytes': String(4 * 1024 ** 3),
     'max-txn-ops': '10000',
@@ -81,7 +87,7 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
 }
 
 /** Returns the flags that make etcd require certificates from clients and peers on its HTTPS URLs. */
-export function tlsFlags(pki: string): Record<string, string> {
+function tlsFlags(pki: string): Record<string, string> {
   const file = (ending: string): string => join(pki, ending);
   return {
     'cert-file': file('member.crt'),

@@ -6,7 +6,7 @@
 // synchronously. execa is loaded lazily, and a lazy import is asynchronous.
 import { execFileSync } from 'node:child_process';
 import type { Clock } from '../../lib/clock.ts';
-import { pollPause } from '../../lib/poll-pause.ts';
+import { growingInterval, poll } from '../../lib/poll.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessIdentity {
@@ -19,6 +19,14 @@ export interface ProcessIdentity {
 export function identify(pid: number): ProcessIdentity | undefined {
   const startTime = process.platform === 'linux' ? linuxStartTime(pid) : psStartTime(pid);
   return startTime === undefined ? undefined : { pid, startTime };
+}
+
+export function ownIdentity(): ProcessIdentity {
+  const identity = identify(process.pid);
+  if (identity) return identity;
+  throw new Error(
+    "failed to read the start time of the current process from /proc, or from 'ps' on systems other than Linux",
+  );
 }
 
 function linuxStartTime(pid: number): string | undefined {
@@ -57,18 +65,10 @@ export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean
 
 /** Sends SIGTERM, then SIGKILL after `graceMs`, and waits for the process to exit. */
 export async function terminate(identity: ProcessIdentity, graceMs: number, clock: Clock): Promise<void> {
+  const exits = (timeoutMs: number) =>
+    poll(() => !isAlive(identity), { clock, intervalMs: growingInterval(20), timeoutMs });
   signal(identity, 'SIGTERM');
-  if (await waitUntilGone(identity, graceMs, clock)) return;
+  if (await exits(graceMs)) return;
   signal(identity, 'SIGKILL');
-  await waitUntilGone(identity, 5000, clock);
-}
-
-async function waitUntilGone(identity: ProcessIdentity, timeoutMs: number, clock: Clock): Promise<boolean> {
-  const deadline = clock.monotonicMs() + timeoutMs;
-  const pause = pollPause(clock, 20);
-  while (isAlive(identity)) {
-    if (clock.monotonicMs() > deadline) return false;
-    await pause();
-  }
-  return true;
+  await exits(5000);
 }

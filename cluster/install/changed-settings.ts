@@ -4,10 +4,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
+import { agentComponentName, isAgentComponent } from '../component.ts';
 import { terminate } from '../host/process-identity.ts';
 import type { ExpectedAgent } from '../readiness.ts';
 import type { ComponentsRecord } from '../supervisor.ts';
-import { agentArgs, agentComponentName } from './machine-components.ts';
+import { nodeProgram } from './machine-components.ts';
 import type { MachineHome, MachineRecord } from './machine-home.ts';
 
 const graceMs = 5000;
@@ -22,7 +23,7 @@ const graceMs = 5000;
  */
 export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(
-    ([name]) => name === 'controllers' || name === 'scheduler' || name.startsWith('node-'),
+    ([name]) => name === 'controllers' || name === 'scheduler' || isAgentComponent(name),
   );
   await Promise.all(clients.map(([, part]) => terminate(part, graceMs, clock)));
 }
@@ -39,9 +40,10 @@ export function expectedAgent(
   machine: MachineRecord,
   { known, before, home, isRoot }: PreviousMachineState,
 ): ExpectedAgent {
-  const isSame = known && isDeepStrictEqual(agentArgs(home, known, isRoot), agentArgs(home, machine, isRoot));
+  const isSame =
+    known && isDeepStrictEqual(nodeProgram(home, known, isRoot), nodeProgram(home, machine, isRoot));
   return {
     address: machine.address,
-    replaces: isSame ? undefined : before.parts[agentComponentName(machine)],
+    replaces: isSame ? undefined : before.parts[agentComponentName(machine.name)],
   };
 }

@@ -19,8 +19,9 @@ import {
   rangeText,
 } from '../../lib/ip-address.ts';
 import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
+import type { ClusterRanges } from '../plan.ts';
 import type { RangeFlags } from './machine-flags.ts';
-import type { ClusterRanges, MachineRecord } from './machine-home.ts';
+import type { MachineRecord } from './machine-home.ts';
 
 export type RangeUse = keyof ClusterRanges;
 type Place = Pick<MachineRecord, 'address' | 'secondAddress' | 'ranges'>;

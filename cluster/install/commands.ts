@@ -9,7 +9,7 @@ import { clusterNames } from '../cluster-names.ts';
 import { outboundSettingsOf, saveOutboundSettings } from '../host/outbound-settings.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { installPackages, packagesScript } from '../host/system-packages.ts';
-import { ComponentFailure } from '../readiness.ts';
+import { showLogTail } from '../readiness.ts';
 import { inForeground } from './foreground.ts';
 import { joinCluster } from './join.ts';
 import type { LeaveFlags } from './leave.ts';
@@ -71,7 +71,7 @@ async function onMachine(
     if (flags.foreground) return await inForeground(home, { ...setting, signal: caller.signal }, run);
     return await run(() => startMachine(home, setting));
   } catch (error) {
-    if (error instanceof ComponentFailure && error.logTail) io.err(`\n${error.logTail}\n\n`);
+    showLogTail(error, io);
     throw error;
   }
 }

@@ -5,15 +5,14 @@
 
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
-import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import type { Installation } from '../component.ts';
-import { isAlive } from '../host/process-identity.ts';
-import { readComponents } from '../supervisor.ts';
+import { type Installation, logFileOf } from '../component.ts';
+import { runningSupervisor } from '../supervisor-control.ts';
+import type { SupervisorLifecycle } from '../supervisor-process.ts';
 import type { MachineHome } from './machine-home.ts';
-import { type SupervisedMachine, superviseMachine } from './supervised-machine.ts';
+import { superviseMachine } from './supervised-machine.ts';
 
 export interface ForegroundSetting {
   installation: Installation;
@@ -35,15 +34,15 @@ export async function inForeground(
   { signal, ...setting }: ForegroundSetting,
   body: (start: () => Promise<string>) => Promise<number>,
 ): Promise<number> {
-  let machine: SupervisedMachine | undefined;
+  let machine: SupervisorLifecycle | undefined;
   const start = async (): Promise<string> => {
-    const { supervisor } = await readComponents(home);
-    if (supervisor && isAlive(supervisor))
+    const supervisor = await runningSupervisor(home);
+    if (supervisor)
       throw new ApiError(
         'Conflict',
         `this machine's components are already running under supervisor process ${supervisor.pid}; stop that process first, or omit --foreground`,
       );
-    const logFile = openSync(join(home.logs, 'supervisor.log'), 'a');
+    const logFile = openSync(logFileOf(home, 'supervisor'), 'a');
     machine = superviseMachine(home, {
       ...setting,
       inForeground: true,

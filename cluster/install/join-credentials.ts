@@ -19,9 +19,10 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { ClusterRanges } from '../plan.ts';
 import { defaultServerClusterName } from './cluster-name.ts';
 import { rangesInData } from './cluster-ranges.ts';
-import { type ClusterRanges, kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { removedError } from './saved-members.ts';
 
 export interface JoinCredentials {

@@ -19,7 +19,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
-import { sleep } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { addMember, promoteLearners } from '../etcd/membership.ts';
 import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member.ts';
@@ -181,16 +181,14 @@ async function awaitPromotion(
   timeoutMs: number,
 ): Promise<void> {
   const endpoints = others.map(clientEndpoint);
-  const untilMs = clock.monotonicMs() + timeoutMs;
   await withEtcd({ home, clock }, endpoints, async (access) => {
-    while (!(await membersOf(access)).some((member) => member.name === name)) {
-      if (clock.monotonicMs() > untilMs)
-        throw new ApiError(
-          'Timeout',
-          `the etcd member on this machine did not start; see the logs in ${home.logs}`,
-        );
-      await sleep(clock, pollMs);
-    }
+    const hasStarted = async (): Promise<boolean> =>
+      (await membersOf(access)).some((member) => member.name === name);
+    if (!(await poll(hasStarted, { clock, intervalMs: pollMs, timeoutMs })))
+      throw new ApiError(
+        'Timeout',
+        `the etcd member on this machine did not start; see the logs in ${home.logs}`,
+      );
     await promoteLearners(access, clock);
   });
   await saveMembers({ home, clock }, endpoints);

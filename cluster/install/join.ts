@@ -13,6 +13,7 @@ import { connect } from '../../client/http-client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
+import { reregisterNodes } from '../deleted-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
 import { waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
@@ -21,7 +22,7 @@ import { expectedAgent, restartClients } from './changed-settings.ts';
 import { type JoinCredentials, joinCredentialsFor } from './join-credentials.ts';
 import { joinAsServer } from './join-server.ts';
 import { writeComponentKubeconfig } from './machine-certificates.ts';
-import { agentArgs } from './machine-components.ts';
+import { nodeProgram } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
 import type { JoinFlags } from './machine-flags.ts';
@@ -35,7 +36,6 @@ import {
 import { ensureServingCertificate, fetchIdentity } from './node-identity.ts';
 import { planNode } from './plan-machine.ts';
 import { prepareHost } from './preflight.ts';
-import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 import { startServer } from './server.ts';
 
@@ -77,12 +77,7 @@ export async function joinCluster(
   await steps.run('certificates', async (note) => {
     if (joinCredentials) await fetchIdentity(home, machine, joinCredentials.config);
     else if (url !== undefined && !usedServers.includes(url))
-      await writeComponentKubeconfig(home, {
-        cluster: machine.cluster,
-        url,
-        user: 'node',
-        certificate: 'node-client',
-      });
+      await writeComponentKubeconfig(home, { cluster: machine.cluster, url, user: 'node' });
     await ensureServingCertificate(home, machine);
     await writeJson(home.recordFile, machine);
     note(home.config);
@@ -93,7 +88,7 @@ export async function joinCluster(
   });
   await steps.run('node', async (note) => {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
-    await reregisterNode(client, machine, { before, clock });
+    await reregisterNodes(client, [machine.name], { before, clock });
     await waitForNodes(client, [machine.name], {
       home: { ...home, name: machine.cluster },
       clock,
@@ -169,7 +164,7 @@ async function prepare(
   const cluster = joinCredentials?.cluster ?? known?.cluster ?? '';
   const ranges = joinCredentials?.ranges ?? known?.ranges;
   const machine = planNode(known, flags, { cluster, ranges, facts: { ...facts, addresses } });
-  parseFlags(agentArgs(home, machine, isRoot));
+  parseFlags(nodeProgram(home, machine, isRoot).args);
   await prepareHost({ machine, flags, apiServer: joinCredentials?.config }, context);
   await createMachineHome(home);
   return machine;

@@ -14,8 +14,8 @@ import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { objectPath } from '../../client/resource-path.ts';
-import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { poll } from '../../lib/poll.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
 import {
@@ -27,13 +27,13 @@ import {
   volumesOfStoppedNode,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles, removeTaskDirectory } from '../../nodeagent/volumes/task-directory.ts';
+import { agentComponentName } from '../component.ts';
 import { outboundFile } from '../host/outbound-settings.ts';
 import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
-import { stopComponents } from '../stop-components.ts';
 import { readComponents } from '../supervisor.ts';
+import { stopComponents } from '../supervisor-control.ts';
 import { leaveStore, otherMembers } from './leave-store.ts';
-import { agentComponentName } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
@@ -177,14 +177,13 @@ async function shutDownTasks(
   { machine, timeoutMs }: { machine: MachineRecord; timeoutMs: number },
   { home, clock }: MachineContext,
 ): Promise<void> {
-  const agent = (await readComponents(home)).parts[agentComponentName(machine)];
+  const agent = (await readComponents(home)).parts[agentComponentName(machine.name)];
   if (!agent || !signal(agent, 'SIGPWR')) return;
-  const endMs = clock.monotonicMs() + timeoutMs;
-  const isRunning = async (): Promise<boolean> => {
+  const haveEnded = async (): Promise<boolean> => {
     const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${machine.name}` });
-    return items.some(({ status }) => !isTerminal(status.phase));
+    return items.every(({ status }) => isTerminal(status.phase));
   };
-  while (clock.monotonicMs() < endMs && (await isRunning())) await sleep(clock, pollMs);
+  await poll(haveEnded, { clock, intervalMs: pollMs, timeoutMs });
 }
 
 const volumeDirectories = ({ nodeRoot }: MachineHome): string[] => [

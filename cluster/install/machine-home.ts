@@ -11,6 +11,7 @@ import type { ApiServerSettings } from '../api-server-settings.ts';
 import type { SupervisedHome } from '../component.ts';
 import type { Driver } from '../host/driver.ts';
 import { readJson } from '../host/json-file.ts';
+import type { ClusterRanges } from '../plan.ts';
 
 /** The contents of machine.json: this machine's role and configuration. */
 export interface MachineRecord {
@@ -39,12 +40,6 @@ export interface MachineRecord {
   release?: string;
   /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
-}
-
-/** The CIDRs of tasks and of Services. Each is a comma-separated list with at most one CIDR per IP family. */
-export interface ClusterRanges {
-  tasks: string;
-  services: string;
 }
 
 export interface ServerRecord extends ApiServerSettings {

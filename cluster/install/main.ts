@@ -1,13 +1,12 @@
 /**
  * Entry point of a machine's supervisor, which runs in the background or as a systemd unit: `main.js <config
- * dir> <data dir> <run dir>`. SIGHUP reloads machine.json. SIGTERM stops all components but leaves containers
- * running. SIGUSR2 makes the supervisor exit without stopping the components.
+ * dir> <data dir> <run dir>`.
  */
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
-import { runProcess } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { runSupervisor } from '../supervisor-process.ts';
 import { defaultDirectories, machineHome } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
 
@@ -33,21 +32,4 @@ const machine = superviseMachine(home, {
   clock: systemClock,
   logger,
 });
-process.on('SIGHUP', () => {
-  machine
-    .reload()
-    .catch((error: unknown) =>
-      logger.error(
-        { err: error },
-        "failed to reload this machine's configuration (machine.json); Gantry's components keep running with the previous configuration",
-      ),
-    );
-});
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'] as const)
-  process.once(signal, () => {
-    (signal === 'SIGUSR2' ? machine.handOver() : machine.end()).then(
-      () => process.exit(0),
-      () => process.exit(1),
-    );
-  });
-runProcess(() => machine.start());
+runSupervisor(machine, logger);

@@ -43,13 +43,7 @@ export async function fetchIdentity(
     client.close();
   }
   await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
-  const { cluster } = machine;
-  await writeComponentKubeconfig(home, {
-    cluster,
-    url: config.server,
-    user: 'node',
-    certificate: 'node-client',
-  });
+  await writeComponentKubeconfig(home, { cluster: machine.cluster, url: config.server, user: 'node' });
   await writeJson(home.recordFile, machine);
 }
 

@@ -14,10 +14,11 @@ import { canonicalAddress, familyNames, familyOf } from '../../lib/ip-address.ts
 import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
 import { planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../etcd/store-member.ts';
+import type { ClusterRanges } from '../plan.ts';
 import { defaultServerClusterName } from './cluster-name.ts';
 import { planRanges } from './cluster-ranges.ts';
 import type { MachineFlags, ServerFlags } from './machine-flags.ts';
-import type { AgentRecord, ClusterRanges, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
+import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
 
 export interface MachineFacts {
   hostName: string;

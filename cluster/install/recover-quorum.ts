@@ -19,10 +19,11 @@ import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-memb
 import { migrationRecordKey, readMigrationRecord } from '../../api/store/migrated-store.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { outputTo } from '../../lib/output-to.ts';
+import { poll } from '../../lib/poll.ts';
+import { logFileOf } from '../component.ts';
 import { type Peer, recoveryRefusal, type Survivor } from '../etcd/decide-recovery.ts';
 import {
   addressIn,
@@ -204,7 +205,7 @@ async function forceNewCluster(
   const { home, clock } = context;
   const member = { name, address: '127.0.0.1' };
   const args = memberArgs(member, { directory: home.store, pki: home.storePki, forceNewCluster: true });
-  const logFile = join(home.logs, 'etcd.log');
+  const logFile = logFileOf(home, 'etcd');
   const { execa } = await import('execa');
   const log = openSync(logFile, 'a');
   // `--pdeathsig` makes etcd exit with this command, even if the command is killed.
@@ -215,20 +216,15 @@ async function forceNewCluster(
     forceKillAfterDelay: false,
   });
   closeSync(log);
-  let hasEnded = false;
-  const ended = etcd.then(() => {
-    hasEnded = true;
-  });
+  const exited = new AbortController();
+  const ended = etcd.then(() => exited.abort());
   try {
-    const deadlineMs = clock.monotonicMs() + startMs;
-    while (!(await withEtcd(context, [localEndpoint], hasQuorum))) {
-      if (hasEnded || clock.monotonicMs() > deadlineMs)
-        throw new ApiError(
-          'ServiceUnavailable',
-          `etcd failed to start as a single-member cluster; see ${logFile}. A copy of its previous data is in ${copy}`,
-        );
-      await sleep(clock, pollMs);
-    }
+    const waiting = { clock, intervalMs: pollMs, timeoutMs: startMs, signal: exited.signal };
+    if (!(await poll(() => withEtcd(context, [localEndpoint], hasQuorum), waiting)))
+      throw new ApiError(
+        'ServiceUnavailable',
+        `etcd failed to start as a single-member cluster; see ${logFile}. A copy of its previous data is in ${copy}`,
+      );
     await skipRevisions(storeUrl([member], home.storePki), context);
     await saveMembers(context);
   } finally {

@@ -17,6 +17,7 @@ import { hostAndPort } from '../../lib/ip-address.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { checkApiServerSettings } from '../api-server-settings.ts';
+import { reregisterNodes } from '../deleted-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
@@ -26,7 +27,7 @@ import { expectedAgent, restartClients } from './changed-settings.ts';
 import { joinTokenFor, publishClusterInfo } from './join-info.ts';
 import { saveAddressPool, validateAddressPool } from './load-balancer-pool.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
-import { agentArgs } from './machine-components.ts';
+import { nodeProgram } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { machineFacts } from './machine-facts.ts';
 import type { ServerFlags } from './machine-flags.ts';
@@ -35,7 +36,6 @@ import { announceMember, explainFailure, withCurrentPeers } from './own-member.t
 import { planServer } from './plan-machine.ts';
 import { type Preflight, prepareHost } from './preflight.ts';
 import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
-import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 
 export async function startServer(options: ServerFlags, context: MachineContext): Promise<number> {
@@ -76,9 +76,10 @@ export async function startServer(options: ServerFlags, context: MachineContext)
     note(`${url}  ${machine.server?.store}`);
   });
   await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
-    await reregisterNode(client, machine, { before, clock });
+    const nodes = machine.agent ? [machine.name] : [];
+    await reregisterNodes(client, nodes, { before, clock });
     const agent = expectedAgent(machine, { known, before, ...context });
-    await waitForNodes(client, machine.agent ? [machine.name] : [], { ...waiting, agent });
+    await waitForNodes(client, nodes, { ...waiting, agent });
     if (machine.agent) note(`${machine.name} is Ready`);
   });
   await publishClusterInfo(client, machine);
@@ -172,7 +173,7 @@ async function prepare(options: ServerFlags, context: MachineContext): Promise<M
  */
 export async function prepareServer(preflight: Preflight, context: MachineContext): Promise<void> {
   const { machine } = preflight;
-  if (machine.agent) parseFlags(agentArgs(context.home, machine, context.isRoot));
+  if (machine.agent) parseFlags(nodeProgram(context.home, machine, context.isRoot).args);
   await checkApiServerSettings(machine.server ?? {});
   await prepareHost(preflight, context);
 }

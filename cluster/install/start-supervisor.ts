@@ -3,22 +3,18 @@
  * A supervisor that is already running is signaled to reload machine.json.
  */
 
-import { existsSync, openSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { execa } from 'execa';
 import type { Clock } from '../../lib/clock.ts';
-import { outputTo } from '../../lib/output-to.ts';
-import { pollPause } from '../../lib/poll-pause.ts';
+import { growingInterval, poll } from '../../lib/poll.ts';
 import type { Installation } from '../component.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
-import { stopComponents } from '../stop-components.ts';
 import { readComponents } from '../supervisor.ts';
+import { reloadSupervisor, spawnSupervisor, stopComponents } from '../supervisor-control.ts';
 import { installationOf } from './machine-components.ts';
 import { defaultDirectories, type MachineHome, readMachine } from './machine-home.ts';
 import { supervisorArguments, unitFile, unitName, unitText } from './systemd-unit.ts';
-
-const pollMs = 10;
 
 export interface StartSetting {
   installation: Installation;
@@ -36,12 +32,12 @@ export async function startMachine(
 ): Promise<string> {
   const installation = installationOf(await readMachine(home), own);
   const isByUnit = usesSystemd(home);
-  if (isByUnit) await writeFile(unitFile, unitText(home, installation));
-  const { supervisor } = await readComponents(home);
-  if (!supervisor || !signal(supervisor, 'SIGHUP')) {
-    if (isByUnit) await startUnit();
-    else await startInBackground(home, { installation, clock });
-  } else if (isByUnit) await execa('systemctl', ['daemon-reload']);
+  if (isByUnit) await writeUnit(home, installation);
+  if (!(await reloadSupervisor(home))) {
+    const command = { node: installation.node, args: supervisorArguments(home, installation.dist) };
+    if (isByUnit) await execa('systemctl', ['enable', '--now', unitName]);
+    else await spawnSupervisor(home, command, clock);
+  }
   return isByUnit ? `systemd's ${unitName}` : `running in the background; logs are in ${home.logs}`;
 }
 
@@ -54,9 +50,9 @@ export function usesSystemd({ config }: MachineHome): boolean {
   return isRoot && config === defaultDirectories.config && existsSync('/run/systemd/system');
 }
 
-async function startUnit(): Promise<void> {
+async function writeUnit(home: MachineHome, installation: Installation): Promise<void> {
+  await writeFile(unitFile, unitText(home, installation));
   await execa('systemctl', ['daemon-reload']);
-  await execa('systemctl', ['enable', '--now', unitName]);
 }
 
 /**
@@ -69,15 +65,11 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
   const machine = await readMachine(home);
   if (!supervisor || supervisor.inForeground || !machine?.release) return;
   const installation = installationOf(machine, { node: process.execPath, dist: '' });
-  if (usesSystemd(home)) {
-    // Update the systemd unit before telling the supervisor to exit, because systemd restarts the supervisor
-    // immediately.
-    await writeFile(unitFile, unitText(home, installation));
-    await execa('systemctl', ['daemon-reload']);
-  }
+  // Update the systemd unit before telling the supervisor to exit, because systemd restarts the supervisor
+  // immediately.
+  if (usesSystemd(home)) await writeUnit(home, installation);
   signal(supervisor, 'SIGUSR2');
-  const pause = pollPause(clock, pollMs);
-  while (isAlive(supervisor)) await pause();
+  await poll(() => !isAlive(supervisor), { clock, intervalMs: growingInterval(10) });
   await startMachine(home, { installation, clock });
 }
 
@@ -93,21 +85,4 @@ export async function removeUnit(): Promise<void> {
   await execa('systemctl', ['disable', '--now', unitName]);
   await rm(unitFile, { force: true });
   await execa('systemctl', ['daemon-reload']);
-}
-
-async function startInBackground(home: MachineHome, { installation, clock }: StartSetting): Promise<void> {
-  const { node, dist } = installation;
-  const log = openSync(join(home.logs, 'supervisor.log'), 'a');
-  const args = supervisorArguments(home, dist);
-  const child = execa(node, args, { detached: true, reject: false, stdio: outputTo(log), cwd: '/' });
-  child.unref();
-  const isStarting = async (): Promise<boolean> =>
-    child.pid !== undefined && child.exitCode === null && (await supervisorOf(home)) !== child.pid;
-  const pause = pollPause(clock, pollMs);
-  while (await isStarting()) await pause();
-}
-
-async function supervisorOf(home: MachineHome): Promise<number | undefined> {
-  const { supervisor } = await readComponents(home);
-  return supervisor && isAlive(supervisor) ? supervisor.pid : undefined;
 }

@@ -9,7 +9,7 @@ import {
   serversInRecord,
 } from '../../api/kinds/control-plane/control-plane.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { StoreMember } from '../etcd/store-member.ts';
 
@@ -37,16 +37,12 @@ export async function forgetMember(client: Pick<Client, 'patch'>, name: string):
 
 /** Reads the etcd member list. Throws ApiError Conflict if the cluster does not run its own etcd. */
 export async function storeDirectory(client: Pick<Client, 'get'>): Promise<StoreDirectory> {
-  try {
-    const { data = {} } = await client.get(ConfigMap, metadata);
-    return { authority: data['authority'] ?? '', members: serversInRecord(data) };
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
+  const found = await client.get(ConfigMap, metadata).catch(undefinedIfNotFound);
+  if (!found)
     throw new ApiError(
       'Conflict',
       "other servers cannot join this cluster, because it keeps its data in the embedded store or an external etcd (set with --store). Servers can join only if Gantry manages etcd, which is the default for 'gantry server'; 'gantry store move' copies the data between stores",
-      {},
-      error,
     );
-  }
+  const { data = {} } = found;
+  return { authority: data['authority'] ?? '', members: serversInRecord(data) };
 }

@@ -13,9 +13,10 @@ import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/netw
 import type { Component } from '../component.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
 import { withOutboundSettings } from '../host/outbound-settings.ts';
-import { identify } from '../host/process-identity.ts';
-import { stopComponents } from '../stop-components.ts';
+import { ownIdentity } from '../host/process-identity.ts';
 import { Supervisor } from '../supervisor.ts';
+import { stopComponents } from '../supervisor-control.ts';
+import type { SupervisorLifecycle } from '../supervisor-process.ts';
 import { rangesOf } from './cluster-ranges.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type ComponentOptions, machineComponents } from './machine-components.ts';
@@ -31,36 +32,14 @@ const renewalIntervalMs = 3_600_000;
 const membershipIntervalMs = 5000;
 const routesIntervalMs = 5000;
 
-export interface SupervisedMachine {
-  /**
-   * Starts Gantry's components on this machine, and writes the PID of their supervisor (this process) to the
-   * file parts.json. Install signal handlers before calling this, because other processes may send signals as
-   * soon as the PID is in the file.
-   */
-  start: () => Promise<void>;
-  /**
-   * Reloads this machine's configuration (machine.json), and updates the supervised components to match it.
-   */
-  reload: () => Promise<void>;
-  /** Stops supervising, and leaves the components running for the next supervisor. */
-  handOver: () => Promise<void>;
-  /** Stops all components, starting with the node agent. */
-  end: () => Promise<void>;
-}
-
 export interface Supervision extends ComponentOptions {
   clock: Clock;
   logger: Logger;
   inForeground?: boolean;
 }
 
-export function superviseMachine(home: MachineHome, supervision: Supervision): SupervisedMachine {
+export function superviseMachine(home: MachineHome, supervision: Supervision): SupervisorLifecycle {
   const { clock, logger } = supervision;
-  const self = identify(process.pid);
-  if (!self)
-    throw new Error(
-      "cannot start Gantry's process supervisor: failed to read the start time of the current process from /proc, or from 'ps' on systems other than Linux",
-    );
   const parts = async (): Promise<Component[]> => {
     const machine = await readMachine(home);
     if (!machine) return [];
@@ -90,7 +69,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const supervisor = new Supervisor(home, {
     clock,
     logger,
-    self: { ...self, ...(inForeground ? { inForeground } : {}) },
+    self: { ...ownIdentity(), ...(inForeground ? { inForeground } : {}) },
   });
   const renewals = new Loop({
     name: 'own-certificates',

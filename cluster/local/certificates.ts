@@ -1,108 +1,32 @@
-/**
- * The certificates and kubeconfigs of a local cluster: for the administrator, each component and each node.
- */
-import { mkdir, writeFile } from 'node:fs/promises';
+/** Issues a local cluster's certificates, and writes a kubeconfig with embedded certificates for each client. */
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { KeyPair } from '../../api/server/access/pki.ts';
-import { kubeconfigOf as kubeconfigFor, writeKubeconfig } from '../../client/access/kubeconfig-file.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
 import {
-  controlPlaneClients,
-  ensureCa,
+  ensureControlPlaneCertificates,
   ensureKeyPair,
-  ensureServerCertificates,
-  validityDays,
+  nodeRequest,
+  writeEmbeddedKubeconfig,
 } from '../certificates.ts';
-import type { ClusterHome, ClusterRecord, NodeRecord } from './cluster-home.ts';
-import { serviceRangesOf } from './routes.ts';
-
-export const kubeconfigOf = (home: ClusterHome, part: string): string =>
-  join(home.kubeconfigs, `${part}.json`);
-export const nodePki = (home: ClusterHome, node: string): string => join(home.pki, 'nodes', node);
+import { type ClusterHome, type ClusterRecord, kubeconfigOf, nodePlaces } from './cluster-home.ts';
+import { controlPlanePlan } from './components.ts';
 
 export async function ensureCertificates(home: ClusterHome, record: ClusterRecord): Promise<void> {
-  const authority = await ensureCa(home.pki);
-  const [adminAddress = '127.0.0.1', nodeAddress = adminAddress] = record.apiAddresses;
-  const server = (address: string): string => `https://${hostAndPort(address, record.apiPort)}`;
-  const { apiAddresses } = record;
-  const serviceRange = serviceRangesOf(record).join(',') || undefined;
-  await ensureServerCertificates(home.pki, authority, { cell: home.name, hosts: apiAddresses, serviceRange });
-  if (record.etcd.length > 0) await ensureEtcdCertificate(home);
-  for (const { file, commonName, organization } of controlPlaneClients) {
-    const request = {
-      commonName,
-      organizations: [organization],
-      usage: 'client',
-      days: validityDays,
-    } as const;
-    const pair = await ensureKeyPair(authority, join(home.pki, file), request);
-    const target = file === 'admin' ? home.kubeconfigFile : kubeconfigOf(home, file);
-    await writeClientKubeconfig(target, { home, server: server(adminAddress), authority, pair });
+  const { authority, clients } = await ensureControlPlaneCertificates(controlPlanePlan(home, record));
+  const [onHost = '127.0.0.1', onBridge = onHost] = record.apiAddresses;
+  const accessAt = (address: string) => ({
+    context: home.contextName,
+    server: `https://${hostAndPort(address, record.apiPort)}`,
+    ca: authority.certPem,
+  });
+  for (const { user, pair } of clients) {
+    const file = user === 'admin' ? home.kubeconfigFile : kubeconfigOf(home, user);
+    await writeEmbeddedKubeconfig(file, pair, accessAt(onHost));
   }
   for (const node of record.nodes) {
-    const pair = await ensureNodeCertificate(home, authority, node);
-    const address = node.networkNamespace ? nodeAddress : adminAddress;
-    await writeClientKubeconfig(kubeconfigOf(home, `node-${node.name}`), {
-      home,
-      server: server(address),
-      authority,
-      pair,
-    });
+    const { pki, kubeconfig } = nodePlaces(home, node);
+    const pair = await ensureKeyPair(authority, join(pki, 'node'), nodeRequest(node, 'both'));
+    await writeFile(join(pki, 'ca.crt'), authority.certPem);
+    await writeEmbeddedKubeconfig(kubeconfig, pair, accessAt(node.networkNamespace ? onBridge : onHost));
   }
-}
-
-/**
- * Issues one certificate that all etcd members and the API server share. In a local cluster, they all run as
- * the same user on 127.0.0.1.
- */
-async function ensureEtcdCertificate({ storePki }: ClusterHome): Promise<void> {
-  await mkdir(storePki, { recursive: true, mode: 0o700 });
-  const request = {
-    commonName: 'gantry-etcd',
-    hosts: ['127.0.0.1'],
-    usage: 'both',
-    days: validityDays,
-  } as const;
-  await ensureKeyPair(await ensureCa(storePki), join(storePki, 'member'), request);
-}
-
-async function ensureNodeCertificate(
-  home: ClusterHome,
-  authority: KeyPair,
-  { name, address }: NodeRecord,
-): Promise<KeyPair> {
-  const directory = nodePki(home, name);
-  const request = {
-    commonName: `system:node:${name}`,
-    organizations: ['system:nodes'],
-    hosts: [name, address],
-    usage: 'both',
-    days: validityDays,
-  } as const;
-  const pair = await ensureKeyPair(authority, join(directory, 'node'), request);
-  await writeFile(join(directory, 'ca.crt'), authority.certPem);
-  return pair;
-}
-
-interface ClientAccess {
-  home: ClusterHome;
-  server: string;
-  authority: KeyPair;
-  pair: KeyPair;
-}
-
-async function writeClientKubeconfig(
-  file: string,
-  { home, server, authority, pair }: ClientAccess,
-): Promise<void> {
-  const identity = { clientCertificate: pair.certPem, clientKey: pair.keyPem };
-  await writeKubeconfig(
-    file,
-    kubeconfigFor(home.contextName, {
-      server,
-      ca: authority.certPem,
-      ...identity,
-      namespace: 'default',
-    }),
-  );
 }

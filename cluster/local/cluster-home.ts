@@ -23,7 +23,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
 import { type ClusterNames, clusterNames } from '../cluster-names.ts';
-import type { SupervisedHome } from '../component.ts';
+import { agentComponentName, type SupervisedHome } from '../component.ts';
 import type { Driver } from '../host/driver.ts';
 import { readJson } from '../host/json-file.ts';
 import type { Bridge } from './network.ts';
@@ -44,10 +44,10 @@ export interface NodeRecord {
   /** The node's IPv6 range for task addresses. It is the counterpart of the IPv4 range in `taskCidr`. */
   secondTaskCidr?: string;
   /** The extra settings of a node that a NodePool provisioned. Unset for nodes that `gantry up` created. */
-  machine?: MachineRecord;
+  machine?: PoolNodeRecord;
 }
 
-export interface MachineRecord {
+export interface PoolNodeRecord {
   /** A number that is unique among the cluster's nodes and determines the node's addresses. */
   index: number;
   /** Agent flags for this node, in addition to the cluster-wide ones, without the leading dashes. */
@@ -159,6 +159,24 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
     machineProviders: path('machine-providers'),
     dnsPrograms: path('dns-programs'),
     path,
+  };
+}
+
+export const kubeconfigOf = (home: ClusterHome, component: string): string =>
+  join(home.kubeconfigs, `${component}.json`);
+export const clusterCgroup = (home: ClusterHome): string => `/gantry/${home.machineName}`;
+
+/** Returns the paths of a node's files and of its cgroup. */
+export function nodePlaces(
+  home: ClusterHome,
+  { name }: NodeRecord,
+): Record<'kubeconfig' | 'pki' | 'rootDirectory' | 'runDirectory' | 'cgroupParent', string> {
+  return {
+    kubeconfig: kubeconfigOf(home, agentComponentName(name)),
+    pki: join(home.pki, 'nodes', name),
+    rootDirectory: home.path('nodes', name),
+    runDirectory: join(home.runDirectory, name),
+    cgroupParent: `${clusterCgroup(home)}/${name}`,
   };
 }
 

@@ -6,7 +6,7 @@ import { type Caller, homesOf } from '../caller.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { ReservedPorts } from '../host/ports.ts';
-import { ComponentFailure } from '../readiness.ts';
+import { showLogTail } from '../readiness.ts';
 import { type ClusterHome, clusterHome } from './cluster-home.ts';
 import { type DownOptions, down as downCluster } from './down.ts';
 import {
@@ -36,7 +36,7 @@ export async function up(
       { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env, commands },
     );
   } catch (error) {
-    if (error instanceof ComponentFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);
+    showLogTail(error, output);
     throw error;
   } finally {
     ports.release();

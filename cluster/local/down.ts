@@ -17,9 +17,15 @@ import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
-import { stopComponents } from '../stop-components.ts';
-import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
-import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './components.ts';
+import { stopComponents } from '../supervisor-control.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  clusterCgroup,
+  nodePlaces,
+  noSuchCluster,
+  readRecord,
+} from './cluster-home.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
 import { clusterVolumes, keepVolumes } from './retained-volumes.ts';
@@ -75,16 +81,8 @@ async function removeCluster(
   await steps.run('stop the components', async (note) => note(await stopComponents(home, clock)));
   await steps.run('remove containers', async () => {
     const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
-    await Promise.all(
-      record.nodes.map((node) =>
-        destroyNode({
-          rootDirectory: nodeDirectory(home, node),
-          runDirectory: nodeRunDirectory(home, node),
-          cgroupParent: nodeCgroup(home, node),
-          graceMs: keepsData ? containerGraceMs : 0,
-        }),
-      ),
-    );
+    const graceMs = keepsData ? containerGraceMs : 0;
+    await Promise.all(record.nodes.map((node) => destroyNode({ ...nodePlaces(home, node), graceMs })));
     await removeCgroup(clusterCgroup(home));
   });
   await steps.run('remove the network', () => removeNetwork(record));

@@ -5,7 +5,7 @@
 
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Driver } from '../host/driver.ts';
-import { installPackages } from '../host/system-packages.ts';
+import { installPackages, packagesScript } from '../host/system-packages.ts';
 import { networkNamespacesProblem } from './network.ts';
 import type { UpOptions } from './up-options.ts';
 
@@ -17,19 +17,8 @@ export interface Machine {
   warnings: string[];
 }
 
-export interface HostRequirements {
-  options: UpOptions;
-  /** Whether the local cluster will run any node agents. */
-  hasNodes: boolean;
-  /** The path of cluster/system-packages.sh. */
-  packagesScript: string;
-}
-
-export async function examineMachine({
-  options,
-  hasNodes,
-  packagesScript,
-}: HostRequirements): Promise<Machine> {
+/** `hasNodes` says whether the local cluster will run any node agents. */
+export async function examineMachine(options: UpOptions, hasNodes: boolean): Promise<Machine> {
   const warnings: string[] = [];
   const isRoot = process.getuid?.() === 0;
   const wantsContainers =

@@ -6,7 +6,8 @@
  * process bind the port, across all users. It releases the port when that process exits.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 import { claimUdpPort } from '../host/ports.ts';
 
 export const lockPort = 7442;
@@ -18,17 +19,12 @@ const timeoutMs = 60_000;
  * Runs `body` while holding the machine-wide lock. Throws ApiError Timeout if the lock cannot be acquired.
  */
 export async function withMachineLock<T>(clock: Clock, body: () => Promise<T>): Promise<T> {
-  const deadline = clock.monotonicMs() + timeoutMs;
-  let lock = await claimUdpPort(lockPort);
-  while (!lock) {
-    if (clock.monotonicMs() > deadline)
-      throw new ApiError(
-        'Timeout',
-        `timed out after ${timeoutMs / 1000} s waiting for another 'gantry up' or 'gantry down' to finish. These commands bind UDP port ${lockPort} of 127.0.0.1 as a lock; if neither is running, stop the program that uses that port`,
-      );
-    await sleep(clock, retryMs);
-    lock = await claimUdpPort(lockPort);
-  }
+  const lock = await poll(() => claimUdpPort(lockPort), { clock, intervalMs: retryMs, timeoutMs });
+  if (!lock)
+    throw new ApiError(
+      'Timeout',
+      `timed out after ${timeoutMs / 1000} s waiting for another 'gantry up' or 'gantry down' to finish. These commands bind UDP port ${lockPort} of 127.0.0.1 as a lock; if neither is running, stop the program that uses that port`,
+    );
   try {
     return await body();
   } finally {

@@ -6,9 +6,9 @@ import { constants } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parse, parseAllDocuments, stringify } from 'yaml';
-import { ConfigMap, EndpointSlice, type Resource } from '../../api/kinds/resources.ts';
+import { ConfigMap, EndpointSlice } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 
 const namespace = 'monitoring';
@@ -68,7 +68,7 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
     configMap('prometheus', prometheusData),
     // Never overwrite an existing Alertmanager configuration, because the user edits it to set the alert
     // receivers.
-    ...((await exists(client, ConfigMap, 'alertmanager'))
+    ...((await client.get(ConfigMap, { namespace, name: 'alertmanager' }).catch(undefinedIfNotFound))
       ? []
       : [configMap('alertmanager', { 'alertmanager.yml': alertmanager })]),
     ...objects,
@@ -78,16 +78,6 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
 
 function configMap(name: string, data: Record<string, string | undefined>): object {
   return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace }, data };
-}
-
-async function exists(client: Client, resource: Resource<ConfigMap>, name: string): Promise<boolean> {
-  try {
-    await client.get(resource, { namespace, name });
-    return true;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return false;
-    throw error;
-  }
 }
 
 interface Discovering {

@@ -23,7 +23,7 @@ import {
   type NodeRecord,
   ownNodes,
 } from './cluster-home.ts';
-import { agentArgs } from './components.ts';
+import { nodeProgram } from './components.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 import type { UpOptions } from './up-options.ts';
@@ -76,7 +76,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     ...(mesosPort === undefined ? {} : { mesosPort }),
   };
   // Validate the agent and API server flags before changing anything.
-  for (const node of nodes) parseFlags(agentArgs(home, record, node));
+  for (const node of nodes) parseFlags(nodeProgram(home, record, node).args);
   await checkApiServerSettings(record);
   return record;
 }

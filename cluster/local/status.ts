@@ -3,14 +3,14 @@
  * shows each component's PID and log file.
  */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect as connectWith } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { logFileOf } from '../component.ts';
 import { showControlPlane } from '../control-plane-status.ts';
-import { isAlive } from '../host/process-identity.ts';
+import { isAlive, type ProcessIdentity } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import { readComponents } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
@@ -52,22 +52,17 @@ export async function status({ home, clock, output, connect }: StatusContext): P
  */
 async function showComponents(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
   const { supervisor, parts } = await readComponents(home);
+  const row = (name: string, running: ProcessIdentity | undefined, restarts?: number): string[] => [
+    name,
+    running && isAlive(running) ? 'Running' : 'Dead',
+    String(running?.pid ?? ''),
+    String(restarts ?? ''),
+    logFileOf(home, name),
+  ];
   const rows = [
     ['COMPONENT', 'STATUS', 'PID', 'RESTARTS', 'LOG'],
-    [
-      'supervisor',
-      supervisor && isAlive(supervisor) ? 'Running' : 'Dead',
-      String(supervisor?.pid ?? ''),
-      '',
-      join(home.logs, 'supervisor.log'),
-    ],
-    ...Object.entries(parts).map(([name, part]) => [
-      name,
-      isAlive(part) ? 'Running' : 'Dead',
-      String(part.pid),
-      String(part.restarts),
-      join(home.logs, `${name}.log`),
-    ]),
+    row('supervisor', supervisor),
+    ...Object.entries(parts).map(([name, part]) => row(name, part, part.restarts)),
   ];
   const { apiPort, store, simulated = 0 } = record;
   const nodes = `${record.nodes.length + simulated} nodes${simulated > 0 ? ` (${simulated} simulated)` : ''}`;

@@ -1,16 +1,13 @@
-/**
- * Entry point of a local cluster's supervisor: `supervisor-main.js <cluster> <gantry home>`. SIGHUP reloads
- * cluster.json.
- */
+/** Entry point of a local cluster's supervisor: `supervisor-main.js <cluster> <gantry home>`. */
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
-import { runProcess } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import type { Component } from '../component.ts';
+import { agentComponentName, type Component } from '../component.ts';
 import { withOutboundSettings } from '../host/outbound-settings.ts';
-import { identify } from '../host/process-identity.ts';
+import { ownIdentity } from '../host/process-identity.ts';
 import { Supervisor } from '../supervisor.ts';
+import { runSupervisor } from '../supervisor-process.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { componentsOf } from './components.ts';
 import { machinePorts, PortReservations } from './port-reservations.ts';
@@ -20,11 +17,6 @@ const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
 const installation = { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) };
 const logger = processLogger('supervisor');
-const self = identify(process.pid);
-if (!self)
-  throw new Error(
-    'the supervisor cannot start: it failed to read its own process start time, which it needs to detect PID reuse',
-  );
 
 async function currentParts(): Promise<Component[]> {
   const record = await readRecord(home);
@@ -34,10 +26,10 @@ async function currentParts(): Promise<Component[]> {
   return withOutboundSettings(componentsOf(home, record, installation), home, inCluster);
 }
 
-const supervisor = new Supervisor(home, { clock: systemClock, logger, self });
+const supervisor = new Supervisor(home, { clock: systemClock, logger, self: ownIdentity() });
 const routes = keepRoutes(
   () => readRecord(home),
-  (node) => supervisor.pidOf(`node-${node}`),
+  (node) => supervisor.pidOf(agentComponentName(node)),
   { clock: systemClock, logger },
 );
 const keptPorts = new PortReservations();
@@ -51,29 +43,17 @@ const ports = new Loop({
   clock: systemClock,
   logger,
 });
-process.on('SIGHUP', () => {
-  currentParts().then(
-    (parts) => supervisor.setParts(parts),
-    (error: unknown) =>
-      logger.error(
-        { err: error },
-        'cannot read cluster.json; the running cluster components are left unchanged',
-      ),
-  );
-});
-for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-  process.on(signal, () => {
-    Promise.all([supervisor.stop(), routes.stop(), ports.stop()]).then(
-      () => process.exit(0),
-      () => process.exit(1),
-    );
-  });
-}
 
-// Start the supervisor only after the signal handlers are installed. Other processes may send it signals as
-// soon as it is listed in the state file parts.json.
-runProcess(async () => {
+async function start(): Promise<void> {
   await supervisor.start(await currentParts());
   routes.start();
   ports.start();
-});
+}
+
+/** Leaves the components running, because `gantry down` stops them. */
+async function stop(): Promise<void> {
+  await Promise.all([supervisor.stop(), routes.stop(), ports.stop()]);
+}
+
+const reload = async (): Promise<void> => supervisor.setParts(await currentParts());
+runSupervisor({ start, reload, handOver: stop, end: stop }, logger);

@@ -3,10 +3,8 @@
  * one. Every step is idempotent, and running components are left alone.
  */
 
-import { openSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
@@ -15,15 +13,13 @@ import { connect } from '../../client/http-client.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
-import { outputTo } from '../../lib/output-to.ts';
-import { pollPause } from '../../lib/poll-pause.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
+import { reregisterNodes } from '../deleted-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
 import { saveOutboundSettings } from '../host/outbound-settings.ts';
 import type { ReservedPorts } from '../host/ports.ts';
-import { signal } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import {
   type WaitOptions,
@@ -35,10 +31,10 @@ import {
 } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
+import { reloadSupervisor, spawnSupervisor } from '../supervisor-control.ts';
 import { prepareImages } from './cached-images.ts';
 import { ensureCertificates } from './certificates.ts';
 import { type ClusterHome, type ClusterRecord, createHome, ownNodes, readRecord } from './cluster-home.ts';
-import { reregisterNodes } from './deleted-nodes.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';
@@ -55,7 +51,7 @@ export interface UpContext {
   home: ClusterHome;
   clock: Clock;
   output: Output;
-  /** The root of the Gantry installation, which contains dist/ and cluster/system-packages.sh. */
+  /** The root of the Gantry installation, which contains dist/. */
   root: string;
   /**
    * The path of the user's kubeconfig, to which `gantry up` adds a context for the cluster. The path is
@@ -114,12 +110,9 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   const also = simulated > 0 ? `, ${simulated} simulated` : '';
   await steps.run(`controllers, scheduler, ${nodes.length} nodes${also}`, async (note) => {
     await createSimulatedNodes(client, simulated);
-    await reregisterNodes(client, record, { before, clock });
-    await waitForNodes(
-      client,
-      ownNodes(record).map(({ name }) => name),
-      waiting,
-    );
+    const names = ownNodes(record).map(({ name }) => name);
+    await reregisterNodes(client, names, { before, clock });
+    await waitForNodes(client, names, waiting);
     await waitForMesos(record, waiting);
     note('Ready');
   });
@@ -162,11 +155,10 @@ async function startMonitoring(
   return addresses ?? '';
 }
 
-async function inspectHost(options: UpOptions, { home, root }: UpContext): Promise<Machine> {
+async function inspectHost(options: UpOptions, { home }: UpContext): Promise<Machine> {
   const known = await readRecord(home);
   const hasNodes = nodeCountOf(options, known) > 0;
-  const packagesScript = join(root, 'cluster/system-packages.sh');
-  return examineMachine({ options, hasNodes, packagesScript });
+  return examineMachine(options, hasNodes);
 }
 
 /** Computes the cluster's configuration, saves it to cluster.json, and issues the cluster's certificates. */
@@ -211,24 +203,9 @@ async function ensureNetwork(record: ClusterRecord): Promise<string> {
 
 /** Starts the supervisor, or signals the running supervisor to reload cluster.json. */
 async function startSupervisor({ home, root, clock }: UpContext): Promise<void> {
-  const { supervisor } = await readComponents(home);
-  if (supervisor && signal(supervisor, 'SIGHUP')) return;
-  const log = openSync(join(home.logs, 'supervisor.log'), 'a');
-  const entry = join(root, 'dist/cluster/supervisor-main.js');
-  const child = execa(process.execPath, [entry, home.name, join(home.directory, '..')], {
-    detached: true,
-    reject: false,
-    stdio: outputTo(log),
-    cwd: '/',
-  });
-  child.unref();
-  const pause = pollPause(clock, 10);
-  while (
-    child.pid !== undefined &&
-    child.exitCode === null &&
-    (await readComponents(home)).supervisor?.pid !== child.pid
-  )
-    await pause();
+  if (await reloadSupervisor(home)) return;
+  const args = [join(root, 'dist/cluster/supervisor-main.js'), home.name, join(home.directory, '..')];
+  await spawnSupervisor(home, { node: process.execPath, args }, clock);
 }
 
 /**

@@ -18,7 +18,7 @@ import type { requestNode } from '../../client/transport/node-request.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
-import { pollPause } from '../../lib/poll-pause.ts';
+import { growingInterval, poll } from '../../lib/poll.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
@@ -187,19 +187,21 @@ async function upgradeNode(
   const path = `/release?version=${encodeURIComponent(version)}`;
   const body = createReadStream(archive);
   (await requestAgent(node, { method: 'PUT', path, length: size, body })).resume();
-  const untilMs = clock.monotonicMs() + outcomeTimeoutMs;
-  const pause = pollPause(clock, pollMs);
-  for (;;) {
-    await pause();
+  const finalOutcome = async (): Promise<ReleaseOutcome | false> => {
     const outcome = await outcomeOn(node, requestAgent);
-    if (outcome?.version === version && outcome.state !== 'trying')
-      return report(node.metadata.name, outcome, output);
-    if (clock.monotonicMs() > untilMs)
-      throw new ApiError(
-        'Timeout',
-        `node ${node.metadata.name} did not report the result of its upgrade; check the node before you continue`,
-      );
-  }
+    return outcome?.version === version && outcome.state !== 'trying' && outcome;
+  };
+  const outcome = await poll(finalOutcome, {
+    clock,
+    intervalMs: growingInterval(pollMs),
+    timeoutMs: outcomeTimeoutMs,
+  });
+  if (!outcome)
+    throw new ApiError(
+      'Timeout',
+      `node ${node.metadata.name} did not report the result of its upgrade; check the node before you continue`,
+    );
+  report(node.metadata.name, outcome, output);
 }
 
 /** Returns the node's latest upgrade result, or undefined while its agent is restarting. */

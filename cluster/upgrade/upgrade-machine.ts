@@ -16,14 +16,16 @@ import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/release-requests.ts';
+import { agentComponentName } from '../component.ts';
 import { writeJson } from '../host/json-file.ts';
-import { isAlive, signal } from '../host/process-identity.ts';
+import { isAlive } from '../host/process-identity.ts';
 import { installPackages } from '../host/system-packages.ts';
 import { packagesOf } from '../install/machine-components.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from '../install/machine-home.ts';
 import { replaceSupervisor } from '../install/start-supervisor.ts';
 import { ComponentFailure, waitFor } from '../readiness.ts';
 import { readComponents } from '../supervisor.ts';
+import { reloadSupervisor } from '../supervisor-control.ts';
 import { versionOf } from './release.ts';
 
 /** Long enough for a slow machine with one core. A component that crashes fails the upgrade without this wait. */
@@ -73,8 +75,7 @@ export async function upgradeMachine({ home, release, clock }: Upgrade): Promise
 
 async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void> {
   await writeJson(home.recordFile, machine);
-  const { supervisor } = await readComponents(home);
-  if (!supervisor || !signal(supervisor, 'SIGHUP'))
+  if (!(await reloadSupervisor(home)))
     throw new ApiError(
       'ServiceUnavailable',
       "the supervisor process that manages this machine's Gantry components is not running; to start it, run 'gantry join' on this machine, or 'gantry server' if it is a server",
@@ -131,7 +132,7 @@ async function outdatedComponent(
   const { status } = await client.get(Node, { name: machine.name });
   const isHealthy =
     status.nodeInfo?.kubeletVersion?.endsWith(build) && isConditionTrue(status.conditions, 'Ready');
-  return isHealthy ? undefined : `node-${machine.name}`;
+  return isHealthy ? undefined : agentComponentName(machine.name);
 }
 
 /**

@@ -8,21 +8,28 @@
  * down` leaves nothing behind.
  */
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineRequest } from '../../../controllers/autoscaling/node-pool/provider/request.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import { destroyNode } from '../../../nodeagent/destroy.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 import { allocatable } from '../../../nodeagent/node/allocatable.ts';
+import { agentComponentName, logFileOf } from '../../component.ts';
 import { writeJson } from '../../host/json-file.ts';
 import { ReservedPorts } from '../../host/ports.ts';
-import { isAlive, signal } from '../../host/process-identity.ts';
 import { readComponents } from '../../supervisor.ts';
-import { ensureCertificates, kubeconfigOf, nodePki } from '../certificates.ts';
-import { type ClusterHome, type ClusterRecord, type NodeRecord, readRecord } from '../cluster-home.ts';
-import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../components.ts';
+import { reloadSupervisor, runningSupervisor } from '../../supervisor-control.ts';
+import { ensureCertificates } from '../certificates.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  type NodeRecord,
+  nodePlaces,
+  readRecord,
+} from '../cluster-home.ts';
+import { nodeProgram } from '../components.ts';
 import { withMachineLock } from '../machine-lock.ts';
 import { ensureNamespace, removeNamespace } from '../network.ts';
 import { planNode } from '../plan.ts';
@@ -42,7 +49,6 @@ const firstIndex = 101;
 const lastIndex = 189;
 /** How long to wait for a node agent to exit. */
 const exitTimeoutMs = 30_000;
-const pollMs = 50;
 const containerGraceMs = 5_000;
 
 /**
@@ -62,7 +68,7 @@ export function provisionMachine(request: MachineRequest, { home, clock }: Place
     if (bridge && node.networkNamespace)
       await ensureNamespace(node.networkNamespace, [node.address, node.secondAddress], bridge);
     await ensureRoutes(next);
-    await reloadSupervisor(home);
+    await applyRecord(home);
     ports.release();
   });
 }
@@ -84,23 +90,14 @@ export function deprovisionMachine({ machine: name }: MachineRequest, { home, cl
     const leaving = { ...node, machine: { ...node.machine, isLeaving: true } };
     const others = record.nodes.filter((one) => one !== node);
     await writeJson(home.recordFile, { ...record, nodes: [...others, leaving] });
-    await reloadSupervisor(home);
-    await waitForExit(home, { part: `node-${name}`, clock });
-    await destroyNode({
-      rootDirectory: nodeDirectory(home, node),
-      runDirectory: nodeRunDirectory(home, node),
-      cgroupParent: nodeCgroup(home, node),
-      graceMs: containerGraceMs,
-    });
+    await applyRecord(home);
+    const agent = agentComponentName(name);
+    await waitForExit(home, agent, clock);
+    const { rootDirectory, runDirectory, cgroupParent, pki, kubeconfig } = nodePlaces(home, node);
+    await destroyNode({ rootDirectory, runDirectory, cgroupParent, graceMs: containerGraceMs });
     if (node.networkNamespace) await removeNamespace(node.networkNamespace);
-    const remains = [
-      nodeDirectory(home, node),
-      nodeRunDirectory(home, node),
-      nodePki(home, name),
-      kubeconfigOf(home, `node-${name}`),
-      join(home.logs, `node-${name}.log`),
-    ];
-    for (const path of remains) await rm(path, { recursive: true, force: true });
+    for (const path of [rootDirectory, runDirectory, pki, kubeconfig, logFileOf(home, agent)])
+      await rm(path, { recursive: true, force: true });
     await writeJson(home.recordFile, { ...record, nodes: others });
   });
 }
@@ -111,8 +108,7 @@ export function deprovisionMachine({ machine: name }: MachineRequest, { home, cl
  */
 async function runningRecord(home: ClusterHome): Promise<ClusterRecord> {
   const record = await readRecord(home);
-  const { supervisor } = await readComponents(home);
-  if (record && supervisor && isAlive(supervisor)) return record;
+  if (record && (await runningSupervisor(home))) return record;
   throw new ApiError(
     'ServiceUnavailable',
     `cluster ${home.name} is not running; start it with 'gantry up --name ${home.name}'`,
@@ -140,7 +136,7 @@ async function planMachine(
     ...(taints.length > 0 ? [`taints=${taints.join(',')}`] : []),
   ];
   const node: NodeRecord = { ...planned, machine: { index, agentFlags } };
-  agentFlags.push(`capacity=${capacityFor(resources, agentArgs(home, record, node))}`);
+  agentFlags.push(`capacity=${capacityFor(resources, nodeProgram(home, record, node).args)}`);
   return node;
 }
 
@@ -158,28 +154,22 @@ function capacityFor(wanted: MachineRequest['resources'], args: readonly string[
     .join(',');
 }
 
-async function reloadSupervisor(home: ClusterHome): Promise<void> {
-  const { supervisor } = await readComponents(home);
-  if (supervisor && signal(supervisor, 'SIGHUP')) return;
+async function applyRecord(home: ClusterHome): Promise<void> {
+  if (await reloadSupervisor(home)) return;
   throw new ApiError(
     'ServiceUnavailable',
     `the supervisor process that manages the components of cluster ${home.name} is not running; start it with 'gantry up --name ${home.name}'`,
   );
 }
 
-async function waitForExit(
-  home: ClusterHome,
-  { part, clock }: { part: string; clock: Clock },
-): Promise<void> {
-  const deadline = clock.monotonicMs() + exitTimeoutMs;
-  for (;;) {
+async function waitForExit(home: ClusterHome, part: string, clock: Clock): Promise<void> {
+  const hasExited = async (isLast: boolean): Promise<boolean> => {
     const running = (await readComponents(home)).parts[part];
-    if (!running) return;
-    if (clock.monotonicMs() > deadline)
-      throw new ApiError(
-        'Timeout',
-        `${part} (pid ${running.pid}) did not exit within ${exitTimeoutMs / 1000} s`,
-      );
-    await sleep(clock, pollMs);
-  }
+    if (!running || !isLast) return !running;
+    throw new ApiError(
+      'Timeout',
+      `${part} (pid ${running.pid}) did not exit within ${exitTimeoutMs / 1000} s`,
+    );
+  };
+  await poll(hasExited, { clock, intervalMs: 50, timeoutMs: exitTimeoutMs });
 }

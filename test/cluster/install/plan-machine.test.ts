@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
-import { agentArgs, machineComponents } from '../../../cluster/install/machine-components.ts';
+import { machineComponents, nodeProgram } from '../../../cluster/install/machine-components.ts';
 import type { ServerFlags } from '../../../cluster/install/machine-flags.ts';
 import {
   defaultDirectories,
@@ -158,7 +158,7 @@ it('each component is started, and the agent gets flags that it accepts', () => 
     'dashboard',
     'node-alpha',
   ]);
-  expect(parseFlags(agentArgs(home, machine, true))).toMatchObject({
+  expect(parseFlags(nodeProgram(home, machine, true).args)).toMatchObject({
     name: 'alpha',
     cell: 'gantry',
     port: 10251,

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { agentArgs, componentsOf } from '../../../cluster/local/components.ts';
+import { componentsOf, nodeProgram } from '../../../cluster/local/components.ts';
 import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
@@ -36,7 +36,7 @@ describe('the plan of a cluster', () => {
   it("lets only the first node offer the machine's GPUs", async () => {
     const record = await plan({});
     const sources = record.nodes.map(
-      (node) => /--nvidia-gpus (\w+)/.exec(agentArgs(home, record, node).join(' '))?.[1],
+      (node) => /--nvidia-gpus (\w+)/.exec(nodeProgram(home, record, node).args.join(' '))?.[1],
     );
     expect(sources).toEqual([undefined, 'none', 'none']);
   });
