@@ -67,7 +67,8 @@ export const runtimeFlags = {
     // Collecting a small heap whenever it has grown by half would cost up to a quarter of the throughput.
     '--initial-old-space-size=160',
     exposeGc,
-    // Without these three, V8 shrinks an idle process, and the next burst of requests is slower (design 0092).
+    // Without the next three flags, V8 shrinks an idle heap, and the next burst of requests is slower (design
+    // 0092).
     '--no-memory-reducer',
     '--min-semi-space-size=16',
     '--retain-maps-for-n-gc=1000',

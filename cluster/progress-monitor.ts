@@ -24,11 +24,14 @@ export interface HangLimits {
 
 export const defaultHangLimits: HangLimits = { cpuMs: 20_000, asleepMs: 60_000 };
 
-/** The most that one observation counts for. A longer gap means that the whole machine was paused. */
+/**
+ * The maximum time that is counted between two observations. A longer gap means that the whole machine was
+ * paused.
+ */
 const maxStepMs = 5000;
 /** A process that is killed after this much CPU time without a heartbeat was computing, or exhausting memory. */
 const minStallMs = 2000;
-/** Failures that are further apart are unrelated. */
+/** Two failures that are further apart than this are treated as unrelated. */
 const forgetAfterMs = 30 * 60_000;
 /** How often the limits may double when the component keeps hanging and no object is to blame. */
 const maxDoublings = 5;
@@ -61,7 +64,7 @@ export class ProgressMonitor {
   readonly #limits: HangLimits;
   #stall: Stall | undefined;
   #isHung = false;
-  /** The failure that the next process must be told of. */
+  /** The last failure, which the next process learns of through its environment. */
   #failure: Failure | undefined;
   #exitedAtMs = Number.NEGATIVE_INFINITY;
   #unexplainedHangs = 0;

@@ -11,7 +11,10 @@ import {
 } from '../client/quarantine/records.ts';
 import { groupBy } from '../lib/group-by.ts';
 
-/** Returns a message for each object and namespace that is still held. `leases` are those of kube-system. */
+/**
+ * Returns a message for each object and namespace that is still quarantined. `leases` are the Leases in
+ * kube-system.
+ */
 export async function quarantineMessages(
   client: Client,
   leases: readonly Lease[],

@@ -72,7 +72,7 @@ export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> 
 async function checkControlPlane({ client, clock }: CheckedCluster): Promise<Finding[]> {
   const { ok, warning, failure } = findingsOf('components');
   const { rows, warnings } = await controlPlaneHealth(client, clock.now());
-  // The check of the nodes has more detail than their row.
+  // Omit the status row that summarizes the nodes, because `judgeNodes` reports on them in more detail.
   const parts = rows.filter(({ part }) => part !== 'nodes');
   const problems = parts.flatMap(({ part, isHealthy, isAtRisk, message }) => {
     if (!isHealthy) return failure(`${part}: ${message}`, "run 'gantry doctor --only host' on each server");
@@ -128,7 +128,10 @@ export function judgeNodes(nodes: readonly Node[]): Finding[] {
   return problemsOr([...notReady, ...impaired], ok(`${nodes.length} of ${nodes.length} Ready`));
 }
 
-/** A node is Ready as soon as it reaches an API server, but logs and exec need the opposite direction too. */
+/**
+ * Checks that the API server can connect to each agent, as logs and exec require. Ready shows only that the
+ * agent can connect to the API server.
+ */
 async function checkAgentPorts(client: Client, nodes: readonly Node[]): Promise<Finding[]> {
   const { ok, failure } = findingsOf('ports');
   const asked = nodes.filter(isReady).filter(hasAgent);
@@ -187,7 +190,10 @@ export function judgeNodeAddresses(nodes: readonly Node[], service: Service | un
   return problemsOr(problems, ok("no node's address is in the Service range or in a task subnet"));
 }
 
-/** An agent writes its own time into its Lease, which it renews within the Lease's duration while it is Ready. */
+/**
+ * Finds nodes whose clock is wrong. A Ready agent regularly writes its own time into its Lease, so that time
+ * should be no older than the Lease's duration.
+ */
 export function judgeNodeClocks(nodes: readonly Node[], leases: readonly Lease[], nowMs: number): Finding[] {
   const { ok, warning } = findingsOf('clock');
   const leaseOf = new Map(leases.map(({ metadata, spec }) => [metadata.name, spec]));

@@ -23,7 +23,7 @@ import { type Finding, findingsOf } from './finding.ts';
 
 export interface DoctorFlags extends DirectoryFlags, RangeFlags {
   only?: 'host' | 'cluster';
-  /** What a machine that is not part of a cluster is to become. Defaults to a server. */
+  /** The role to check for on a machine that is not part of a cluster yet. Defaults to `server`. */
   role?: 'server' | 'node';
 }
 
@@ -70,7 +70,7 @@ async function diagnoseHost(flags: DoctorFlags, { clock, userPath }: DoctorConte
     userPath,
     known,
     machine: known ?? (await plannedMachine(flags, home)),
-    // An installation is for root, even if another user checks the machine first.
+    // Check a new machine as if its components ran as root, even if another user runs `gantry doctor`.
     runsAsRoot: !known || process.getuid?.() === 0,
     apiServer: known && (await loadClusterConfig([kubeconfigIn(home, 'node')]).catch(() => undefined)),
   };

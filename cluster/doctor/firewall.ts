@@ -150,7 +150,10 @@ function judgeFirewalld(facts: FirewallFacts['firewalld'], { ports, hasTasks }: 
   return findings;
 }
 
-/** The agent cannot open such a table, because a packet must pass every table. */
+/**
+ * Reports an nftables table that drops packets by default. The agent cannot override it with rules of its
+ * own, because a packet must pass every table.
+ */
 function judgeNftTable(name: string, text: string, { ports, hasTasks }: Traffic): Finding[] {
   const spans = [...text.matchAll(/dport (\{[^}]*\}|\S+).* accept/g)].flatMap(
     ([, list = '']) => list.match(/[\d-]+/g) ?? [],

@@ -73,7 +73,8 @@ async function checkPort(wanted: WantedPort, host: Host): Promise<Finding[]> {
   if (!taken.includes(true)) return [];
   const listener = listenerOn(port);
   const service = listener?.service === unitName ? undefined : listener?.service;
-  // A running node may hold its optional ports through any task, so only a system service is a stranger.
+  // On a running node, an optional port may belong to one of the tasks. Report it only if a systemd service
+  // holds it.
   if ((await isRunning(wanted, host)) && (loss === undefined || service === undefined)) return [];
   const message = `port ${port}, which ${user} needs, is taken by ${nameOf(listener)}`;
   const stop = service

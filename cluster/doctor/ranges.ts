@@ -27,7 +27,10 @@ export interface Networks {
 
 export interface RangeSetting {
   ranges: ClusterRanges;
-  /** `default` and `chosen` describe a cluster that is about to be created. */
+  /**
+   * Where the ranges come from. A cluster that is about to be created has the `default` ones, or those
+   * `chosen` with flags.
+   */
   origin: 'default' | 'chosen' | 'cluster';
 }
 
@@ -51,7 +54,8 @@ async function ownNetworks(): Promise<Networks> {
     addresses: Object.entries(networkInterfaces())
       .filter(([device]) => isForeign(device))
       .flatMap(([owner, all = []]) => all.map(({ address }) => ({ address, owner }))),
-    // A VPN often replaces the default route with two routes of one bit.
+    // Treat /1 routes like the default route, because a VPN often replaces the default route with two of
+    // them.
     routes: routes
       .filter(({ device, bits }) => isForeign(device) && bits > 1)
       .map(({ device, destination, bits }) => ({ device, cidr: `${destination}/${bits}` })),

@@ -18,7 +18,10 @@ import { readJson, writeJson } from './json-file.ts';
 
 type Home = Pick<SupervisedHome, 'recordFile'>;
 
-/** etcd is not among these, because it would send the traffic to its peers through the proxy. */
+/**
+ * The components that get the proxy variables. etcd does not, because it would send peer traffic through the
+ * proxy.
+ */
 const outboundComponents = /^(apiserver|controllers|dashboard|node-.+)$/;
 
 export const outboundFile = ({ recordFile }: Home): string => join(dirname(recordFile), 'outbound.json');
@@ -31,7 +34,7 @@ export function outboundSettingsOf(env: Environment): OutboundVariables {
   } catch (error) {
     throw new ApiError('BadRequest', messageOf(error));
   }
-  // The components run in the root directory.
+  // Make the paths absolute, because the working directory of the components is /.
   for (const name of caVariables)
     if (given[name])
       given[name] = given[name]

@@ -105,7 +105,7 @@ export function rangesData({ tasks, services }: ClusterRanges): Record<string, s
  */
 export function rangesInData(data: Readonly<Record<string, string>> = {}): ClusterRanges | undefined {
   if (data['cluster'] === undefined) return undefined;
-  // A server that publishes only the cluster's name is of a version that always has the defaults.
+  // Earlier versions publish no ranges, and always use the defaults.
   return {
     tasks: data['clusterCidr'] ?? `${defaults[4].tasks},${defaults[6].tasks}`,
     services: data['serviceCidr'] ?? `${defaults[4].services},${defaults[6].services}`,

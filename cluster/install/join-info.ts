@@ -33,8 +33,9 @@ export async function publishClusterInfo(client: Client, machine: MachineRecord)
     const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
     return client.patch(ConfigMap, metadata, { type: 'apply', body, fieldManager, force: true });
   };
-  // The ranges come first, because a name without ranges stands for the defaults. They have their own field
-  // manager, so that they remain when a server of an earlier version applies only the name.
+  // Publish the ranges before the name, because a joining machine that finds only the name assumes the
+  // default ranges. The ranges have their own field manager, so that they remain when a server of an earlier
+  // version applies only the name.
   await publish('gantry-server-ranges', rangesData(rangesOf(machine)));
   await publish('gantry-server', { cluster: machine.cluster });
 }

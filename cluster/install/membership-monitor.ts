@@ -18,10 +18,10 @@ export class MembershipMonitor {
     this.#context = context;
   }
 
-  /** Has the effect and the result of `checkMembership`. */
+  /** Saves the member list if it changed. Returns whether this machine's member was removed from etcd. */
   async check(): Promise<boolean> {
     if (await this.#isUnchanged().catch(() => false)) return false;
-    // The next connection reads the certificates again, which may have been renewed.
+    // Close the connection, so that the next one reads the certificates again. They may have been renewed.
     this.close();
     return checkMembership(this.#context);
   }

@@ -40,7 +40,7 @@ export async function prepareHost(
     for (const text of enforce(findings, { ignored, isInstalled: known !== undefined })) warnOnce(text);
   };
   await check();
-  // Only now is it known which versions the distribution has.
+  // Check again after an installation, because the distribution may have supplied versions that are too old.
   if (await installPackages(packagesOf(machine))) await check();
 }
 
@@ -61,7 +61,8 @@ export function enforce(
   { ignored, isInstalled }: { ignored: readonly string[]; isInstalled: boolean },
 ): string[] {
   const textOf = ({ check, message, advice }: Finding): string => `[${check}] ${message}; ${advice}`;
-  // Users run the command again to repair an installed machine, so it stops only if a component cannot listen.
+  // On an installed machine, only a port conflict stops the command, because users run it again to repair the
+  // machine.
   const stopping = findings.filter(
     ({ check, status }) =>
       status === 'failure' && !ignored.includes(check) && (!isInstalled || check === 'ports'),

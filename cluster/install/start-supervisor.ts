@@ -22,9 +22,8 @@ export interface StartSetting {
 }
 
 /**
- * Starts the supervisor, the process that runs this machine's Gantry components. If it is already running,
- * reloads it instead. Returns text that tells the user whether the supervisor runs under systemd or as a
- * background process.
+ * Starts the supervisor, or reloads it if it is already running. Returns text that tells the user whether it
+ * runs under systemd or as a background process.
  */
 export async function startMachine(
   home: MachineHome,
@@ -42,8 +41,8 @@ export async function startMachine(
 }
 
 /**
- * Returns whether systemd runs this machine's supervisor, the process that starts and restarts Gantry's
- * components. Machines with a non-default config directory, such as those in tests, never use systemd.
+ * Returns whether systemd runs this machine's supervisor. Machines with a non-default config directory, such
+ * as those in tests, never use systemd.
  */
 export function usesSystemd({ config }: MachineHome): boolean {
   const isRoot = process.getuid?.() === 0;

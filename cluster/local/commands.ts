@@ -27,7 +27,7 @@ export async function up(
   const name = await clusterToStart(flags, choiceEnvironment(caller));
   const home = homeOf(name, caller);
   const kubeconfigFile = resolve(caller.kubeconfigFiles[0] ?? '');
-  // `gantry down` and `status` need little of what this module loads.
+  // Import lazily, so that `gantry down` and `gantry status` do not load the dependencies of up.ts.
   const { up: upCluster } = await import('./up.ts');
   const ports = new ReservedPorts();
   try {

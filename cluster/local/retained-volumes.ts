@@ -84,12 +84,18 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
 }
 
-/** Stored images go with their cluster, as loaded ones do. Their names and tags are in the cluster's objects. */
+/**
+ * Returns whether this is the image registry's volume. `gantry down` does not keep it, because the images'
+ * names and tags are stored in the cluster's objects, which it deletes.
+ */
 function holdsImages({ spec }: NodeVolume): boolean {
   return spec?.claimRef?.namespace === imageRegistry.namespace && spec.claimRef.name === imageRegistry.name;
 }
 
-/** The copy gets its name only when it is complete and on the disk. The image is deleted after that. */
+/**
+ * Copies a volume's files out of its disk image. The copy is renamed to `target` only when it is complete and
+ * synced to disk, because the image is deleted afterwards.
+ */
 async function copyOutOfImage(path: string, target: string): Promise<void> {
   const [unfinished, noTimeout] = [`${target}.unfinished`, { timeoutMs: 0 }];
   try {

@@ -31,13 +31,19 @@ export interface ApiSchemas {
 }
 
 export interface MissingFeature {
-  /** Such as `Workflow default/release`. */
+  /** The object's kind and name, such as `Workflow default/release`. */
   object: string;
-  /** Such as `spec.steps[1].approval`. Empty if the build lacks the whole kind. */
+  /**
+   * The paths of the missing fields, such as `spec.steps[1].approval`. Empty if the build lacks the whole
+   * kind.
+   */
   fields: string[];
 }
 
-/** `gantry/testing` is part of every build, and runs that build's API server without a port or a disk. */
+/**
+ * Returns a script that prints a build's schemas. The script uses `gantry/testing`, which is part of every
+ * build and runs its API server without a port or a disk.
+ */
 const printSchemas = (module: URL): string => `
 const { testCluster } = await import(${JSON.stringify(module)});
 const { client } = await testCluster();
@@ -90,7 +96,7 @@ async function isCustomResource(client: Client, name: string): Promise<boolean> 
   return (await client.get(CustomResourceDefinition, { name }).catch(undefinedIfNotFound)) !== undefined;
 }
 
-/** Leaves out the status, which the other build's controllers write again. */
+/** Returns a kind's schema without its status, because the other build's controllers rewrite the status. */
 function schemaOf({ definitions }: ApiSchemas, resource: Resource<KubeObject>): Schema | undefined {
   const schema = Object.values(definitions).find((each) =>
     each['x-kubernetes-group-version-kind']?.some(
@@ -144,7 +150,10 @@ function fieldOf({ properties = {}, additionalProperties }: Schema, name: string
   return Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
 }
 
-/** The API server fills defaults into every object, so they show no intent to use a feature. */
+/**
+ * Returns whether a field has its default value. The API server fills defaults into every object, so such a
+ * field does not show that the user needs the feature.
+ */
 function isDefault(value: unknown, schema: Schema | undefined): boolean {
   if (schema?.default === undefined) return false;
   if (!isJsonObject(value) || !isJsonObject(schema.default)) return sameJson(value, schema.default);
