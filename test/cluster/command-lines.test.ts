@@ -70,7 +70,7 @@ async function identitiesIn(pki: string): Promise<Record<string, string>> {
   return identities;
 }
 
-it('each component has the same user and group in a local cluster and on a server', async () => {
+it('each component has the same identity in a local cluster and on a server', { tags: ['ci'] }, async () => {
   const scratch = await mkdtemp(join(tmpdir(), 'gantry-identities-'));
   onTestFinished(() => rm(scratch, { recursive: true }));
   const localHome = clusterHome('dev', { home: scratch, isRoot: false });
