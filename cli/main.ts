@@ -5,6 +5,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { systemClock } from '../lib/clock.ts';
+import { readAll } from '../lib/read-all.ts';
 import { processOutput } from '../lib/terminal/output.ts';
 import { processTerminal } from '../lib/terminal/terminal.ts';
 import { commandTable } from './command-table.ts';
@@ -35,12 +36,6 @@ for (const signal of ['SIGINT', 'SIGTERM'])
     systemClock.after(interruptGraceMs, () => process.exit(exitCodes.interrupted));
   });
 
-async function readStdin(): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of stdin) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks);
-}
-
 function exit(code: number): void {
   // Flush standard output, which may still be buffered if it is a pipe. Then exit explicitly, because
   // keep-alive connections would keep the process running for seconds.
@@ -58,7 +53,7 @@ void runProgram(commandTable, argv.slice(2), {
   clock: systemClock,
   env,
   signal: interrupted.signal,
-  stdin: readStdin,
+  stdin: () => readAll(stdin),
   terminal: processTerminal({ stdin, stdout, stderr }),
   setExitTimeout: (ms) => {
     interruptGraceMs = ms;

@@ -7,6 +7,15 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
+/** Parses JSON. Returns undefined if it is missing or invalid. The type `T` is not checked. */
+export function tryParseJson<T = unknown>(json: { toString(): string } | undefined): T | undefined {
+  try {
+    return json === undefined ? undefined : JSON.parse(json.toString());
+  } catch {
+    return undefined;
+  }
+}
+
 /** Deep-copies a JSON value. Several times faster than structuredClone for small objects. */
 export function copyJson<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value;

@@ -13,3 +13,28 @@ export async function readAll(
   }
   return Buffer.concat(all);
 }
+
+/** Reads a stream to its end. Throws the result of `tooLarge` as soon as the stream exceeds `maxBytes`. */
+export function readBounded(
+  chunks: AsyncIterable<Buffer>,
+  maxBytes: number,
+  tooLarge: () => Error,
+): Promise<Buffer> {
+  let bytes = 0;
+  return readAll(chunks, (length) => {
+    bytes += length;
+    if (bytes > maxBytes) throw tooLarge();
+  });
+}
+
+/** Returns the first `maxBytes` of a stream, and destroys the stream if it is longer. */
+export async function readUpTo(chunks: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
+  const all: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    all.push(chunk);
+    bytes += chunk.length;
+    if (bytes >= maxBytes) break;
+  }
+  return Buffer.concat(all).subarray(0, maxBytes);
+}

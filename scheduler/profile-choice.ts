@@ -11,6 +11,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
 import { messageOf } from '../lib/errors.ts';
+import { isJsonObject } from '../lib/json.ts';
 import { type RatioOptions, requestedToCapacityRatio } from './core/plugins/requested-to-capacity-ratio.ts';
 import { type PluginEntry, Profile, pluginSets } from './core/profile.ts';
 import { loadUserPlugins, type UserPlugins } from './user-plugins/load-plugins.ts';
@@ -105,8 +106,7 @@ function checked(content: unknown): ProfileSettings {
 }
 
 function asRecord(value: unknown, where: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>;
+  if (isJsonObject(value)) return value;
   throw invalidField(where, 'a map');
 }
 

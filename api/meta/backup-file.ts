@@ -13,6 +13,7 @@ import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gunzip } from 'node:zlib';
 import { hasCode } from '../../lib/errors.ts';
+import { tryParseJson } from '../../lib/json.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { ApiError } from './api-error.ts';
 
@@ -115,11 +116,7 @@ async function decompress(file: Buffer): Promise<Buffer> {
 
 /** Parses a JSON line, returning an empty object if it is invalid. */
 function parsed(line: Buffer): Record<string, unknown> {
-  try {
-    return (JSON.parse(line.toString()) as Record<string, unknown> | null) ?? {};
-  } catch {
-    return {};
-  }
+  return tryParseJson<Record<string, unknown>>(line) ?? {};
 }
 
 function invalidBackup(why: string, cause?: unknown): ApiError {

@@ -5,7 +5,7 @@
  * image's digest and declares itself a signature, as opposed to an attestation such as a scan report.
  */
 import { verify } from 'node:crypto';
-import { isJsonObject } from '../../lib/json.ts';
+import { isJsonObject, tryParseJson } from '../../lib/json.ts';
 import { isDigest } from '../kinds/tasks/image-digest.ts';
 import { undefinedIfNotFound } from '../meta/api-error.ts';
 
@@ -48,18 +48,18 @@ async function* bundleSignatures(repository: RepositoryReader, digest: string): 
   const index =
     (await repository.referrers(digest)) ??
     (await repository.manifest(digest.replace(':', '-')).catch(undefinedIfNotFound));
-  for (const referrer of entries(parse(index), 'manifests')) {
+  for (const referrer of entries(tryParseJson(index), 'manifests')) {
     const manifest = await contentOf(referrer, (reference) => repository.manifest(reference));
-    const [layer] = entries(parse(manifest), 'layers');
+    const [layer] = entries(tryParseJson(manifest), 'layers');
     if (!textAt(layer, 'mediaType').startsWith(bundleType)) continue;
     const bundle = await contentOf(layer, (reference) => repository.blob(reference));
-    yield* envelopeSignatures(field(parse(bundle), 'dsseEnvelope'), digest);
+    yield* envelopeSignatures(field(tryParseJson(bundle), 'dsseEnvelope'), digest);
   }
 }
 
 function envelopeSignatures(envelope: unknown, digest: string): Signature[] {
   const payload = Buffer.from(textAt(envelope, 'payload'), 'base64');
-  const statement = parse(payload);
+  const statement = tryParseJson(payload);
   const subjects = entries(statement, 'subject').map(
     (subject) => `sha256:${textAt(subject, 'digest', 'sha256')}`,
   );
@@ -78,9 +78,9 @@ function envelopeSignatures(envelope: unknown, digest: string): Signature[] {
 
 async function* tagSignatures(repository: RepositoryReader, digest: string): AsyncGenerator<Signature> {
   const manifest = await repository.manifest(`${digest.replace(':', '-')}.sig`).catch(undefinedIfNotFound);
-  for (const layer of entries(parse(manifest), 'layers')) {
+  for (const layer of entries(tryParseJson(manifest), 'layers')) {
     const signed = await contentOf(layer, (reference) => repository.blob(reference));
-    const claim = field(parse(signed), 'critical');
+    const claim = field(tryParseJson(signed), 'critical');
     if (!signed || textAt(claim, 'type') !== 'cosign container image signature') continue;
     if (textAt(claim, 'image', 'docker-manifest-digest') !== digest) continue;
     yield {
@@ -99,14 +99,6 @@ async function contentOf(
   if (!isDigest(digest) || typeof size !== 'number' || size > maxSignatureBytes) return undefined;
   const content = await read(digest).catch(undefinedIfNotFound);
   return content?.length === size ? content : undefined;
-}
-
-function parse(bytes: Buffer | undefined): unknown {
-  try {
-    return bytes && JSON.parse(bytes.toString());
-  } catch {
-    return undefined;
-  }
 }
 
 function field(value: unknown, name: string): unknown {

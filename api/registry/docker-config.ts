@@ -5,6 +5,7 @@
  */
 
 import { messageOf } from '../../lib/errors.ts';
+import { isJsonObject } from '../../lib/json.ts';
 import { type Credential, credentialOf, type LoginFields } from './credentials.ts';
 
 export const dockerConfigKeys: readonly string[] = ['.dockerconfigjson', '.dockercfg'];
@@ -69,7 +70,6 @@ function parsed(text: string): unknown {
 }
 
 function asRecord(value: unknown, problem: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>;
+  if (isJsonObject(value)) return value;
   throw new Error(problem);
 }

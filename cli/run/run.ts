@@ -5,6 +5,7 @@ import { Job } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { counted } from '../../lib/plural.ts';
 import type { ReplayableInput } from '../../lib/replayable-input.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -180,8 +181,7 @@ function reference({ metadata: { name, namespace } }: Job): string {
 function filesText(files: ProjectFiles): string {
   const count = files.entries.filter(({ type }) => type !== 'directory').length;
   const ignored = [...files.ignored.keys()];
-  const more = ignored.length > maxNamed ? ` and ${ignored.length - maxNamed} more` : '';
-  const without = ignored.length === 0 ? '' : `, without ${ignored.slice(0, maxNamed).join(', ')}${more}`;
+  const without = ignored.length === 0 ? '' : `, without ${someNames(ignored, maxNamed)}`;
   return `${counted(count, 'file')} (${sizeText(totalBytes(files))}) from ${files.directory}${without}`;
 }
 

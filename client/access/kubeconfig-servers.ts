@@ -1,6 +1,7 @@
 /** Saves the list of a cluster's API servers to its kubeconfig, for later Gantry clients and for kubectl. */
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
+import { tryParseJson } from '../../lib/json.ts';
 import { type Kubeconfig, type KubeconfigCluster, serversExtension } from './kubeconfig-fields.ts';
 import { editKubeconfig } from './kubeconfig-file.ts';
 import { changeFile } from './shared-file.ts';
@@ -25,7 +26,7 @@ export async function rememberServers(
     await access(path, constants.W_OK);
     let isJson = true;
     await changeFile(path, (text) => {
-      const file = jsonOf(text);
+      const file = tryParseJson<Kubeconfig>(text);
       isJson = file !== undefined;
       const cluster = file?.clusters.find((entry) => entry.name === name)?.cluster;
       if (!cluster) return undefined;
@@ -70,12 +71,4 @@ function withServers(
     server: (isGone && now[0]) || server,
     extensions: [...others, { name: serversExtension, extension: now }],
   };
-}
-
-function jsonOf(text: string): Kubeconfig | undefined {
-  try {
-    return JSON.parse(text) as Kubeconfig;
-  } catch {
-    return undefined;
-  }
 }

@@ -7,6 +7,7 @@ import { request as httpsRequest } from 'node:https';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { Watchdog } from '../../lib/watchdog.ts';
 import type { SchedulerCall, SchedulerEvent } from '../mesos/messages.ts';
 import { RecordReader } from '../mesos/record-io.ts';
@@ -137,9 +138,7 @@ export class MasterConnection {
 }
 
 async function readBody(reply: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of reply) chunks.push(chunk as Buffer);
-  return Buffer.concat(chunks).toString().trim();
+  return (await readAll(reply)).toString().trim();
 }
 
 function responseError({ statusCode = 0 }: IncomingMessage, message: string): ApiError {

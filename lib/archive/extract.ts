@@ -9,6 +9,7 @@ import { lstat, mkdir, open, rm, symlink } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { undefinedIfCode } from '../errors.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';
 import { readTar } from './tar-reader.ts';
 
@@ -71,16 +72,12 @@ async function checkParents(to: string, path: string): Promise<void> {
   const parts = path.split(sep).slice(0, -1);
   for (let length = 0; length <= parts.length; length++) {
     const directory = join(to, ...parts.slice(0, length));
-    await mkdir(directory, { recursive: length === 0 }).catch(ignoreExisting);
+    await mkdir(directory, { recursive: length === 0 }).catch(undefinedIfCode('EEXIST'));
     const state = await lstat(directory);
     // The top-level extraction directory may be a symlink, because the user chose it. The directories below
     // it must be real directories.
     if (length > 0 && !state.isDirectory()) throw escapes(path);
   }
-}
-
-function ignoreExisting(error: NodeJS.ErrnoException): void {
-  if (error.code !== 'EEXIST') throw error;
 }
 
 async function unpack(

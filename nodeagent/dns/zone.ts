@@ -25,7 +25,7 @@ import { withinShares } from '../../api/kinds/services/traffic-share.ts';
 import { composeObjectName, hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
-import type { Random } from '../../lib/random.ts';
+import { type Random, shuffled } from '../../lib/random.ts';
 
 export interface ServiceNames {
   /**
@@ -216,14 +216,10 @@ function ofOneFamily(slices: readonly EndpointSlice[]): readonly EndpointSlice[]
 
 /** Returns the ready endpoints, shuffled to spread the load. */
 function readyTargets(slices: readonly EndpointSlice[], random: Random): Target[] {
-  const places = slices.flatMap(({ endpoints, ports }) =>
+  const targets = slices.flatMap(({ endpoints, ports }) =>
     endpoints.filter(isReady).map((endpoint) => targetOf(endpoint, ports)),
   );
-  for (let at = places.length - 1; at > 0; at--) {
-    const other = Math.floor(random.next() * (at + 1));
-    [places[at], places[other]] = [places[other]!, places[at]!];
-  }
-  return places;
+  return shuffled(targets, random);
 }
 
 /** An answer has no weights, so it lists only as many tasks of a new version as stay within their share. */

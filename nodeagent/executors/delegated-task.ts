@@ -6,6 +6,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { isFinal } from '../../client/mesos/final-states.ts';
 import type { TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
+import { tryParseJson } from '../../lib/json.ts';
 
 export interface DelegatedTask {
   uid: string;
@@ -55,11 +56,7 @@ export function taskInfoOf({ spec }: Task): Partial<TaskInfo> {
 }
 
 export function parsed<T>(text: string | undefined): Partial<T> {
-  try {
-    return JSON.parse(text ?? '{}') ?? {};
-  } catch {
-    return {};
-  }
+  return tryParseJson<Partial<T>>(text) ?? {};
 }
 
 export function isEnded({ said }: Pick<DelegatedTask, 'said'>): boolean {

@@ -10,6 +10,7 @@ import type { ExecutorCall, ExecutorEvent } from '../../client/mesos/messages.ts
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { Coding } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { readBounded } from '../../lib/read-all.ts';
 import { type Caller, callProblem } from './call-checks.ts';
 import type { Endpoint } from './endpoint.ts';
 
@@ -180,13 +181,6 @@ function messages(): Promise<typeof import('../../client/mesos/wire.ts')> {
 }
 
 async function bodyOf(request: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > maxBodyBytes)
-      throw new HttpError(413, `the request body exceeds the maximum size of ${maxBodyBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const message = `the request body exceeds the maximum size of ${maxBodyBytes} bytes`;
+  return readBounded(request, maxBodyBytes, () => new HttpError(413, message));
 }

@@ -4,6 +4,7 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
+import { tryParseJson } from '../../lib/json.ts';
 
 export interface Descriptor {
   mediaType: string;
@@ -104,11 +105,7 @@ function isDescriptor(value: unknown): value is Descriptor {
 }
 
 function parsed(bytes: Buffer): object {
-  try {
-    const value: unknown = JSON.parse(bytes.toString('utf8'));
-    if (typeof value === 'object' && value !== null) return value;
-  } catch {
-    // Ignore the JSON parse error here. The code below throws an error for it.
-  }
+  const value = tryParseJson(bytes);
+  if (typeof value === 'object' && value !== null) return value;
   throw new ApiError('BadRequest', 'the image manifest is not a valid JSON object');
 }

@@ -3,6 +3,7 @@
  * from its environment and its configuration from stdin, and prints a result or an error.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
+import { tryParseJson } from '../../lib/json.ts';
 import { toolEnvironment } from '../command.ts';
 import { tryStartCommand } from '../start-command.ts';
 import { cniDirectories, cniVersion, findCniPlugin } from './cni-plugins.ts';
@@ -55,17 +56,9 @@ export async function runPlugin(
     },
     input: JSON.stringify({ cniVersion, name: 'gantry', ...config, ...(prevResult ? { prevResult } : {}) }),
   });
-  const answer = parse(stdout);
+  const answer = tryParseJson(stdout);
   if (exitCode === 0) return answer as CniResult | undefined;
   const { msg = '', details = '' } = (answer ?? {}) as { msg?: string; details?: string };
   const detail = [msg, details].filter(Boolean).join(': ') || stderr.trim() || `exit ${exitCode}`;
   throw new ApiError('ServiceUnavailable', `CNI plugin ${config.type} ${command}: ${detail}`);
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -11,6 +11,7 @@ import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { type Clock, sleep as pause } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { readUpTo } from '../../lib/read-all.ts';
 import { TextBudget, withKnownVariables } from '../hooks/variable-references.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { dial, type Peer } from './dial.ts';
@@ -235,13 +236,5 @@ function getOnce(url: URL, { httpHeaders = [] }: HttpGet, options: RequestOption
 }
 
 async function readSome(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response) {
-    chunks.push(chunk as Buffer);
-    bytes += (chunk as Buffer).length;
-    // Stop reading at the size limit. Breaking out of the loop also closes the connection.
-    if (bytes >= maxResponseBytes) break;
-  }
-  return Buffer.concat(chunks).subarray(0, maxResponseBytes).toString();
+  return (await readUpTo(response, maxResponseBytes)).toString();
 }

@@ -7,7 +7,7 @@
  * jsonmergepatch.CreateThreeWayJSONMergePatch), so both tools can manage the same object.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { isJsonObject } from '../../lib/json.ts';
+import { isJsonObject, tryParseJson } from '../../lib/json.ts';
 import { canonicalJson, type Json, sameJson, setValue } from './canonical-json.ts';
 
 export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration';
@@ -39,14 +39,8 @@ export function withLastApplied(object: AnyObject): AnyObject {
  * object.
  */
 export function lastAppliedOf(live: AnyObject): Json | undefined {
-  const text = live.metadata.annotations?.[lastAppliedAnnotation];
-  if (text === undefined) return undefined;
-  try {
-    const value: unknown = JSON.parse(text);
-    return isJsonObject(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(live.metadata.annotations?.[lastAppliedAnnotation]);
+  return isJsonObject(value) ? value : undefined;
 }
 
 /** Returns the desired fields that are missing or different in `current`. Lists are replaced as a whole. */

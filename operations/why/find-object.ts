@@ -1,7 +1,7 @@
 /** Finds the object that a user asks about. The error for an unknown name suggests a similar one. */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { builtinResources, Event, Job, Task } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Discovery } from '../objects/discovery.ts';
@@ -48,15 +48,11 @@ function get(kind: Kind, name: string, { client, namespace }: FindScope): Promis
   return client.get(kind, kind.namespaced ? { namespace, name } : { name });
 }
 
-function ignoreUnreadable(error: unknown): undefined {
-  if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
-}
-
 /** Prefers workloads to Services and Ingresses, which often have the same name, and those to all other kinds. */
 async function ofAnyKind(name: string, scope: FindScope): Promise<KubeObject | undefined> {
   const first = async (kinds: readonly Kind[]): Promise<KubeObject | undefined> => {
     for (const kind of kinds) {
-      const found = await get(kind, name, scope).catch(ignoreUnreadable);
+      const found = await get(kind, name, scope).catch(undefinedIf('NotFound', 'Forbidden'));
       if (found) return found;
     }
     return undefined;
@@ -70,7 +66,7 @@ async function ofAnyKind(name: string, scope: FindScope): Promise<KubeObject | u
 }
 
 async function taskOfDeletedJob(name: string, { client, namespace }: FindScope): Promise<Task | undefined> {
-  const tasks = await client.list(Task, { namespace }).catch(ignoreUnreadable);
+  const tasks = await client.list(Task, { namespace }).catch(undefinedIf('NotFound', 'Forbidden'));
   return tasks?.items.find(({ metadata }) => metadata.labels?.[jobNameLabel] === name);
 }
 

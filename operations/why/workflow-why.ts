@@ -10,7 +10,7 @@ import {
   stepSummaries,
 } from '../../api/kinds/workflows/step-summaries.ts';
 import { definitionOf, isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -111,9 +111,7 @@ export function stopMessage({ status: { stop } }: Workflow): string | undefined 
 }
 
 /** Ignores an object that is missing or that the user may not read, because it only adds detail. */
-function undefinedIfUnreadable(error: unknown): undefined {
-  if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
-}
+const undefinedIfUnreadable = undefinedIf('NotFound', 'Forbidden');
 
 async function earlierRuns(workflow: Workflow, scope: Scope): Promise<Workflow[]> {
   const source = sourceOf(workflow);

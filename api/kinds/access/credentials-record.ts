@@ -3,6 +3,7 @@
  * of the cluster CA and the service account keys. Every value is JSON. Only administrators write it; API
  * servers, node agents and server supervisors act on it (docs/security/credentials.md).
  */
+import { tryParseJson } from '../../../lib/json.ts';
 import { systemNamespace } from '../names.ts';
 
 export const credentialsRecord = { namespace: systemNamespace, name: 'gantry-credentials' } as const;
@@ -14,12 +15,8 @@ export type RecordData = Readonly<Record<string, string>>;
  * object.
  */
 export function entryIn<T>(data: RecordData | undefined, key: string): T | undefined {
-  try {
-    const value: unknown = JSON.parse(data?.[key] ?? '');
-    return typeof value === 'object' && value !== null ? (value as T) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(data?.[key]);
+  return typeof value === 'object' && value !== null ? (value as T) : undefined;
 }
 
 /** Parses the ConfigMap entries whose keys begin with `prefix`, and returns them in a map indexed by key. */

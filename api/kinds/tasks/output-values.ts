@@ -3,7 +3,7 @@
  * rules. Pure functions.
  */
 import { messageOf } from '../../../lib/errors.ts';
-import { hasFraction, lostNumberIn } from '../../../lib/json.ts';
+import { hasFraction, isJsonObject, lostNumberIn } from '../../../lib/json.ts';
 import type { Output } from './task-outputs.ts';
 import type { TaskSpec } from './task-schema.ts';
 
@@ -52,7 +52,7 @@ const types: Record<Exclude<Output['type'], 'string'>, [words: string, test: (va
   number: ['a number', (value) => typeof value === 'number'],
   boolean: ['true or false', (value) => typeof value === 'boolean'],
   list: ['a JSON list', Array.isArray],
-  object: ['a JSON object', (value) => typeof value === 'object' && value !== null && !Array.isArray(value)],
+  object: ['a JSON object', isJsonObject],
 };
 
 function normalize(written: string, type: Output['type']): OutputFile {

@@ -4,6 +4,7 @@
  * the node agent all use this format. The API server forwards frames without parsing them. Pure functions.
  */
 
+import { tryParseJson } from '../../../lib/json.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { ApiError } from '../api-error.ts';
 
@@ -135,11 +136,7 @@ export function exitCodeOf(payload: Buffer): number {
 }
 
 function parsed(payload: Buffer): object {
-  try {
-    const value: unknown = JSON.parse(payload.toString());
-    if (typeof value === 'object' && value !== null) return value;
-  } catch {
-    // Fall through to the error below, which covers both invalid JSON and JSON that is not an object.
-  }
+  const value = tryParseJson(payload);
+  if (typeof value === 'object' && value !== null) return value;
   throw new ApiError('BadRequest', 'the frame payload is not a JSON object');
 }

@@ -7,6 +7,7 @@
  */
 
 import { sameJson } from '../../../lib/json.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
 import { storedKind } from '../../kinds/custom/custom-kind.ts';
 import type { CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
@@ -47,7 +48,7 @@ function unmigrated(objects: readonly CachedObject[], version: string): string[]
   const keys = objects.filter(({ storedVersion }) => storedVersion === version).map(({ key }) => key);
   if (keys.length === 0) return [];
   return [
-    `status.storedVersions: objects are still stored in version ${version} (${some(keys)}); update each of them to migrate it to the current storage version before you remove ${version} from spec.versions`,
+    `status.storedVersions: objects are still stored in version ${version} (${someNames(keys, maxListedNames)}); update each of them to migrate it to the current storage version before you remove ${version} from spec.versions`,
   ];
 }
 
@@ -68,7 +69,7 @@ function prunedFields(
   }
   if (keys.length === 0) return [];
   return [
-    `spec.versions: the new schema omits fields that are still in use: ${some([...fields])}; the following objects lose those fields when they are next updated: ${some(keys)}`,
+    `spec.versions: the new schema omits fields that are still in use: ${someNames([...fields], maxListedNames)}; the following objects lose those fields when they are next updated: ${someNames(keys, maxListedNames)}`,
   ];
 }
 
@@ -89,9 +90,4 @@ function pruning(definition: CustomResourceDefinition): (object: CachedObject) =
     const schema = schemas.get(kind.conversion ? object.storedVersion : kind.version);
     return schema ? unknownFields(schema, object.parse()).map(({ path }) => path) : [];
   };
-}
-
-function some(names: readonly string[]): string {
-  const more = names.length > maxListedNames ? ` and ${names.length - maxListedNames} more` : '';
-  return `${names.slice(0, maxListedNames).join(', ')}${more}`;
 }

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { someNames } from '../../../lib/name-list.ts';
 import { names } from '../../kinds/names.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
 import type { Task, TaskSpec } from '../../kinds/tasks/task.ts';
@@ -161,8 +162,7 @@ function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyO
     .filter((task) => brokenRules(added, taskPlaces(task, true)).length > 0)
     .map(({ metadata }) => metadata.name);
   if (violating.length === 0) return [];
-  const more = violating.length > maxNamedTasks ? ` and ${violating.length - maxNamedTasks} more` : '';
-  const list = `${violating.slice(0, maxNamedTasks).join(', ')}${more}`;
+  const list = someNames(violating, maxNamedTasks);
   return [
     `existing tasks violate the namespace's new security policy; they keep running until they are replaced, and their replacements must comply: ${list}`,
   ];

@@ -16,6 +16,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { sendOutbound } from '../../../lib/outbound/request.ts';
+import { readBounded } from '../../../lib/read-all.ts';
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import { names } from '../../kinds/names.ts';
 import type { Service } from '../../kinds/services/service.ts';
@@ -137,14 +138,8 @@ async function postToUrl(url: URL, request: Post, pool: ConnectionPool): Promise
 }
 
 async function readBytes(response: IncomingMessage): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of response) {
-    size += (chunk as Buffer).length;
-    if (size > maxBodyBytes) throw new Error(`the response is larger than ${maxBodyBytes} bytes`);
-    chunks.push(chunk as Buffer);
-  }
-  return Buffer.concat(chunks);
+  const message = `the response is larger than ${maxBodyBytes} bytes`;
+  return readBounded(response, maxBodyBytes, () => new Error(message));
 }
 
 /** The server was reached, but responded with an error status or an undecodable body. */

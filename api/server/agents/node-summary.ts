@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { readBounded } from '../../../lib/read-all.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { agentAddress } from './agent-address.ts';
@@ -81,16 +82,6 @@ export class NodeSummaries {
 }
 
 async function readText(stream: AsyncIterable<Buffer>): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of stream) {
-    bytes += chunk.length;
-    if (bytes > maxBytes)
-      throw new ApiError(
-        'InternalError',
-        `the node agent's resource usage response exceeds the limit of ${maxBytes} bytes`,
-      );
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+  const message = `the node agent's resource usage response exceeds the limit of ${maxBytes} bytes`;
+  return (await readBounded(stream, maxBytes, () => new ApiError('InternalError', message))).toString();
 }

@@ -4,6 +4,7 @@
  */
 
 import { messageOf } from '../../../lib/errors.ts';
+import { readBounded } from '../../../lib/read-all.ts';
 import { type APIService, available } from '../../kinds/custom/api-service.ts';
 import { names } from '../../kinds/names.ts';
 import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
@@ -129,13 +130,6 @@ async function documentAt(
 
 async function bytesOf(body: Buffer | AsyncIterable<Buffer>): Promise<Buffer> {
   if (Buffer.isBuffer(body)) return body;
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of body) {
-    size += chunk.length;
-    if (size > maxBodyBytes)
-      throw new Error(`the response of the aggregated API server exceeds the limit of ${maxBodyBytes} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const message = `the response of the aggregated API server exceeds the limit of ${maxBodyBytes} bytes`;
+  return readBounded(body, maxBodyBytes, () => new Error(message));
 }

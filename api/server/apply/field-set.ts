@@ -11,6 +11,7 @@
  * Invariants: field sets are immutable. Every leaf of the trie is a field in the set, so the trie has no
  * empty branches. The only exception is the root of an empty set.
  */
+import { isJsonObject } from '../../../lib/json.ts';
 
 export interface FieldSet {
   readonly [element: string]: FieldSet;
@@ -185,7 +186,7 @@ function isElement(element: string): boolean {
     case 'f:':
       return true;
     case 'k:':
-      return isJson(content, (value) => typeof value === 'object' && value !== null && !Array.isArray(value));
+      return isJson(content, isJsonObject);
     case 'v:':
       return isJson(content, () => true);
     case 'i:':

@@ -4,7 +4,7 @@
  * server-side apply by kubectl can then change those fields without a conflict.
  */
 
-import { isJsonObject } from '../../../lib/json.ts';
+import { isJsonObject, tryParseJson } from '../../../lib/json.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { changedFields, fieldsOf, fieldsWithin } from './extract.ts';
@@ -28,10 +28,6 @@ export function fieldsOfLastApplied(schema: JsonSchema, live: AnyObject): FieldS
 }
 
 function lastApplied({ metadata }: AnyObject): AnyObject | undefined {
-  try {
-    const value: unknown = JSON.parse(metadata.annotations?.[annotation] ?? '');
-    return isJsonObject(value) && isJsonObject(value['metadata']) ? (value as AnyObject) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(metadata.annotations?.[annotation]);
+  return isJsonObject(value) && isJsonObject(value['metadata']) ? (value as AnyObject) : undefined;
 }

@@ -4,6 +4,7 @@
  * they only report what would change. All require cluster administrator permissions.
  */
 
+import { readBounded } from '../../../lib/read-all.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { PersistentVolumeClaim, VolumeBackup } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -78,18 +79,12 @@ export async function handleBackup(
 
 async function fileOf(request: ApiRequest): Promise<Buffer> {
   if (!request.bodyStream) return request.body;
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request.bodyStream()) {
-    bytes += chunk.length;
-    if (bytes > maxFileBytes)
-      throw new ApiError(
-        'RequestEntityTooLarge',
-        `the backup file exceeds the limit of ${maxFileBytes} bytes`,
-      );
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  const message = `the backup file exceeds the limit of ${maxFileBytes} bytes`;
+  return readBounded(
+    request.bodyStream(),
+    maxFileBytes,
+    () => new ApiError('RequestEntityTooLarge', message),
+  );
 }
 
 /** Returns the response body of a restore: the backup's metadata and the list of user-visible changes. */

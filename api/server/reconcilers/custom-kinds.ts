@@ -14,7 +14,7 @@ import { customKinds, storedKind } from '../../kinds/custom/custom-kind.ts';
 import type { CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { customResourceFinalizer, names } from '../../kinds/names.ts';
-import { hasReason } from '../../meta/api-error.ts';
+import { undefinedIfNotFound } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
@@ -166,9 +166,9 @@ export class CustomKinds {
       const next = change(object);
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };
-    await ignoreNotFound(
-      this.#backend.objects.change(this.#definitionKind!, metadata.name, decide, { dryRun: false }),
-    );
+    await this.#backend.objects
+      .change(this.#definitionKind!, metadata.name, decide, { dryRun: false })
+      .catch(undefinedIfNotFound);
   }
 
   /**
@@ -195,7 +195,7 @@ export class CustomKinds {
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };
     await mapConcurrently(keys, 32, (key) =>
-      ignoreNotFound(objects.change(kind, key, decide, { dryRun: false })),
+      objects.change(kind, key, decide, { dryRun: false }).catch(undefinedIfNotFound),
     );
     return false;
   }
@@ -226,12 +226,4 @@ function withoutCleanupFinalizer(object: AnyObject): AnyObject {
   const { finalizers = [], ...metadata } = object.metadata;
   const kept = finalizers.filter((name) => name !== customResourceFinalizer);
   return { ...object, metadata: kept.length > 0 ? { ...metadata, finalizers: kept } : metadata };
-}
-
-async function ignoreNotFound(change: Promise<unknown>): Promise<void> {
-  try {
-    await change;
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
 }

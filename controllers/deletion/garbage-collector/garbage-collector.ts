@@ -3,7 +3,7 @@
  * orphan deletion. There is one controller per built-in kind, and one for all custom kinds (custom-kinds.ts).
  */
 import type { Resource } from '../../../api/kinds/resources.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import {
@@ -214,9 +214,5 @@ async function deleteObject(
 }
 
 async function ignoreNotFound(act: () => Promise<void>): Promise<void> {
-  try {
-    await act();
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
+  await act().catch(undefinedIfNotFound);
 }

@@ -1,7 +1,7 @@
 /** Submits the objects of a FleetDeployment to the hub's admission as dry runs, because the hub never creates them. */
 import { Deployment, type FleetDeployment, Pod, Service } from '../../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../../api/kinds/workloads/pod-template.ts';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
@@ -36,6 +36,4 @@ async function dryRunObjects(fleet: FleetDeployment, client: Client): Promise<vo
 }
 
 /** The API server checks that a name is free only after admission. */
-function ignoreExisting(error: unknown): void {
-  if (!hasReason(error, 'AlreadyExists')) throw error;
-}
+const ignoreExisting = undefinedIf('AlreadyExists');

@@ -8,6 +8,7 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { connectOptions } from '../../../lib/outbound/connect-options.ts';
+import { readUpTo } from '../../../lib/read-all.ts';
 import { sanitizeOutput } from '../../autoscaling/node-pool/provider/request.ts';
 import { type Outgoing, sendGuarded } from '../../toolkit/outgoing/outgoing.ts';
 import { checkDns } from './check-dns.ts';
@@ -175,12 +176,5 @@ function getOnce(
 
 /** Returns whether the first `maxTextBytes` of the response body contain the text. Reads no further. */
 async function contains(response: IncomingMessage, text: string): Promise<boolean> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response) {
-    chunks.push(chunk as Buffer);
-    bytes += (chunk as Buffer).length;
-    if (bytes >= maxTextBytes) break;
-  }
-  return Buffer.concat(chunks).subarray(0, maxTextBytes).includes(text);
+  return (await readUpTo(response, maxTextBytes)).includes(text);
 }

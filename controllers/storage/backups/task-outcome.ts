@@ -1,6 +1,6 @@
 /** Interprets the status of a data task that runs one of the restic scripts. Pure functions. */
 import type { Task } from '../../../api/kinds/resources.ts';
-import { isJsonObject } from '../../../lib/json.ts';
+import { isJsonObject, tryParseJson } from '../../../lib/json.ts';
 
 /** The reason and the message of a condition. */
 export interface Explanation {
@@ -43,10 +43,6 @@ export function outcomeOf(
 }
 
 function parsed(message = ''): Record<string, unknown> {
-  try {
-    const value: unknown = JSON.parse(message);
-    return isJsonObject(value) ? value : {};
-  } catch {
-    return {};
-  }
+  const value = tryParseJson(message);
+  return isJsonObject(value) ? value : {};
 }

@@ -7,6 +7,7 @@
  */
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
+import { tryParseJson } from '../../../lib/json.ts';
 
 /** What the node agent tells the helper. */
 export interface MpiSettings {
@@ -50,12 +51,8 @@ export function receive(socket: Socket, handle: (message: Message) => void): voi
 }
 
 function parsed(line: string): Message | undefined {
-  try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === 'object' && value !== null ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = tryParseJson(line);
+  return typeof value === 'object' && value !== null ? value : undefined;
 }
 
 interface Ending {

@@ -9,6 +9,7 @@ import { ingressDestinations } from '../../../../api/kinds/networking/ingress-na
 import { interpretIngress } from '../../../../api/kinds/networking/ingress-settings.ts';
 import type { EndpointSlice, Ingress, Service } from '../../../../api/kinds/resources.ts';
 import { familyOf } from '../../../../lib/ip-address.ts';
+import { tryParseJson } from '../../../../lib/json.ts';
 import { protocolOf, type ResolvedBackend, resolveBackend } from '../backend.ts';
 import type { Server } from '../routes.ts';
 
@@ -158,10 +159,6 @@ export function approvalsIn(
 }
 
 function parse(text: string): Approvals {
-  try {
-    return JSON.parse(text) ?? {};
-  } catch {
-    // The controller restores an entry that someone has edited.
-    return {};
-  }
+  // An invalid entry counts as empty. The controller restores an entry that someone has edited.
+  return tryParseJson<Approvals>(text) ?? {};
 }

@@ -3,6 +3,7 @@ import { lookbackSeconds } from '../../../../api/kinds/jobs/query-window.ts';
 import type { GateStatus, PrometheusGate } from '../../../../api/kinds/jobs/staged-release.ts';
 import { readBody } from '../../../../api/meta/bounded-body.ts';
 import { messageOf } from '../../../../lib/errors.ts';
+import { tryParseJson } from '../../../../lib/json.ts';
 import { sanitizeOutput } from '../../../autoscaling/node-pool/provider/request.ts';
 import type { CheckContext } from '../../../monitoring/probe/check.ts';
 import { sendGuarded } from '../../../toolkit/outgoing/outgoing.ts';
@@ -86,20 +87,12 @@ async function send(base: string, query: string, { outgoing, signal }: CheckCont
   const url = new URL(`${base.replace(/\/$/, '')}/api/v1/query`);
   url.search = new URLSearchParams({ query, lookback_delta: `${lookbackSeconds}s` }).toString();
   const response = await sendGuarded(outgoing, url, { headers: { accept: 'application/json' }, signal });
-  const body = parseResponse((await readBody(response, maxBytes)).toString());
+  // Hide syntax errors, which would quote the response of a server that the user may not be allowed to read.
+  const body = tryParseJson<QueryResponse>(await readBody(response, maxBytes)) ?? {};
   if (response.statusCode === 200 && body.status === 'success') return body;
   throw new Error(
     body.status === 'error' ? body.error : `the response (HTTP ${response.statusCode}) is not a query result`,
   );
-}
-
-/** A syntax error would quote the body, which may come from a server that the user cannot read. */
-function parseResponse(text: string): QueryResponse {
-  try {
-    return JSON.parse(text) ?? {};
-  } catch {
-    return {};
-  }
 }
 
 function samplesOf({ data, warnings = [] }: QueryResponse): Sample[] {
