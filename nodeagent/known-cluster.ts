@@ -9,7 +9,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemNamespace } from '../api/kinds/names.ts';
 import { Namespace } from '../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../api/meta/api-error.ts';
 import type { Client } from '../client/client.ts';
 
 export class KnownCluster {
@@ -43,11 +43,9 @@ export class KnownCluster {
    * API server is too old to let nodes read that namespace.
    */
   async #uid(): Promise<string | undefined> {
-    try {
-      return (await this.#client.get(Namespace, { name: systemNamespace })).metadata.uid;
-    } catch (error) {
-      if (hasReason(error, 'Forbidden')) return undefined;
-      throw error;
-    }
+    const namespace = await this.#client
+      .get(Namespace, { name: systemNamespace })
+      .catch(undefinedIf('Forbidden'));
+    return namespace?.metadata.uid;
   }
 }

@@ -15,7 +15,7 @@ import {
   Task,
 } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
-import { hasReason } from '../api/meta/api-error.ts';
+import { hasReason, undefinedIf } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
 import type { StorageObjects } from '../scheduler/cluster-objects.ts';
@@ -118,15 +118,10 @@ export async function profileOfScheduler(
 
 async function settingsOf(client: Client, schedulerName: string): Promise<ProfileSettings> {
   const key = { namespace: systemNamespace, name: leaseNameOf(schedulerName) };
-  try {
-    const { metadata } = await client.get(Lease, key);
-    return JSON.parse(metadata.annotations?.[profileAnnotation] ?? '{}') as ProfileSettings;
-  } catch (error) {
-    // The scheduler publishes its profile on its Lease. Use the default profile if the Lease is missing or
-    // the user may not read it.
-    if (hasReason(error, 'NotFound', 'Forbidden')) return {};
-    throw error;
-  }
+  // The scheduler publishes its profile on its Lease. Use the default profile if the Lease is missing or
+  // the user may not read it.
+  const lease = await client.get(Lease, key).catch(undefinedIf('NotFound', 'Forbidden'));
+  return JSON.parse(lease?.metadata.annotations?.[profileAnnotation] ?? '{}') as ProfileSettings;
 }
 
 async function readClaims(client: Client): Promise<StorageObjects> {

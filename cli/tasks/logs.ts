@@ -169,12 +169,7 @@ async function scopeOf(args: readonly string[], session: Session, options: LogsO
 
 async function guessScope(name: string, session: Session, isPast: boolean): Promise<LogScope> {
   const key = { namespace: session.namespace, name };
-  try {
-    await session.client.get(Task, key);
-    return { task: name };
-  } catch (error) {
-    if (!hasReason(error, 'NotFound')) throw error;
-  }
+  if (await session.client.get(Task, key).catch(undefinedIfNotFound)) return { task: name };
   return jobScope(name, session, isPast).catch((error: unknown) => {
     throw hasReason(error, 'NotFound')
       ? new ApiError('NotFound', `no task or job named "${name}" found in namespace ${session.namespace}`)

@@ -3,15 +3,9 @@
  * yet.
  */
 import { Node } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 
 export async function nodeExists(name: string, client: Client): Promise<boolean> {
-  try {
-    await client.get(Node, { name });
-    return true;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return false;
-    throw error;
-  }
+  return (await client.get(Node, { name }).catch(undefinedIfNotFound)) !== undefined;
 }

@@ -6,7 +6,7 @@
  *   most recent such tasks are retained, so that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Change } from '../../client/informer.ts';
@@ -47,12 +47,10 @@ export class TerminatedTaskCleanup {
 
   async clear(): Promise<void> {
     for (const [key, uid] of this.#toDelete) {
-      try {
-        const { namespace, name } = splitKey(key);
-        await this.#options.client.delete(Task, { namespace, name }, { preconditions: { uid } });
-      } catch (error) {
-        if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
-      }
+      const { namespace, name } = splitKey(key);
+      await this.#options.client
+        .delete(Task, { namespace, name }, { preconditions: { uid } })
+        .catch(undefinedIf('NotFound', 'Conflict'));
       this.#toDelete.delete(key);
     }
   }

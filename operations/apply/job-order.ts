@@ -4,7 +4,7 @@
  */
 import { cycleText, notFoundText } from '../../api/kinds/jobs/dependencies.ts';
 import { Job } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { isJsonObject } from '../../lib/json.ts';
@@ -84,16 +84,12 @@ export class JobOrder {
 
   /** Returns undefined if the user may not list jobs. */
   async #jobNames(client: Client, namespace: string | undefined): Promise<string[] | undefined> {
-    try {
-      const { items } = await client.list(Job, { namespace });
-      const written = [...this.#jobs.values()].flat().map(({ object }) => object);
-      return [...written, ...items].flatMap(
-        ({ metadata }) => (metadata.namespace === namespace && metadata.name) || [],
-      );
-    } catch (error) {
-      if (hasReason(error, 'Forbidden')) return undefined;
-      throw error;
-    }
+    const stored = await client.list(Job, { namespace }).catch(undefinedIf('Forbidden'));
+    if (!stored) return undefined;
+    const written = [...this.#jobs.values()].flat().map(({ object }) => object);
+    return [...written, ...stored.items].flatMap(
+      ({ metadata }) => (metadata.namespace === namespace && metadata.name) || [],
+    );
   }
 
   async #requireDependencies(wanted: DesiredObject): Promise<void> {

@@ -12,7 +12,7 @@ import {
 } from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Namespace, StoredImage, Task } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { channel } from '../../api/meta/streams/stream-channels.ts';
 import type { Client } from '../../client/client.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
@@ -86,14 +86,11 @@ export async function collectNamespaceGarbage(
   client: Client,
   namespace: string,
 ): Promise<number | undefined> {
-  try {
-    const result = await client.raw(garbagePath(namespace), { method: 'DELETE' });
-    return (result as { freedBytes?: number }).freedBytes;
-  } catch (error) {
-    // A server of an earlier release does not have the route.
-    if (hasReason(error, 'Forbidden', 'NotFound')) return undefined;
-    throw error;
-  }
+  // A server of an earlier release does not have the route.
+  const result = await client
+    .raw(garbagePath(namespace), { method: 'DELETE' })
+    .catch(undefinedIf('Forbidden', 'NotFound'));
+  return (result as { freedBytes?: number } | undefined)?.freedBytes;
 }
 
 async function manifestsToKeep(client: Client): Promise<string[]> {

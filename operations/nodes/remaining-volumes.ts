@@ -3,7 +3,7 @@ import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resourc
 import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
 import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
 import { isDataMissing, isUnconfirmed, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { claimsText } from '../plan/volume-moves.ts';
@@ -67,10 +67,5 @@ async function claimsOn(client: Client, node: string): Promise<ClaimedVolume[]> 
 
 /** A user may have permission to remove nodes, but not to list volumes or claims. */
 async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>): Promise<T[]> {
-  try {
-    return (await listing).items;
-  } catch (error) {
-    if (!hasReason(error, 'Forbidden')) throw error;
-    return [];
-  }
+  return (await listing.catch(undefinedIf('Forbidden')))?.items ?? [];
 }

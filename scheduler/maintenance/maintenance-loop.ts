@@ -17,7 +17,7 @@ import {
   StorageClass,
   Task,
 } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import type { Informer } from '../../client/informer.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -98,11 +98,10 @@ export class MaintenanceLoop {
       const status = this.#select(maintenance, nodesInMaintenance(all));
       tookMs += clock.monotonicMs() - startMs;
       if (isDeepStrictEqual(status, maintenance.status)) continue;
-      try {
-        all[index] = await client.updateStatus(NodeMaintenance, { ...maintenance, status });
-      } catch (error) {
-        if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
-      }
+      const updated = await client
+        .updateStatus(NodeMaintenance, { ...maintenance, status })
+        .catch(undefinedIf('Conflict', 'NotFound'));
+      if (updated) all[index] = updated;
     }
     return tookMs;
   }

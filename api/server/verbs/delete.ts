@@ -6,7 +6,7 @@
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { type TerminationCause, terminationCauseAnnotation } from '../../kinds/tasks/termination-cause.ts';
-import { ApiError, asApiError, hasReason } from '../../meta/api-error.ts';
+import { ApiError, asApiError, hasReason, undefinedIfNotFound } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import { turnFor } from '../access/request-turns.ts';
@@ -65,11 +65,8 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
   });
   const deleted: CachedObject[] = [];
   const deleteFound = async ({ key }: CachedObject): Promise<void> => {
-    try {
-      deleted.push((await deleteOne(call, key, parameters)).object);
-    } catch (error) {
-      if (!hasReason(error, 'NotFound')) throw error;
-    }
+    const result = await deleteOne(call, key, parameters).catch(undefinedIfNotFound);
+    if (result) deleted.push(result.object);
   };
   await inPortions(call, found, (portion) => mapConcurrently(portion, 32, deleteFound)).catch(
     (error: unknown) => {

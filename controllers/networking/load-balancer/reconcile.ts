@@ -21,7 +21,7 @@ import {
 } from '../../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { withTraffic } from '../../../api/kinds/services/traffic-share.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
@@ -176,13 +176,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
  */
 async function hasRenewedLease(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
   const key = { namespace: nodeLeaseNamespace, name };
-  try {
-    const { spec } = await client.get(Lease, key);
-    return spec.renewTime !== cache(Lease).get(key)?.spec.renewTime;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return false;
-    throw error;
-  }
+  const lease = await client.get(Lease, key).catch(undefinedIfNotFound);
+  return lease !== undefined && lease.spec.renewTime !== cache(Lease).get(key)?.spec.renewTime;
 }
 
 async function write(step: BalancerStep, context: ReconcileContext): Promise<void> {

@@ -9,7 +9,7 @@ import { nodeLeaseNamespace } from '../../../api/kinds/names.ts';
 import { taints } from '../../../api/kinds/nodes/taints.ts';
 import { Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition } from '../../../api/kinds/tasks/task-phase.ts';
-import { hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -76,12 +76,8 @@ async function markUnreachable(
 }
 
 async function liveRenewTime(name: string, client: Client): Promise<string | undefined> {
-  try {
-    return (await client.get(Lease, { namespace: nodeLeaseNamespace, name })).spec.renewTime;
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+  const lease = await client.get(Lease, { namespace: nodeLeaseNamespace, name }).catch(undefinedIfNotFound);
+  return lease?.spec.renewTime;
 }
 
 async function markReachable(node: Node, { client, events }: NodeActContext): Promise<void> {

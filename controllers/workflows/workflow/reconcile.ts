@@ -7,7 +7,7 @@ import { jobNameLabel, workflowLabel, workflowStepLabel } from '../../../api/kin
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, EndpointSlice, Job, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../../api/kinds/workflows/workflow-state.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -97,14 +97,10 @@ function versionOf({ metadata }: Workflow): number {
  * for that change triggers another reconcile.
  */
 async function load({ metadata }: Workflow, { client }: ReconcileContext): Promise<Run | undefined> {
-  try {
-    const workflow = await client.get(Workflow, metadata);
-    const isDone = isWorkflowFinished(workflow) || workflow.metadata.deletionTimestamp !== undefined;
-    return isDone ? undefined : new Run(workflow);
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+  const workflow = await client.get(Workflow, metadata).catch(undefinedIfNotFound);
+  const isDone =
+    !workflow || isWorkflowFinished(workflow) || workflow.metadata.deletionTimestamp !== undefined;
+  return isDone ? undefined : new Run(workflow);
 }
 
 /** Sets `status.stop` if the deadline has passed. The write triggers another reconcile, which stops the steps. */

@@ -2,7 +2,7 @@
 import { withOrphaned } from '../../../api/kinds/jobs/orphaned-pods.ts';
 import { annotatedWorkload } from '../../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource } from '../../../api/kinds/resources.ts';
-import { ApiError, asApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError, asApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../../client/client.ts';
 import { isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
@@ -71,12 +71,7 @@ export async function createOwned<T extends KubeObject>(
   draft: Draft<T>,
   client: Client,
 ): Promise<boolean> {
-  try {
-    await client.create(resource, draft, parameters);
-    return true;
-  } catch (error) {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  }
+  if (await client.create(resource, draft, parameters).catch(undefinedIf('AlreadyExists'))) return true;
   const existing = await client.get(resource, {
     namespace: owner.metadata.namespace,
     name: draft.metadata.name ?? '',

@@ -6,7 +6,7 @@
  * so that its writes never hold up an admission.
  */
 import { Job, PriorityClass, Queue, Task } from '../../../../api/kinds/resources.ts';
-import { hasReason } from '../../../../api/meta/api-error.ts';
+import { undefinedIf } from '../../../../api/meta/api-error.ts';
 import type { Client } from '../../../../client/client.ts';
 import {
   controller,
@@ -57,11 +57,6 @@ async function reconcileForecasts({ cache, client, clock }: ReconcileContext): P
 /** Returns false if the job has changed since it was cached. */
 async function write({ job, waiting }: Forecast, client: Client): Promise<boolean> {
   const { waiting: _old, ...status } = job.status;
-  try {
-    await client.updateStatus(Job, { ...job, status: waiting ? { ...status, waiting } : status });
-    return true;
-  } catch (error) {
-    if (hasReason(error, 'Conflict', 'NotFound')) return false;
-    throw error;
-  }
+  const updated = { ...job, status: waiting ? { ...status, waiting } : status };
+  return (await client.updateStatus(Job, updated).catch(undefinedIf('Conflict', 'NotFound'))) !== undefined;
 }
