@@ -10,7 +10,7 @@ import { isTenant } from '../access/tenants.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { admitBackupFinalizer } from './backup-finalizer.ts';
-import { admitBackupUse } from './backup-use.ts';
+import { admitBackupUse } from './backup-permissions.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaimHold } from './claim-hold.ts';
 import { admitClaimSize, admitClaimTemplateSizes } from './claim-size.ts';

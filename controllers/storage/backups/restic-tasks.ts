@@ -3,7 +3,7 @@
  *
  * Invariant: the path of a repository contains the UID of its namespace, and a snapshot is found by the UID of its
  * VolumeBackup. No user can choose either, so nothing that a tenant writes leads to another tenant's data.
- * The exception is `spec.source`, which only an administrator can set (api/server/admission/backup-use.ts).
+ * The exception is `spec.source`, which only an administrator can set (api/server/admission/backup-permissions.ts).
  */
 import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { repositoryDirectory } from '../../../api/kinds/backups/backup-names.ts';
