@@ -194,9 +194,9 @@ export class CustomKinds {
       const next = markDeleted(kind, current.parse(), {}, clock.now());
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };
-    await mapConcurrently(keys, 32, (key) =>
-      objects.change(kind, key, decide, { dryRun: false }).catch(undefinedIfNotFound),
-    );
+    await mapConcurrently(keys, 32, async (key) => {
+      await objects.change(kind, key, decide, { dryRun: false }).catch(undefinedIfNotFound);
+    });
     return false;
   }
 }
