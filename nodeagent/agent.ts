@@ -13,7 +13,6 @@
  */
 
 import { Task } from '../api/kinds/resources.ts';
-import { isGvisor } from '../api/kinds/tasks/gvisor.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { undefinedIf } from '../api/meta/api-error.ts';
@@ -26,6 +25,7 @@ import { Loop } from '../lib/loop.ts';
 import { type Action, decideNode } from './decide-node.ts';
 import { ImagePuller } from './images/image-puller.ts';
 import type { KnownCluster } from './known-cluster.ts';
+import { runtimeTypeOf } from './runtime/oci/runtimes/runtime-types.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import type { TaskProbeCounts } from './stats/probe-metrics.ts';
 import { shouldReportUsage } from './stats/usage-report.ts';
@@ -67,8 +67,8 @@ export class NodeAgent {
   readonly bound = (): readonly Task[] => this.#tasks.cache.list();
   readonly #runners = new Map<string, TaskRunner>();
   readonly #startSlots = new InFlightLimit(parallelStarts);
-  /** A gVisor sandbox boots within its task's CPU limit, so it can hold a slot for many seconds. */
-  readonly #gvisorStartSlots = new InFlightLimit(parallelStarts);
+  /** A task's own kernel boots within the task's CPU limit, so it can hold a slot for many seconds. */
+  readonly #bootSlots = new InFlightLimit(parallelStarts);
   readonly #reports: TaskReports;
   readonly #deferred: Loop;
   readonly #orphanCleanup: Loop;
@@ -336,7 +336,9 @@ export class NodeAgent {
       tasks: () => this.records,
       logger,
       clock: this.#clock,
-      startSlots: isGvisor(record.task.spec.runtimeHandler) ? this.#gvisorStartSlots : this.#startSlots,
+      startSlots: runtimeTypeOf(record.task.spec.runtimeHandler).hasOwnKernel
+        ? this.#bootSlots
+        : this.#startSlots,
       onChange: ({ uid }) => {
         this.#reports.add(uid);
         executors?.wake();

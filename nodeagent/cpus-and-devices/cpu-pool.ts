@@ -8,12 +8,12 @@
  * other CPUs.
  */
 
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import { exclusiveCpuCount } from '../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { holderId } from '../runtime/shared-processes.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
 import { chooseCpus } from './choose-cpus.ts';
@@ -118,13 +118,13 @@ export class CpuPool {
   }
 }
 
-/** Returns the CPUs for each live container of a task. A gVisor sandbox gets those of all its containers. */
+/** Returns the CPUs for each live container. If a task has its own kernel, its holder gets those of all. */
 function cpusetsOf({ uid, task, containers }: TaskRecord, shared: string): { cid: string; wanted: string }[] {
   const live = containers.flatMap((container) => {
     const cid = liveCid(container);
     return cid === undefined ? [] : [{ cid, wanted: container.cpus ?? shared }];
   });
-  if (live.length === 0 || !isGvisor(task.spec.runtimeHandler)) return live;
+  if (live.length === 0 || !runtimeTypeOf(task.spec.runtimeHandler).hasOwnKernel) return live;
   const all = new Set(live.flatMap(({ wanted }) => parseCpuList(wanted)));
   return [{ cid: holderId(uid), wanted: formatCpuList([...all].sort((left, right) => left - right)) }];
 }

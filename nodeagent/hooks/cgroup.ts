@@ -4,8 +4,8 @@
  */
 
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { holderId } from '../runtime/shared-processes.ts';
 import { dataTaskLimits } from '../task/data-task-weight.ts';
 import { wholeTaskLimits } from '../task/limits.ts';
@@ -38,11 +38,12 @@ export function taskCgroup(
   return `${cgroupParent}/${uid}`;
 }
 
-/** Returns the cgroup in which a container runs. Under gVisor, all containers run in that of the sandbox. */
+/** Returns the cgroup in which a container runs. With their own kernel, all containers share the holder's. */
 export function containerCgroup(
   node: Pick<NodeFacts, 'cgroupParent'>,
   record: Pick<TaskRecord, 'uid' | 'task'>,
   cid: string,
 ): string {
-  return `${taskCgroup(node, record)}/${isGvisor(record.task.spec.runtimeHandler) ? holderId(record.uid) : cid}`;
+  const { hasOwnKernel } = runtimeTypeOf(record.task.spec.runtimeHandler);
+  return `${taskCgroup(node, record)}/${hasOwnKernel ? holderId(record.uid) : cid}`;
 }

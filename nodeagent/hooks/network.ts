@@ -3,8 +3,8 @@
  * first container and shared by all of them.
  */
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { userRangeOf } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 
@@ -24,7 +24,8 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;
-  const userRange = hasUsers && !isGvisor(spec.handler?.name) ? userRangeOf(record, tasks) : undefined;
+  const userRange =
+    hasUsers && !runtimeTypeOf(spec.handler?.name).hasOwnKernel ? userRangeOf(record, tasks) : undefined;
   try {
     const rates = networkRates(record.task);
     const request = { ports, userRange, rates, offline };

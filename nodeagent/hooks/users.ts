@@ -3,15 +3,15 @@
  * applies only if the node supports user namespaces and the task's settings allow one.
  */
 
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import { fileWithHighOwner } from '../images/file-owners.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
 import type { Start, StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async (start) => {
   const { node, record, container, root, spec, tasks } = start;
-  // gVisor creates its own user namespace.
-  if (isGvisor(spec.handler?.name)) return undefined;
+  // A runtime with its own kernel has its own users too.
+  if (runtimeTypeOf(spec.handler?.name).hasOwnKernel) return undefined;
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
   // With `shareProcessNamespace`, a pause container creates the task's PID namespace. Run that container in

@@ -14,7 +14,7 @@ import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
 import { configJson, defaultSecurity } from './oci/config-json.ts';
 import type { Mount } from './oci/device-edits.ts';
-import { type PrepareExec, runcExec } from './oci/exec-command-line.ts';
+import { type PrepareExec, runtimeExec } from './oci/exec-command-line.ts';
 import { readHostFacts } from './oci/host-facts.ts';
 import { chosenSeccomp } from './oci/seccomp-choice.ts';
 import type { ContainerSpec, ContainerStartFailure } from './runtime.ts';
@@ -91,8 +91,8 @@ function withoutRoot({ mounts, process, linux, ...config }: Config): object {
  * `directory` is the container's directory.
  */
 export async function rootlessExec(directory: string): Promise<PrepareExec> {
-  const enter = await nsenterPrefix(directory);
-  return runcExec(dirname(directory), { name: 'runc', root: join(directory, 'runc'), enter });
+  const runc = { name: 'runc', root: join(directory, 'runc'), wrapper: await nsenterPrefix(directory) };
+  return (cid, params) => runtimeExec({ cid, bundle: join(dirname(directory), cid) }, params, runc);
 }
 
 /**

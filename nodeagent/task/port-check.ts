@@ -1,11 +1,11 @@
 /** Keeps a task's record of its listening ports up to date. The task's sync loop calls it. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { listeningPortsOf } from '../stats/listening-ports.ts';
 import { isReady, type TaskRecord } from './task-record.ts';
 
@@ -34,8 +34,8 @@ export class PortCheck {
     const record = this.#record;
     const { node, clock } = this.#options;
     const { cgroups } = node;
-    // The node's kernel does not know the sockets in a gVisor sandbox.
-    if (!cgroups || record.stop || isGvisor(record.task.spec.runtimeHandler)) return;
+    // The node's kernel does not know the sockets of a task that has its own kernel.
+    if (!cgroups || record.stop || runtimeTypeOf(record.task.spec.runtimeHandler).hasOwnKernel) return;
     const running = record.containers.flatMap(({ life }) => (life.state === 'running' ? [life] : []));
     const ageMs = clock.now() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
     if (running.length === 0 || ageMs < minAgeMs) return this.#store(undefined);

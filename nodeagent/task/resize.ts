@@ -8,13 +8,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { networkRates } from '../../api/kinds/tasks/bandwidth.ts';
-import { isGvisor } from '../../api/kinds/tasks/gvisor.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { limitDisk } from '../cgroup/disk-limit.ts';
 import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { containerLimits, oomQosClass, wholeTaskLimits } from './limits.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
@@ -148,7 +148,7 @@ export class Resizer {
     const { node } = this.#options;
     const { spec } = this.#record.task;
     const used = node.cgroups?.usage(containerCgroup(node, this.#record, cid)).workingSetBytes ?? 0;
-    if (!isGvisor(spec.runtimeHandler)) return used;
+    if (!runtimeTypeOf(spec.runtimeHandler).hasOwnKernel) return used;
     // Only the usage of the whole sandbox is known. Count what the overhead and the other limits do not cover.
     const { memoryBytes: taskLimit = Infinity } = wholeTaskLimits(spec, node.memoryBytes);
     const { memory: ownLimit = 0 } = resourceAmounts(resources.limits);

@@ -4,10 +4,10 @@
  * the task from its init containers. The kubelet does the same for a lost pod sandbox.
  */
 
-import { usesNetstack } from '../../api/kinds/tasks/gvisor.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { reinitializeTask } from './task-order.ts';
 import { allContainersTerminated, liveCid, type SandboxLoss, type TaskRecord } from './task-record.ts';
 
@@ -61,8 +61,9 @@ export class SandboxCheck {
   async #checkNetwork(): Promise<void> {
     const { node, save, onEvent, clock } = this.#options;
     const { uid, task, containers } = this.#record;
+    const { runtimeHandler } = task.spec;
     const problem = await node.networks?.check(uid, {
-      hasAddresses: !usesNetstack(task.spec.runtimeHandler),
+      hasAddresses: !runtimeTypeOf(runtimeHandler).takesAddresses?.(runtimeHandler),
     });
     if (problem === undefined) return;
     const message = `the task's network is broken; recreating it and restarting the containers: ${problem}`;

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
-import { sandboxProblem } from '../../nodeagent/runtime/oci/handlers.ts';
+import { sandboxProblem } from '../../nodeagent/runtime/oci/runtimes/gvisor.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { needs, type Prerequisite, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';

@@ -7,8 +7,6 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
-import { tryCommand } from '../../command.ts';
-import type { Runc } from './runc.ts';
 
 export interface ExecParams {
   args: string[];
@@ -57,52 +55,54 @@ export interface ExecTerminal {
 /** Builds the command line for an exec. Throws ApiError if the node or the container cannot run commands. */
 export type PrepareExec = (cid: string, order: ExecParams) => Promise<ExecCommandLine>;
 
+export interface RuntimeExec {
+  /** The runtime's program and its state directory. */
+  name: string;
+  root: string;
+  /** A command to put in front of the program, such as one that enters the container's Linux namespaces. */
+  wrapper?: readonly string[];
+  /** Returns the flags for the PID file and the terminal, if they differ from those of runc. */
+  execFlags?: (pidFile: string) => string[];
+}
+
 /**
- * Builds `runc exec` command lines. The user, privileges, environment and working directory come from the
- * container's config.json in `<bundles>/<cid>`. If `enter` is given, it is put in front of the runc command.
- * It is a wrapper command that enters the Linux namespaces in which the container was created.
+ * Builds the command line of `runc exec`, or of another runtime's `exec`. The user, privileges, environment and
+ * working directory come from the container's config.json.
  */
-export function runcExec(
-  bundles: string,
-  {
-    name,
-    root,
-    enter = [],
-    isGvisor = false,
-  }: Pick<Runc, 'name' | 'root'> & { enter?: readonly string[]; isGvisor?: boolean },
-): PrepareExec {
-  return async (cid, { args, terminal, directory }) => {
-    const own = await processOf(join(bundles, cid, 'config.json'));
-    const env = terminal ? [...own.env.filter((entry) => !entry.startsWith('TERM=')), 'TERM=xterm'] : own.env;
-    const [processFile, pidFile, errorFile] = ['process.json', 'pid', 'runc.log'].map((name) =>
-      join(directory, name),
-    ) as [string, string, string];
-    const prepare = (size?: TerminalSize): void => {
-      const consoleSize = size && { height: size.rows, width: size.columns };
-      // Make the file readable only by its owner, because it contains environment variables, which may hold
-      // secrets.
-      writeFileSync(processFile, JSON.stringify({ ...own, args, terminal, env, consoleSize }), {
-        mode: 0o600,
-      });
-    };
-    const global = ['--root', root, '--log', errorFile, '--log-format', 'json'];
-    const exec = ['exec', '--process', processFile, isGvisor ? '--internal-pid-file' : '--pid-file', pidFile];
-    const [command = name, ...words] = [
-      ...enter,
-      // runsc passes its own terminal to the command, whereas runc creates a second one that echoes.
-      ...(terminal && isGvisor ? ['sh', '-c', 'stty echo; exec "$@"', 'sh'] : []),
-      name,
-      ...global,
-      ...exec,
-      ...(terminal && !isGvisor ? ['--tty'] : []),
-      cid,
-    ];
-    const kill = (pid: number) => tryCommand(name, ['--root', root, 'kill', `--pid=${pid}`, cid, 'KILL']);
-    const line = { command, args: words, pidFile, errorFile, ...(isGvisor ? { kill } : {}) };
-    if (terminal) return { ...line, ...onTerminal(line, { file: join(directory, 'tty'), prepare }) };
-    prepare();
-    return line;
+export async function runtimeExec(
+  { cid, bundle }: { cid: string; bundle: string },
+  { args, terminal, directory }: ExecParams,
+  { name, root, wrapper = [], execFlags }: RuntimeExec,
+): Promise<ExecCommandLine> {
+  const own = await processOf(join(bundle, 'config.json'));
+  const env = terminal ? [...own.env.filter((entry) => !entry.startsWith('TERM=')), 'TERM=xterm'] : own.env;
+  const [processFile, pidFile, errorFile] = ['process.json', 'pid', 'runc.log'].map((name) =>
+    join(directory, name),
+  ) as [string, string, string];
+  const prepare = (size?: TerminalSize): void => {
+    const consoleSize = size && { height: size.rows, width: size.columns };
+    // Make the file readable only by its owner, because it contains environment variables, which may hold
+    // secrets.
+    writeFileSync(processFile, JSON.stringify({ ...own, args, terminal, env, consoleSize }), {
+      mode: 0o600,
+    });
   };
+  const global = ['--root', root, '--log', errorFile, '--log-format', 'json'];
+  const flags = execFlags?.(pidFile) ?? ['--pid-file', pidFile, ...(terminal ? ['--tty'] : [])];
+  const [command = name, ...words] = [
+    ...wrapper,
+    name,
+    ...global,
+    'exec',
+    '--process',
+    processFile,
+    ...flags,
+    cid,
+  ];
+  const line = { command, args: words, pidFile, errorFile };
+  if (terminal) return onTerminal(line, { file: join(directory, 'tty'), prepare });
+  prepare();
+  return line;
 }
 
 /**

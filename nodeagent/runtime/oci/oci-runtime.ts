@@ -1,6 +1,6 @@
 /**
- * The `oci` driver runs containers with runc, each supervised by its own conmon process. It keeps its files
- * in the agent's persistent directory (<root>) and in its run directory (<run>):
+ * The `oci` driver runs containers with an OCI runtime (runtimes/), each supervised by its own conmon process.
+ * It keeps its files in the agent's persistent directory (<root>) and in its run directory (<run>):
  *
  *   <root>/c/<cid>/    the container's OCI bundle: config.json and the root file system
  *   <run>/c/<cid>/     the container's PID and start time, and whether it was OOM-killed
@@ -10,7 +10,6 @@
  *
  * Invariant: the bundle is created first and deleted last, so a listing of containers never misses one.
  */
-import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   constants,
@@ -20,46 +19,42 @@ import {
   renameSync,
   writeFileSync,
 } from 'node:fs';
-import { access, open, readdir, readFile, rm } from 'node:fs/promises';
+import { access, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { poll } from '../../../lib/poll.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
-import { type BoundedOutcome, boundedCommand } from '../../bounded-command.ts';
-import { toolEnvironment } from '../../command.ts';
+import type { BoundedOutcome } from '../../bounded-command.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
 import { ExitFiles } from '../exit-files.ts';
-import { identify, isRunning, type ProcessId, signalProcess } from '../process-id.ts';
-import {
-  type AttachStreamOptions,
-  type ContainerSpec,
-  type ContainerStartFailure,
-  type ContainerState,
-  maxOutputBytes,
-  type Runtime,
-  type RuntimeHandler,
-  type Signal,
+import { identify, isRunning, type ProcessId } from '../process-id.ts';
+import type {
+  AttachStreamOptions,
+  ContainerSpec,
+  ContainerStartFailure,
+  ContainerState,
+  Runtime,
+  RuntimeHandler,
+  Signal,
 } from '../runtime.ts';
 import { attachBy } from './attach-command.ts';
-import { configJson, defaultSecurity, linuxResources } from './config-json.ts';
+import { defaultSecurity, linuxResources } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
 import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
-import { runcExec } from './exec-command-line.ts';
-import { readExecFifo } from './exec-fifo.ts';
+import type { PrepareExec } from './exec-command-line.ts';
 import { ExecProcess } from './exec-process.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 import { needsHolder, ProcessHolders } from './process-holders.ts';
 import { prepareContainerFiles, type RootfsOptions } from './root-filesystem.ts';
-import { Runc } from './runc.ts';
-import { killMonitor, monitorCommand, runscConfig, startThroughMonitor } from './runsc.ts';
+import type { OciContainer, RuntimeProgram } from './runtimes/container-runtime.ts';
+import { DefaultRunc } from './runtimes/runc.ts';
+import { runtimeTypeOf } from './runtimes/runtime-types.ts';
 import { chosenSeccomp } from './seccomp-choice.ts';
 
 export interface OciRuntimeOptions {
@@ -84,15 +79,12 @@ export interface OciRuntimeOptions {
 
 /** The numeric value of SOCK_SEQPACKET on Linux. socat needs the socket type as a number. */
 const seqPacket = 5;
-const pollMs = 10;
-/** How long runc may take to start a command. */
-const startTimeoutMs = 10_000;
 
 export class OciRuntime implements Runtime {
   readonly name = 'oci';
   readonly logRotation = 'reopen';
   readonly #options: OciRuntimeOptions & { runc: string; conmon: string; seccompDirectory: string };
-  readonly #runc: Runc;
+  readonly #runc: DefaultRunc;
   readonly #exits: ExitFiles;
   readonly #holders: ProcessHolders;
   #host: Promise<HostFacts> | undefined;
@@ -101,7 +93,7 @@ export class OciRuntime implements Runtime {
   constructor(options: OciRuntimeOptions) {
     const seccompDirectory = join(options.rootDirectory, 'seccomp');
     this.#options = { runc: 'runc', conmon: 'conmon', seccompDirectory, ...options };
-    this.#runc = new Runc(this.#options.runc, join(options.runDirectory, 'runc'));
+    this.#runc = new DefaultRunc(this.#options.runc, join(options.runDirectory, 'runc'));
     this.#exits = new ExitFiles(join(options.runDirectory, 'exits'), { logger: options.logger });
     this.#holders = new ProcessHolders({ runtime: this, rootDirectory: options.rootDirectory });
   }
@@ -114,8 +106,7 @@ export class OciRuntime implements Runtime {
     const places = this.#createDirectories(spec);
     const { bundle } = places;
     if (spec.handler) this.#saveHandler(spec.cid, spec.handler);
-    const runc = this.#runtimeFor(spec.handler);
-    const holder = needsHolder(spec) && (await this.#holders.ensure(spec));
+    const holder = needsHolder(spec) ? await this.#holders.ensure(spec) : undefined;
     if (holder && !('pid' in holder)) return holder;
     const { root } = spec;
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
@@ -125,26 +116,21 @@ export class OciRuntime implements Runtime {
     const seccomp = await chosenSeccomp(spec.security ?? defaultSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;
     const devices = await deviceParts(spec.deviceEdits ?? [], spec.user);
-    const processes = holder && !runc.isGvisor ? { processesOf: holder.pid } : {};
-    const needsIdMappings = !runc.isGvisor && (await runc.wantsJoinedIds());
-    const surroundings = { ...files, host, devices, seccomp, needsIdMappings };
-    const common = configJson({ ...spec, ...processes, mounts }, surroundings);
-    const sandbox = this.#sandboxOf(spec.cid);
-    const config = JSON.stringify(runc.isGvisor ? runscConfig(common, spec, sandbox) : common);
+    const [program, container] = [this.#programFor(spec.handler), this.#container(spec.cid)];
+    const inputs = { ...files, host, devices, seccomp, holderPid: holder?.pid };
+    const config = JSON.stringify(await program.config(container, { ...spec, mounts }, inputs));
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });
     const refusal = await createUnderConmon({
       conmon: this.#options.conmon,
-      ...(sandbox
-        ? monitorCommand(runc, spec.cid, this.#runDirectory(spec.cid))
-        : { runc: await runc.path(), runcFlags: runc.flags }),
+      ...(await program.createCommand(container)),
       cid: spec.cid,
       bundle,
       logPath: spec.logPath,
       exitDirectory: this.#exits.directory,
       socketDirectory: this.#socketDirectory,
-      runDirectory: this.#runDirectory(spec.cid),
+      runDirectory: container.runDirectory,
       terminal: spec.terminal ?? false,
       stdin: spec.stdin,
     });
@@ -159,20 +145,17 @@ export class OciRuntime implements Runtime {
     renameSync(`${file}.part`, file);
   }
 
-  #runtimeOf(cid: string): Runc {
+  #programOf(cid: string): RuntimeProgram {
     const file = this.#handlerFile(cid);
-    return this.#runtimeFor(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined);
+    return this.#programFor(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined);
   }
 
-  #runtimeFor(handler: RuntimeHandler | undefined): Runc {
+  #programFor(handler: RuntimeHandler | undefined): RuntimeProgram {
     if (!handler) return this.#runc;
-    const { name, path } = handler;
-    return new Runc(path, join(this.#options.runDirectory, 'handlers', name), name);
-  }
-
-  /** Returns the ID of the holder in whose gVisor sandbox the container runs, if any. */
-  #sandboxOf(cid: string): string | undefined {
-    return this.#runtimeOf(cid).isGvisor ? this.#holders.of(cid) : undefined;
+    return runtimeTypeOf(handler.name).open(
+      handler,
+      join(this.#options.runDirectory, 'handlers', handler.name),
+    );
   }
 
   /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
@@ -205,96 +188,47 @@ export class OciRuntime implements Runtime {
   async start(cid: string): Promise<{ pid: number } | ContainerStartFailure> {
     const pid = this.#createdPid(cid);
     const identity = identify(pid);
-    const sandbox = this.#sandboxOf(cid);
-    const failure = await (sandbox
-      ? startThroughMonitor(this.#runDirectory(cid))
-      : this.#startProcess(cid, identity));
+    const [program, container] = [this.#programOf(cid), this.#container(cid)];
+    const failure = await program.start(container, identity);
     if (failure) return failure;
     writeFileSync(this.#identityFile(cid), JSON.stringify(identity));
     // The agent reads the task's network counters through this process.
-    return { pid: (sandbox && this.#identity(sandbox)?.pid) || pid };
-  }
-
-  async #startProcess(cid: string, identity: ProcessId): Promise<ContainerStartFailure | undefined> {
-    const runc = this.#runtimeOf(cid);
-    if (runc === this.#runc && isRunning(identity) && (await readExecFifo(runc.root, cid))) return undefined;
-    const { exitCode, stderr } = await runc.call(['start', cid]);
-    return exitCode === 0 ? undefined : { reason: 'ContainerCannotRun', message: stderr.trim() };
+    const host = program.hostOf(container);
+    return { pid: (host !== cid && this.#identity(host)?.pid) || pid };
   }
 
   async signal(cid: string, signal: Signal): Promise<void> {
     // Ignore the result: `runc kill` fails only if the container has already exited.
-    await this.#runtimeOf(cid).call(['kill', cid, signal]);
+    await this.#programOf(cid).call(['kill', cid, signal]);
   }
 
   async update(cid: string, limits: ContainerLimits): Promise<string | undefined> {
-    // Only the task's cgroup limits a sandbox.
-    if (this.#sandboxOf(cid)) return undefined;
-    const options = { input: JSON.stringify(linuxResources(limits, await this.#hostFacts())) };
-    const { exitCode, stderr } = await this.#runtimeOf(cid).call(
-      ['update', '--resources', '-', cid],
-      options,
-    );
-    return exitCode === 0 ? undefined : stderr.trim();
+    const resources = linuxResources(limits, await this.#hostFacts());
+    return this.#programOf(cid).update(this.#container(cid), resources);
   }
 
   async run(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
-    const runc = this.#runtimeOf(cid);
-    if (runc.isGvisor) return this.#runInSandbox(cid, command, signal);
-    const pidFile = join(this.#runDirectory(cid), `run-${randomUUID()}.pid`);
-    const args = [...runc.flags, 'exec', '--pid-file', pidFile, cid, ...command];
-    try {
-      return await boundedCommand(runc.name, args, {
-        signal,
-        maxBytes: maxOutputBytes,
-        env: toolEnvironment,
-        // runc cannot forward SIGKILL to the command that it runs inside the container. Kill that command
-        // directly, by its own PID.
-        kill: (pid) => killInside({ pidFile, runc: identify(pid) }, (inner) => killInCgroup(cid, inner)),
-      });
-    } finally {
-      await rm(pidFile, { force: true });
-    }
-  }
-
-  /** Uses the command line of `exec`, because runsc runs a command as root unless it gets a process file. */
-  async #runInSandbox(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
-    const directory = join(this.#runDirectory(cid), `run-${randomUUID()}`);
-    try {
-      mkdirSync(directory, { mode: 0o700 });
-      const prepare = runcExec(dirname(this.#bundle(cid)), this.#runtimeOf(cid));
-      const line = await prepare(cid, { args: [...command], terminal: false, directory });
-      return await boundedCommand(line.command, line.args, {
-        signal,
-        maxBytes: maxOutputBytes,
-        env: toolEnvironment,
-        kill: (pid) => killInside({ pidFile: line.pidFile, runc: identify(pid) }, line.kill!),
-      });
-    } catch (error) {
-      return { exitCode: undefined, output: messageOf(error) };
-    } finally {
-      await rm(directory, { recursive: true, force: true });
-    }
+    return this.#programOf(cid).run(this.#container(cid), command, signal);
   }
 
   async delete(cid: string): Promise<void> {
     this.#wakeConmon(cid);
-    const holder = this.#holders.of(cid);
-    const { exitCode, stderr } = await this.#runtimeOf(cid).call(['delete', '--force', cid]);
+    const [program, container] = [this.#programOf(cid), this.#container(cid)];
+    const { exitCode, stderr } = await program.call(['delete', '--force', cid]);
     const identity = exitCode === 0 ? undefined : this.#identity(cid);
-    const sandbox = this.#sandboxOf(cid);
     if (identity && isRunning(identity)) {
+      const host = program.hostOf(container);
       // Keep the files of a container that is still running, or the agent would lose track of it.
-      if (!sandbox) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
-      // The sandbox does not respond, so the container can end only together with it.
-      await this.#holders.kill(sandbox);
+      if (host === cid) throw new Error(`failed to kill container ${cid}: ${stderr.trim()}`);
+      // The container runs in a sandbox that does not respond, so it can end only together with the sandbox.
+      await this.#holders.kill(host);
     }
-    if (sandbox) killMonitor(this.#runDirectory(cid));
+    program.afterDelete(container);
     await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
     await removeTaskDirectory(this.#runDirectory(cid));
     await this.#exits.remove(cid);
     await removeTaskDirectory(this.#bundle(cid));
-    await this.#holders.release(holder);
+    await this.#holders.release(container.holder);
   }
 
   async state(cid: string): Promise<ContainerState> {
@@ -334,13 +268,12 @@ export class OciRuntime implements Runtime {
   }
 
   async exec(cid: string, request: ExecRequest): Promise<Command> {
-    const { rootDirectory, runDirectory } = this.#options;
-    const directory = join(runDirectory, 'x');
+    const directory = join(this.#options.runDirectory, 'x');
     // On the first exec request, delete the files that a previous agent process left in the directory for
     // exec commands.
     this.#execsReady ??= rm(directory, { recursive: true, force: true });
     await this.#execsReady;
-    const prepare = runcExec(join(rootDirectory, 'c'), this.#runtimeOf(cid));
+    const prepare: PrepareExec = (_cid, params) => this.#programOf(cid).exec(this.#container(cid), params);
     return ExecProcess.start(cid, request, { prepare, directory, clock: systemClock });
   }
 
@@ -382,7 +315,7 @@ export class OciRuntime implements Runtime {
    * yet, or if the process has exited.
    */
   async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
-    const { exitCode, stdout } = await this.#runtimeOf(cid).call(['state', cid]);
+    const { exitCode, stdout } = await this.#programOf(cid).call(['state', cid]);
     if (exitCode !== 0) return { status: 'absent' };
     const { status, pid } = JSON.parse(stdout) as { status: string; pid: number };
     if (status === 'created') return { status };
@@ -407,7 +340,8 @@ export class OciRuntime implements Runtime {
    */
   async #wasOomKilled(cid: string, exitCode: number): Promise<boolean> {
     if (exitCode !== 137) return false;
-    return access(join(this.#runDirectory(this.#sandboxOf(cid) ?? cid), 'persist', 'oom')).then(
+    const host = this.#programOf(cid).hostOf(this.#container(cid));
+    return access(join(this.#runDirectory(host), 'persist', 'oom')).then(
       () => true,
       () => false,
     );
@@ -415,6 +349,15 @@ export class OciRuntime implements Runtime {
 
   get #socketDirectory(): string {
     return join(this.#options.runDirectory, 's');
+  }
+
+  #container(cid: string): OciContainer {
+    return {
+      cid,
+      bundle: this.#bundle(cid),
+      runDirectory: this.#runDirectory(cid),
+      holder: this.#holders.of(cid),
+    };
   }
 
   #bundle(cid: string): string {
@@ -432,27 +375,4 @@ export class OciRuntime implements Runtime {
   #identityFile(cid: string): string {
     return join(this.#runDirectory(cid), 'process.json');
   }
-}
-
-/**
- * Kills an exec command inside a container. First waits for runc to write the command's PID file, because
- * killing runc before that would leave the command running.
- */
-async function killInside(
-  { pidFile, runc }: { pidFile: string; runc: ProcessId },
-  kill: (pid: number) => Promise<unknown>,
-): Promise<void> {
-  const killIfStarted = async (): Promise<boolean> => {
-    if (!isRunning(runc)) return true;
-    const pid = Number(await readFile(pidFile, 'utf8').catch(() => 0));
-    if (pid > 0) await kill(pid);
-    return pid > 0;
-  };
-  await poll(killIfStarted, { clock: systemClock, intervalMs: pollMs, timeoutMs: startTimeoutMs });
-}
-
-/** Kills a process only if it is in the container's cgroup, in case the PID was reused. */
-async function killInCgroup(cid: string, pid: number): Promise<void> {
-  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-  if (groups.includes(`/${cid}`)) signalProcess(pid, 'KILL');
 }

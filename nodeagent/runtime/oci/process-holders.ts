@@ -1,7 +1,7 @@
 /**
  * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container.
  * The holder owns the task's PID namespace, so that the other containers can exit independently. It also
- * reaps orphaned processes. Under gVisor every task has a holder, which owns the sandbox.
+ * reaps orphaned processes. If a runtime has its own kernel, every task has a holder, which owns the sandbox.
  *
  * Each container that shares the namespace stores the holder's ID in the file `<bundle>/holder`.
  *
@@ -11,7 +11,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { isGvisor, usesNetstack } from '../../../api/kinds/tasks/gvisor.ts';
 import { KeyedQueue } from '../../../lib/keyed-queue.ts';
 import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import { restoreAddresses } from '../../network/task-networks.ts';
@@ -19,6 +18,7 @@ import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerSpec, ContainerStartFailure, Runtime } from '../runtime.ts';
 import { holderId, pauseCommand } from '../shared-processes.ts';
 import { makeSkeleton } from './root-filesystem.ts';
+import { runtimeTypeOf } from './runtimes/runtime-types.ts';
 
 export interface ProcessHoldersOptions {
   runtime: Pick<Runtime, 'create' | 'start' | 'state' | 'delete'>;
@@ -28,7 +28,8 @@ export interface ProcessHoldersOptions {
 const nobody = 65_534;
 
 export function needsHolder({ cid, cgroupPath, sharedProcesses, handler }: ContainerSpec): boolean {
-  return sharedProcesses !== undefined || (isGvisor(handler?.name) && cid !== holderId(basename(cgroupPath)));
+  const { hasOwnKernel } = runtimeTypeOf(handler?.name);
+  return sharedProcesses !== undefined || (hasOwnKernel && cid !== holderId(basename(cgroupPath)));
 }
 
 export class ProcessHolders {
@@ -55,7 +56,8 @@ export class ProcessHolders {
       const state = await runtime.state(cid);
       if (state.status === 'running') return state;
       await runtime.delete(cid);
-      if (usesNetstack(spec.handler?.name) && spec.networkNamespace)
+      const handler = spec.handler?.name;
+      if (runtimeTypeOf(handler).takesAddresses?.(handler) && spec.networkNamespace)
         await restoreAddresses(spec.networkNamespace);
       return (await runtime.create(this.#specOf(cid, spec))) ?? runtime.start(cid);
     });
@@ -119,7 +121,7 @@ export class ProcessHolders {
       cid,
       cgroupPath,
       logPath: '/dev/null',
-      // Under gVisor, all containers have the holder's host name.
+      // In a sandbox, all containers have the holder's host name.
       hostname,
       args: pauseCommand('/usr/bin'),
       env: [],
@@ -129,7 +131,9 @@ export class ProcessHolders {
       readOnlyRoot: true,
       mounts: [{ source: '/usr', destination: '/usr', readOnly: true }],
       security: containerSecurity({}, { securityContext: { capabilities: { drop: ['ALL'] } } }),
-      limits: isGvisor(handler?.name) ? limits : { cpuShares: 2, pids: 16, oomScoreAdj: -998 },
+      limits: runtimeTypeOf(handler?.name).hasOwnKernel
+        ? limits
+        : { cpuShares: 2, pids: 16, oomScoreAdj: -998 },
       ...(handler ? { handler } : {}),
       ...(userRange ? { userRange } : {}),
       ...(networkNamespace ? { networkNamespace } : {}),

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { Runc } from '../../../../nodeagent/runtime/oci/runc.ts';
+import { Runc } from '../../../../../nodeagent/runtime/oci/runtimes/runc.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'gantry-runc-'));
 afterAll(() => rmSync(directory, { recursive: true }));

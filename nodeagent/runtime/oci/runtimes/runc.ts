@@ -1,0 +1,115 @@
+/** runc, and runtimes that behave like it, such as crun. Each container is a group of processes on the node. */
+import { randomUUID } from 'node:crypto';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BoundedOutcome } from '../../../bounded-command.ts';
+import { readIfExists } from '../../../cgroup/cgroup-files.ts';
+import { runCommand } from '../../../command.ts';
+import { tryStartCommand } from '../../../start-command.ts';
+import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
+import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
+import { configJson } from '../config-json.ts';
+import { type ExecCommandLine, type ExecParams, runtimeExec } from '../exec-command-line.ts';
+import { readExecFifo } from '../exec-fifo.ts';
+import {
+  type ConfigInputs,
+  type OciContainer,
+  RuntimeProgram,
+  type RuntimeType,
+  runInContainer,
+} from './container-runtime.ts';
+
+export const runc: RuntimeType = {
+  programs: ['runc', 'crun'],
+  serves: () => true,
+  hasOwnKernel: false,
+  async nodeProblem({ name, path }, { isConfigured }) {
+    if (name === 'crun' && readIfExists('/sys/fs/cgroup/unified/cgroup.controllers').trim() !== '')
+      return 'crun does not support cgroup v1 and v2 controllers together';
+    if (!isConfigured) return undefined;
+    const { exitCode, stdout: version } = await tryStartCommand(path, ['--version']);
+    if (exitCode !== 0) return `${path} --version failed`;
+    return version.startsWith('runsc ')
+      ? `${path} is gVisor, so the name must be runsc or gvisor, or start with runsc- or gvisor-`
+      : undefined;
+  },
+  open: ({ path }, root) => new Runc(path, root),
+};
+
+/**
+ * From this version on, runc reads the ID mappings from the user namespace that it joins. It warns if
+ * config.json specifies the mappings too.
+ */
+const readsJoinedIds = [1, 1, 11];
+
+export class Runc extends RuntimeProgram {
+  #version: Promise<string> | undefined;
+
+  async config(
+    _container: OciContainer,
+    spec: ContainerSpec,
+    { holderPid, ...inputs }: ConfigInputs,
+  ): Promise<object> {
+    const processes = holderPid === undefined ? {} : { processesOf: holderPid };
+    return configJson({ ...spec, ...processes }, { ...inputs, needsIdMappings: await this.wantsJoinedIds() });
+  }
+
+  async run(
+    { cid, runDirectory }: OciContainer,
+    command: readonly string[],
+    signal: AbortSignal,
+  ): Promise<BoundedOutcome> {
+    const pidFile = join(runDirectory, `run-${randomUUID()}.pid`);
+    const args = [...this.flags, 'exec', '--pid-file', pidFile, cid, ...command];
+    try {
+      return await runInContainer(
+        { command: this.name, args, pidFile, kill: (pid) => killInCgroup(cid, pid) },
+        signal,
+      );
+    } finally {
+      await rm(pidFile, { force: true });
+    }
+  }
+
+  exec(container: OciContainer, params: ExecParams): Promise<ExecCommandLine> {
+    return runtimeExec(container, params, this);
+  }
+
+  /** Returns the runtime name and version, such as `runc://1.1.5`. */
+  async version(): Promise<string> {
+    this.#version ??= runCommand(this.name, ['--version']);
+    const [, name = 'runc', version = 'unknown'] = /^(\w+) version ([^\s+]+)/.exec(await this.#version) ?? [];
+    return `${name}://${version}`;
+  }
+
+  /**
+   * Reports whether this runc version needs ID mappings in config.json when joining an existing user
+   * namespace.
+   */
+  async wantsJoinedIds(): Promise<boolean> {
+    const version = /^runc:\/\/(\d+)\.(\d+)\.(\d+)/
+      .exec(await this.version())
+      ?.slice(1)
+      .map(Number);
+    if (!version) return true;
+    const differing = readsJoinedIds.findIndex((part, at) => part !== version[at]);
+    return differing >= 0 && (version[differing] ?? 0) < (readsJoinedIds[differing] ?? 0);
+  }
+}
+
+/** The runtime of tasks without a RuntimeClass. Unlike a handler, it is known to be runc itself. */
+export class DefaultRunc extends Runc {
+  override async start(
+    container: OciContainer,
+    created: ProcessId,
+  ): Promise<ContainerStartFailure | undefined> {
+    if (isRunning(created) && (await readExecFifo(this.root, container.cid))) return undefined;
+    return super.start(container, created);
+  }
+}
+
+/** Kills a process only if it is in the container's cgroup, in case the PID was reused. */
+async function killInCgroup(cid: string, pid: number): Promise<void> {
+  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
+  if (groups.includes(`/${cid}`)) signalProcess(pid, 'KILL');
+}
