@@ -20,9 +20,9 @@ import { type Events, taskEvents } from '../kubernetes/owner-events.ts';
 import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
 import { type BulkWrites, fittingBatch } from './bulk-writes.ts';
-import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
 import { deletionCause } from './deletion-cause.ts';
+import { jobFor } from './held-back.ts';
 import {
   type Action,
   type CreateTask,

@@ -17,7 +17,7 @@ import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../../api/meta/conditions.ts';
 import { largerAmounts, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { releasedVersion } from './after/release.ts';
-import { haveCanaries, heldBack } from './canary.ts';
+import { haveCanaries, heldBack } from './held-back.ts';
 import type { Action } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';

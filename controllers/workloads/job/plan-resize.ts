@@ -22,7 +22,7 @@ import {
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { sameJson } from '../../../lib/json.ts';
-import { jobFor } from './canary.ts';
+import { jobFor } from './held-back.ts';
 import { needsRestart } from './needs-restart.ts';
 import { earlier, type Plan, type ResizeTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';

@@ -14,7 +14,7 @@ import type { Job } from '../../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { hasPlacementTimedOut, waitsToSurge } from './admission.ts';
-import { awaitsPromotion, haveCanaries } from './canary.ts';
+import { awaitsPromotion, haveCanaries } from './held-back.ts';
 import { earlier } from './plan.ts';
 import { activeRelease, isStaged, releasing } from './release-step.ts';
 import { revertStateOf } from './revert.ts';

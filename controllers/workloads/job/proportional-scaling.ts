@@ -8,7 +8,7 @@
  */
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
-import { heldBack } from './canary.ts';
+import { heldBack } from './held-back.ts';
 import type { Retry, UpdateSlot } from './slots.ts';
 import { templateHash } from './task-template.ts';
 

@@ -79,7 +79,7 @@ export function stagedReplicas(job: Job, total = sharedReplicas(job), version = 
  * Returns how many of `total` tasks can run a version that gets `percent` of the traffic. The rest of the traffic
  * needs a stable task, so a single replica can get the new version only as a surge task.
  */
-export function mostNewTasks(job: Job, total: number, percent: number): number {
+function mostNewTasks(job: Job, total: number, percent: number): number {
   if (percent === 100 || total === 0) return total;
   return total === 1 && canSurge(job) && admittedTasks(job) > 1 ? 1 : total - 1;
 }

@@ -21,7 +21,7 @@ import { disconnectedCondition, isTerminal } from '../../../api/kinds/tasks/task
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { isIgnoredFailure } from './batch/failure-rules.ts';
-import { heldBack, isHeldBack } from './canary.ts';
+import { heldBack, isHeldBack } from './held-back.ts';
 import { earlier } from './plan.ts';
 import { templateHash } from './task-template.ts';
 

@@ -2,12 +2,11 @@
  * Determines how much traffic the new version of a job may get during a staged release or a canary update, and
  * which tasks the job needs so that the stable version can take the rest. Pure functions.
  */
-import { desiredTaskCount, firstIndex } from '../../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
 import { isUnderway } from '../../../api/kinds/jobs/release-state.ts';
-import type { ReleasePlan } from '../../../api/kinds/jobs/staged-release.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import type { TrafficShare } from '../../../api/kinds/services/traffic-share.ts';
-import { awaitsPromotion } from './canary.ts';
+import { stagingOf } from './canary.ts';
 import {
   activeRelease,
   canSurge,
@@ -18,7 +17,6 @@ import {
   versionOf,
   versionOfTask,
 } from './release-step.ts';
-import { isBackToStable } from './revert.ts';
 
 /** Applies to all tasks that do not have the stable version. */
 export interface TrafficLimit extends Omit<TrafficShare, 'job'> {
@@ -32,9 +30,9 @@ export interface TrafficLimit extends Omit<TrafficShare, 'job'> {
 }
 
 export function trafficLimitOf(job: Job): TrafficLimit | undefined {
-  const { release, canaryTraffic } = job.spec.update;
-  if (release) return releaseLimitOf(job, release);
-  return canaryTraffic === undefined ? undefined : canaryLimitOf(job, Number.parseInt(canaryTraffic, 10));
+  const { staged, belowIndex } = stagingOf(job);
+  const limit = releaseLimitOf(staged);
+  return limit && belowIndex !== undefined ? { ...limit, belowIndex } : limit;
 }
 
 /** Returns the share that a task of the job counts toward, or undefined if its traffic is not limited. */
@@ -53,7 +51,9 @@ export function needsExtraTask(job: Job): boolean {
   return limit?.isTrying === true && limit.percent < 100;
 }
 
-function releaseLimitOf(job: Job, plan: ReleasePlan): TrafficLimit | undefined {
+function releaseLimitOf(job: Job): TrafficLimit | undefined {
+  const plan = job.spec.update.release;
+  if (!plan) return undefined;
   const stableVersion = stableVersionOf(job);
   const last = job.status.release;
   const isUndone = last?.phase !== 'Promoted' && last?.previousVersion === stableVersion;
@@ -72,21 +72,7 @@ function releaseLimitOf(job: Job, plan: ReleasePlan): TrafficLimit | undefined {
     percent,
     // Until all tasks of the step are available, the first ones must not get the traffic that is meant for all.
     isExact: step.traffic !== undefined && isTrying && release.pauseStartTime !== undefined,
-    isStrict: step.traffic !== undefined && percent < 100,
+    isStrict: step.traffic !== undefined && percent < 100 && job.spec.type === 'Service',
     isTrying,
-  };
-}
-
-function canaryLimitOf(job: Job, percent: number): TrafficLimit | undefined {
-  const isTrying = awaitsPromotion(job);
-  if (job.spec.update.keep || (!isTrying && !isBackToStable(job))) return undefined;
-  return {
-    stableVersion: stableVersionOf(job),
-    newVersion: versionOf(job),
-    percent,
-    isExact: isTrying,
-    isStrict: percent < 100 && job.spec.type === 'Service',
-    isTrying,
-    belowIndex: firstIndex(job) + (job.spec.update.canary ?? 0),
   };
 }
