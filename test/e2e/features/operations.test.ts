@@ -90,7 +90,7 @@ describe.concurrent('a cluster', () => {
 
   it('gives a task more memory after an OOM kill, without replacing it', async () => {
     const team = await TestNamespace.create(cluster, 'sizing');
-    await team.output('apply', '-f', 'manifests/24-right-size.yaml');
+    await team.output('apply', '-f', 'manifests/24-vertical-autoscaling.yaml');
     await eventuallyPasses(async () => {
       const [container] = (await team.get<Task>('task', 'hamster-0-0')).status.containerStatuses ?? [];
       expect(container).toMatchObject({ ready: true, lastState: { terminated: { reason: 'OOMKilled' } } });
