@@ -279,5 +279,5 @@ function notStoredMessage(normal: string, { namespace }: StoredSource): string {
 function neverMessage(normal: string, here: ReadyImage | undefined): string {
   return here
     ? `image ${normal} is on the node, but it is private, and the task has none of the credentials that were used to pull the image; add those to imagePullSecrets, or change imagePullPolicy from Never so that the registry can verify the task's credentials`
-    : `image ${normal} is not on the node, and may not be pulled (imagePullPolicy: Never): load it with 'gantry image load'`;
+    : `image ${normal} is not on the node, and may not be pulled (imagePullPolicy: Never): build it with 'gantry build', or load its archive with 'gantry image load'`;
 }

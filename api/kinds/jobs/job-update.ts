@@ -67,7 +67,7 @@ export const updateShape = closedObject(
     ),
     canary: optional(
       count(
-        'The number of tasks to update first, as canaries. The other tasks wait until the rollout is promoted with `gantry rollout promote`.',
+        'The number of tasks to update first, as canaries. The other tasks wait until the rollout is promoted with `gantry rollout promote`. In a Service job, prefer a release with one step that has `pause: manual`.',
       ),
     ),
     canaryTraffic: optional(
@@ -100,7 +100,7 @@ export const updateShape = closedObject(
     ),
     autoRevert: optional(
       flag(
-        'If true, a rollout that exceeds its progress deadline is automatically rolled back to the last working template.',
+        'If true, a rollout that exceeds its progress deadline is automatically rolled back to the last working template. In a Service job, prefer a release, which also rolls back when a gate fails.',
       ),
     ),
     onDelete: optional(
