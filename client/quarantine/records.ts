@@ -15,7 +15,10 @@ import { sortedJson } from '../../lib/json.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import type { Client, Draft } from '../client.ts';
 
-/** The Lease's label, whose value is the object's namespace, and its annotation, which holds the record. */
+/**
+ * Label and annotation on Lease, set by the component that an object made hang or crash. The label holds the
+ * namespace of the quarantined object, and the annotation holds the record.
+ */
 export const quarantineKey = 'gantry.dev/quarantine';
 export const quarantineScope = { namespace: systemNamespace, labelSelector: quarantineKey };
 export const quarantinedReason = 'Quarantined';

@@ -14,8 +14,8 @@ import type { ClusterCache } from './cluster-cache.ts';
 import { trustedTask } from './trusted-objects.ts';
 
 /**
- * The Lease annotation that records how far the Mesos master has got in sending task status updates to
- * frameworks. Its value is a Task resourceVersion. All updates up to that version have been delivered.
+ * Annotation on the Lease of the Mesos masters, set by the leading master. The Task resourceVersion up to which all
+ * status updates have been delivered to the frameworks.
  */
 export const deliveredVersionAnnotation = 'gantry.dev/mesos-told-until';
 

@@ -56,7 +56,7 @@ export interface NodeLeaseOptions {
  */
 const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 
-/** The Lease annotation that holds the address of the agent that renews it. */
+/** Annotation on a node's Lease, set by the node agent. The address of the agent that renews the Lease. */
 const agentAnnotation = 'gantry.dev/agent';
 
 /**

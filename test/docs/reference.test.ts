@@ -2,7 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { names } from '../../api/kinds/names.ts';
 import { internalPrograms, programs } from '../../docs/generator/components-page.ts';
+import { describedKeys } from '../../docs/generator/keys-page.ts';
 import { escaped, table } from '../../docs/generator/markdown.ts';
 import { generatedFiles, referenceDirectory, referencePages } from '../../docs/generator/pages.ts';
 import { sourceFiles, textOf } from '../structure/source-tree.ts';
@@ -41,6 +43,67 @@ describe('the generated reference', () => {
     );
     expect(names.length).toBeGreaterThan(10);
     expect(names.filter((name) => !pages.get('metrics.md')?.includes(`\`${name}\``))).toEqual([]);
+  });
+});
+
+describe('the keys in the domain gantry.dev', () => {
+  const described = sourceFiles.flatMap((file) => describedKeys(textOf(file)));
+
+  it('each have a comment such as "Label on Task, set by the job controller. The name of its job."', () => {
+    const resources = Object.values(names).flatMap(({ kind, plural }) => [kind, plural]);
+    const known = new Set([
+      ...described.map(({ key }) => key),
+      ...['', 'v1', ...resources].map((name) => `gantry.dev/${name}`),
+    ]);
+    const undescribed = sourceFiles.flatMap((file) =>
+      [
+        ...textOf(file)
+          .replace(/^\s*(\/\/|\/?\*).*$/gm, '')
+          .matchAll(/\b(\w+\.)*gantry\.dev\/[\w-]*/g),
+      ]
+        .filter(([key]) => !known.has(key) && !known.has(`${key}=`))
+        .map(([key]) => `${file}: ${key}`),
+    );
+    expect(described.length).toBeGreaterThan(150);
+    expect(undescribed).toEqual([]);
+  });
+
+  it('have such a comment even if a label and an annotation share their name', () => {
+    const constants = /const \w+(?:Label|Annotation|Finalizer) = '([\w.]*gantry\.dev\/[^']*)'/g;
+    const undescribed = sourceFiles.filter((file) => {
+      const text = textOf(file);
+      return [...text.matchAll(constants)].length > describedKeys(text).filter(({ type }) => type).length;
+    });
+    expect(undescribed).toEqual([]);
+  });
+
+  it('are each described once', () => {
+    const entries = described.flatMap(({ key, type, on }) => (type ? `${type} ${key} on ${on}` : []));
+    expect(entries.filter((entry, at) => entries.indexOf(entry) !== at)).toEqual([]);
+  });
+
+  it('are described by the first paragraph of their comment, if it says where and by whom they are set', () => {
+    const source = `/** The file's comment. */
+
+const signer = 'gantry.dev/a';
+/** The name of the job. */
+const vagueLabel = 'gantry.dev/b';
+/**
+ * Label on Task, set by the job
+ * controller. The name of the job.
+ *
+ * A note for maintainers.
+ */
+export const jobLabel = 'sub.gantry.dev/c';`;
+    expect(describedKeys(source)).toEqual([
+      {
+        key: 'sub.gantry.dev/c',
+        type: 'Label',
+        on: 'Task',
+        setBy: 'the job controller',
+        meaning: 'The name of the job.',
+      },
+    ]);
   });
 });
 

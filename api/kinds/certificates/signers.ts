@@ -36,8 +36,8 @@ export const nodeUserPrefix = 'system:node:';
 export const privilegedGroups = ['system:masters', 'system:gantry', serversGroup];
 
 /**
- * Annotation on a CertificateSigningRequest: the host names and addresses that the API server has verified to
- * belong to the requester. Only the API server sets it.
+ * Annotation on CertificateSigningRequest, set by the API server. The host names and addresses that it has verified
+ * to belong to the requester. No client can set it.
  */
 const vouchedAnnotation = 'gantry.dev/vouched-hosts';
 

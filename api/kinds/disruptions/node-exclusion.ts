@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Job } from '../jobs/job.ts';
 
 /**
- * When a task is moved off a node, the new task that replaces it gets this annotation. The value is the name
- * of the old node, which the new task must avoid.
+ * Annotation on Task, set by the job controller. The node that the task must avoid, because it replaces a task that
+ * is being moved off that node.
  */
 export const awayFromAnnotation = 'gantry.dev/away-from';
 

@@ -11,8 +11,8 @@ import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 
 /**
- * Annotation on a placeholder task, which holds capacity for a Reservation. A placeholder with this
- * annotation waits for free capacity instead of preempting other tasks.
+ * Annotation on Task, set by the reservation controller. Makes the placeholder task of a Reservation wait for free
+ * capacity instead of preempting other tasks.
  */
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 

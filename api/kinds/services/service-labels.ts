@@ -20,8 +20,8 @@ export const serviceRangeAnnotation = 'gantry.dev/service-range';
 export const ipv6RangeAnnotation = 'gantry.dev/service-range-ipv6';
 
 /**
- * Annotation on a Service that lists the jobs behind it that may be scaled to zero, such as `web,web-next`. A
- * connection to the Service scales those jobs up again. A controller maintains the annotation.
+ * Annotation on Service, set by the horizontal autoscaler. The jobs behind the Service that may be scaled to zero,
+ * such as `web,web-next`. A connection to the Service scales them up again.
  */
 export const wakesAnnotation = 'gantry.dev/wakes';
 

@@ -26,7 +26,7 @@ import { artifactsAnnotation, deleteEntry } from './step-cache.ts';
 import { scriptJob } from './store-access.ts';
 import { digestOf } from './stored-entries.ts';
 
-/** Label on a job that deletes artifacts: the name of the deleted workflow. */
+/** Label on Job, set by the workflow controller. The name of the deleted workflow whose artifacts the job deletes. */
 const cleanupLabel = 'gantry.dev/deletes-artifacts-of';
 const maxDirectoriesPerJob = 500;
 const cleanupLimits = { backoffLimit: 3, activeDeadlineSeconds: 6 * 3600, ttlSecondsAfterFinished: 3600 };
