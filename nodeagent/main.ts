@@ -53,6 +53,7 @@ import { StatsServer } from './stats/stats-server.ts';
 import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
+import { nodeVolumeTypes } from './volumes/plugins/volume-plugins.ts';
 import { Views } from './volumes/point-in-time/views.ts';
 import { VolumeRequests } from './volumes/volume-requests.ts';
 
@@ -363,9 +364,7 @@ async function createRegistration(
         ],
         images: await listImages(imageDirectory),
         volumeLimits: setup.csi?.drivers.volumeLimits() ?? [],
-        volumeTypes: facts.mounts
-          ? ['ephemeral', ...(setup.imageProblem === undefined ? ['image'] : []), ...facts.mounts.types]
-          : [],
+        volumeTypes: nodeVolumeTypes(facts),
         gpuLabels: labels,
         devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
         ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),

@@ -1,6 +1,7 @@
 /** Describes a container's environment and mounts. Values from Secrets are named, and never read. */
 import type { EnvVariable } from '../../api/kinds/tasks/task-environment.ts';
 import type { Container, TemplateSpec } from '../../api/kinds/tasks/task-spec.ts';
+import { inlineSourcesOf } from '../../api/kinds/tasks/volume-types/volume-types.ts';
 import type { Entry } from './outline.ts';
 
 type Volume = NonNullable<TemplateSpec['volumes']>[number];
@@ -35,10 +36,8 @@ function valueText({ value, valueFrom = {} }: EnvVariable): string {
   return field === undefined ? value : `<${field}>`;
 }
 
-function sourceText({ name: _name, ...source }: Volume): string {
-  const { persistentVolumeClaim: claim, secret, configMap, hostPath } = source;
-  if (claim) return `claim ${claim.claimName}`;
-  if (secret) return `Secret ${secret.secretName}`;
-  if (configMap) return `ConfigMap ${configMap.name}`;
-  return hostPath ? `host path ${hostPath.path}` : Object.keys(source).join();
+/** A newer API server may serve a type that this program does not know. */
+function sourceText({ name: _name, ...sources }: Volume): string {
+  const [found] = inlineSourcesOf(sources);
+  return found ? found.type.describe(found.source) : Object.keys(sources).join();
 }

@@ -3,6 +3,7 @@
  * avoid the policies of a namespace by running the workload there.
  */
 import type { Pod, Resource, Task } from '../../api/kinds/resources.ts';
+import { imageOfVolume } from '../../api/kinds/tasks/volume-references.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 
@@ -48,7 +49,9 @@ function withPolicyValues(spec: Spec, admitted: Spec): Spec {
     containers: spec.containers.map(withValues),
     initContainers: spec.initContainers?.map(withValues),
     volumes: spec.volumes?.map(
-      (volume) => (volume.image && admitted.volumes?.find(({ name }) => name === volume.name)) || volume,
+      (volume) =>
+        (imageOfVolume(volume) && admitted.volumes?.find(({ name }) => name === volume.name)) ||
+        volume,
     ),
   };
 }

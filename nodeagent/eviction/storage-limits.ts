@@ -7,9 +7,11 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import { inlineSourcesOf } from '../../api/kinds/tasks/volume-types/volume-types.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { DiskUsage } from '../stats/disk-usage.ts';
 import type { ContainerUsage, TaskStorage } from '../stats/usage-sampler.ts';
+import { diskLimitOf } from '../volumes/plugins/volume-plugins.ts';
 
 export type StorageUsage = Pick<TaskStorage, 'disk' | 'volumes'> & {
   record: { task: Pick<Task, 'spec'> };
@@ -22,11 +24,13 @@ export function overStorageLimit(usage: StorageUsage): string | undefined {
 }
 
 function overVolume({ record, volumes }: StorageUsage): string | undefined {
-  for (const { name, emptyDir } of record.task.spec.volumes ?? []) {
-    const limit = resourceAmounts({ memory: emptyDir?.sizeLimit ?? '0' })['memory'] ?? 0;
-    const used = volumes.get(name)?.usedBytes ?? 0;
-    if (limit > 0 && used > limit)
-      return `Usage of EmptyDir volume "${name}" exceeds the limit "${emptyDir?.sizeLimit}": ${formatBytes(used)}`;
+  for (const volume of record.task.spec.volumes ?? []) {
+    const sizeLimit = diskLimitOf(volume) ?? '0';
+    const limit = resourceAmounts({ memory: sizeLimit })['memory'] ?? 0;
+    const used = volumes.get(volume.name)?.usedBytes ?? 0;
+    if (limit === 0 || used <= limit) continue;
+    const type = inlineSourcesOf(volume)[0]?.name.replace(/^./, (first) => first.toUpperCase());
+    return `Usage of ${type} volume "${volume.name}" exceeds the limit "${sizeLimit}": ${formatBytes(used)}`;
   }
   return undefined;
 }

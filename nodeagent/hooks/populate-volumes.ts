@@ -2,6 +2,7 @@
 import { populateAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { followLinks } from '../images/image-files.ts';
+import { findPlugin } from '../volumes/plugins/volume-plugins.ts';
 import { populateVolume } from '../volumes/populate-volume.ts';
 import type { StartHook } from './hook.ts';
 
@@ -14,7 +15,7 @@ export const populateVolumesHook: StartHook = async ({ record, container, root, 
   };
   for (const { name, mountPath } of container.volumeMounts ?? []) {
     const volume = record.task.spec.volumes?.find((each) => each.name === name);
-    if (!volume?.emptyDir && !volume?.persistentVolumeClaim) continue;
+    if (!findPlugin(volume)?.plugin.acceptsImageFiles) continue;
     const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
     // The agent writes as root, so it leaves alone the node's own directories and all that is read-only.
     if (!names.includes(name) || mount?.volume !== 'directory' || mount.readOnly) continue;

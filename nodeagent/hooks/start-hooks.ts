@@ -20,7 +20,6 @@ import { fenceHook } from './fence.ts';
 import { blockCopyHook, fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
-import { imageVolumesHook } from './image-volumes.ts';
 import { ipcHook } from './ipc.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
@@ -32,12 +31,12 @@ import { outputsHook } from './outputs.ts';
 import { pointInTimeHook } from './point-in-time.ts';
 import { populateVolumesHook } from './populate-volumes.ts';
 import { portsHook } from './ports.ts';
+import { prepareVolumesHook } from './prepare-volumes.ts';
 import { processHook } from './process.ts';
 import { runtimeHandlerHook } from './runtime-handler.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
 import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
-import { uploadsHook } from './uploads.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
 
@@ -50,9 +49,8 @@ export const startHooks: readonly StartHook[] = [
   portsHook,
   devicesHook,
   runtimeHandlerHook,
-  imageVolumesHook,
+  prepareVolumesHook,
   imageHook,
-  uploadsHook,
   processHook,
   networkHook,
   membersHook,

@@ -10,13 +10,11 @@ import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
 import { terminatingClaimUser } from '../volumes/claim-users.ts';
-import { needsMounter } from '../volumes/volume-mounts.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';
+import { waitForVolumes } from './prepare-volumes.ts';
 import { TextBudget, unknownVariable, variablesOf, withVariables } from './variable-references.ts';
 
 const retryMs = 500;
-/** The end of a mount wakes the task, so this interval is only a fallback. */
-const mountCheckMs = 10_000;
 
 export const volumesHook: StartHook = async (start) => {
   const { node, record, container, cid, spec, volumes } = start;
@@ -26,7 +24,7 @@ export const volumesHook: StartHook = async (start) => {
   if (volumeMounts.length === 0) return undefined;
   if (isPlainProcess(start))
     return isWorkingDirectory(start, volumeMounts)
-      ? enterUpload(start, volumeMounts)
+      ? enterVolume(start, volumeMounts)
       : showSandbox(start, volumeMounts);
   const user = terminatingClaimUser(record, start.tasks());
   if (user) {
@@ -48,31 +46,24 @@ export const volumesHook: StartHook = async (start) => {
 };
 
 /** Starts to mount the volumes that need a mounter, and returns why the container waits. Throws if a mount fails. */
-function awaitMounters(
-  { record, container, containerRecord: { life }, volumes, wake, nowMs }: Start,
-  mounts: readonly VolumeMount[],
-): Postponement | undefined {
-  const { task } = record;
-  const needed = (task.spec.volumes ?? []).filter(
-    (volume) => needsMounter(task, volume) && mounts.some(({ name }) => name === volume.name),
-  );
+function awaitMounters(start: Start, mounts: readonly VolumeMount[]): Postponement | undefined {
+  const { container, volumes, wake } = start;
+  const needed = volumes.mountedBy(mounts).flatMap((volume) => volume.plugin.toMount?.(volume) ?? []);
   if (volumes.mounts.mount(container.name, needed, wake)) return undefined;
-  const retryAtMs = nowMs() + mountCheckMs;
-  // Keep showing the last failure during the next attempt, which may take long.
-  if (life.state === 'waiting' && life.reason === 'FailedMount')
-    return { reason: life.reason, message: life.message ?? '', retryAtMs };
-  const message = `waiting for volumes to be mounted: ${needed.map(({ name }) => name).join(', ')}`;
-  return { reason: 'ContainerCreating', message, retryAtMs };
+  return waitForVolumes(
+    start,
+    `waiting for volumes to be mounted: ${needed.map(({ name }) => name).join(', ')}`,
+  );
 }
 
-/** Returns whether the only mount is an `upload` volume that the container uses as its working directory. */
-function isWorkingDirectory({ record, spec }: Start, [mount, ...others]: readonly VolumeMount[]): boolean {
+/** Returns whether the only mount is the container's working directory, and its type allows that. */
+function isWorkingDirectory({ volumes, spec }: Start, [mount, ...others]: readonly VolumeMount[]): boolean {
   if (!mount || others.length > 0 || mount.subPath || mount.mountPath !== spec.workingDir) return false;
-  return record.task.spec.volumes?.some(({ name, upload }) => name === mount.name && upload) ?? false;
+  return volumes.mountedBy([mount]).some(({ plugin }) => plugin.canBeWorkingDirectory);
 }
 
 /** A plain process cannot have mounts, so it starts in the volume's directory on the node. */
-async function enterUpload(
+async function enterVolume(
   { cid, spec, volumes }: Start,
   mounts: readonly VolumeMount[],
 ): Promise<undefined> {

@@ -1,4 +1,6 @@
 /** Wires together image management for a node: pulls, garbage collection, preloading and the admin API. */
+
+import { imageOfVolume } from '../../api/kinds/tasks/volume-references.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -110,9 +112,10 @@ function usesOf(record: TaskRecord): ImageUse[] {
     containerSpec(record, container).image,
     container.life.state === 'running' ? container.life.imageID : undefined,
   ]);
-  const ofVolumes = (record.task.spec.volumes ?? []).map(
-    (volume) => volume.image && (record.volumeImages?.[volume.name] ?? volume.image.reference),
-  );
+  const ofVolumes = (record.task.spec.volumes ?? []).map((volume) => {
+    const image = imageOfVolume(volume);
+    return image && (record.volumeImages?.[volume.name] ?? image.reference);
+  });
   return [...ofContainers, ...ofVolumes].flatMap((reference) =>
     reference === undefined
       ? []

@@ -19,6 +19,7 @@ import { availableMemoryBytes, maxProcesses } from '../stats/machine-usage.ts';
 import { ProcessUsage } from '../stats/process-usage.ts';
 import { type TaskDirectories, UsageSampler, type UsageSamplerOptions } from '../stats/usage-sampler.ts';
 import type { Eviction, TaskRecord } from '../task/task-record.ts';
+import { diskLimitOf } from '../volumes/plugins/volume-plugins.ts';
 import { taskDirectory, taskVolumeDirectory, volumeDirectoryIn } from '../volumes/task-directory.ts';
 import { allocatable, tasksLimits } from './allocatable.ts';
 
@@ -205,7 +206,7 @@ function directoriesOf(
 ): TaskDirectories {
   const directory = taskDirectory({ volumeDirectory: volumeDirectoryIn(rootDirectory) }, uid);
   const logs = join(logDirectory, uid);
-  const onDisk = (task.spec.volumes ?? []).filter(({ emptyDir }) => emptyDir && emptyDir.medium !== 'Memory');
+  const onDisk = (task.spec.volumes ?? []).filter((volume) => diskLimitOf(volume) !== undefined);
   return {
     volumes: new Map(onDisk.map(({ name }) => [name, taskVolumeDirectory(directory, name)])),
     logs: new Map(containers.map(({ name }) => [name, join(logs, name)])),

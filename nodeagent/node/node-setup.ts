@@ -34,13 +34,11 @@ import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
 import type { Eviction, TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
-import { cephfsMounter } from '../volumes/cephfs-mounter.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { NodeCsi } from '../volumes/csi/node-csi.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { createKubeletDirectories } from '../volumes/host-root.ts';
-import { nfsMounter } from '../volumes/nfs-mounter.ts';
-import { pathMounter } from '../volumes/path-mounter.ts';
+import { createMounters } from '../volumes/plugins/volume-plugins.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
 import { UploadSource } from '../volumes/upload-source.ts';
@@ -246,12 +244,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
             rootDirectory,
             client,
             clock,
-            mounters: [
-              pathMounter,
-              nfsMounter,
-              cephfsMounter({ node: name, client, clock }),
-              ...(setup.csi ? [setup.csi.mounter] : []),
-            ],
+            mounters: createMounters({ node: name, client, clock, csi: setup.csi }),
           }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),

@@ -6,6 +6,7 @@ import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { simulatedLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Lease, Node, type Resource, Task } from '../../api/kinds/resources.ts';
 import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { inlineTypes } from '../../api/kinds/tasks/volume-types/volume-types.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf, microTimestamp } from '../../api/meta/object-meta.ts';
@@ -26,11 +27,15 @@ const writesAtOnce = 100;
 const resource = Node as Resource<KubeObject>;
 const capacity = { cpu: '32', memory: '128Gi', pods: '250', 'ephemeral-storage': '1Ti' };
 const conditions = [{ type: 'Ready', status: 'True' }];
+/** A simulated node claims to mount the volumes in a task's spec. It has no disk for an ephemeral volume's claim. */
+const volumeTypes = [...inlineTypes]
+  .flatMap(([name, type]) => (type.needsNodeSupport && !type.listedAs && name !== 'ephemeral' ? name : []))
+  .sort();
 /** Returns the status patch that the agent of a ready node would send. */
 const readyStatus = (resources: ResourceList): Patch => ({
   type: 'merge',
   body: {
-    status: { capacity: resources, allocatable: resources, conditions, volumeTypes: ['image', 'nfs'] },
+    status: { capacity: resources, allocatable: resources, conditions, volumeTypes },
   },
 });
 

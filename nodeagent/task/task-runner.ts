@@ -17,7 +17,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { containerCgroup, removeTaskCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
-import { volumeImageOwner } from '../hooks/image-volumes.ts';
+import { volumeImageOwner } from '../hooks/prepare-volumes.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -140,11 +140,7 @@ export class TaskRunner {
   /** Stops managing the task. Its containers keep running. */
   async halt(): Promise<void> {
     await this.#loop.stop();
-    await Promise.all([
-      this.#runningContainers.stop(),
-      this.#volumes.settled(),
-      this.#volumes.uploads.stop(),
-    ]);
+    await Promise.all([this.#runningContainers.stop(), this.#volumes.settled(), this.#volumes.fills.stop()]);
   }
 
   /** Stops the task. A later call can only shorten the grace period. */
@@ -339,7 +335,7 @@ export class TaskRunner {
       group.then(() => node.fence?.unlist(uid)),
       tried.then(() => node.networks?.remove(uid)),
       tried
-        .then(() => Promise.all([this.#volumes.settled(), this.#volumes.uploads.stop()]))
+        .then(() => Promise.all([this.#volumes.settled(), this.#volumes.fills.stop()]))
         .then(() => removeTaskDirectory(taskDirectory(node, uid))),
     ]);
     if (!this.#hasUnmounted()) return;

@@ -6,6 +6,7 @@ import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import type { ContainerRoot, UserRange } from '../runtime/runtime.ts';
+import { findPlugin } from '../volumes/plugins/volume-plugins.ts';
 import type { TaskRecord } from './task-record.ts';
 
 const rangeSize = 65_536;
@@ -108,23 +109,13 @@ export function usesUserNamespace(
 
 /** Reports whether the container asks for access to the node that would not work in a user namespace. */
 function needsHostUsers(
-  {
-    hostPID,
-    hostIPC,
-    hostNetwork = true,
-    volumes = [],
-    claimVolumes = {},
-    securityContext: common,
-  }: UserNamespaceSpec,
+  spec: UserNamespaceSpec,
   { volumeMounts = [], securityContext }: UserNamespaceContainer,
 ): boolean {
+  const { hostPID, hostIPC, hostNetwork = true, volumes = [], securityContext: common } = spec;
   if (hostPID || hostIPC) return true;
-  // An idmapped mount has no submounts, and /proc, /sys, /dev and network file systems cannot be idmapped.
-  const isNodeMount = ({ name, hostPath, nfs, csi, ephemeral, persistentVolumeClaim }: Volume): boolean =>
-    (hostPath ?? nfs ?? csi) !== undefined ||
-    Object.keys(claimVolumes).some((claim) =>
-      ephemeral ? claim.endsWith(`-${name}`) : claim === persistentVolumeClaim?.claimName,
-    );
+  const isNodeMount = (volume: Volume): boolean =>
+    findPlugin(volume)?.plugin.needsHostUsers(volume, spec) ?? false;
   const usesNodeMounts = volumeMounts.some(
     ({ name, mountPropagation = 'None' }) =>
       mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && isNodeMount(volume)),

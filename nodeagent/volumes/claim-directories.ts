@@ -24,7 +24,7 @@ import {
   unconfirmedAnnotation,
 } from '../../api/kinds/storage/volume-names.ts';
 import { type SizeLimit, sizeLimitAnnotation } from '../../api/kinds/storage/volume-size.ts';
-import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
+import type { HostPathType } from '../../api/kinds/tasks/volume-types/host-path.ts';
 import type { Client } from '../../client/client.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';

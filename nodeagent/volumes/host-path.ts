@@ -2,7 +2,7 @@
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
-import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
+import type { HostPathType } from '../../api/kinds/tasks/volume-types/host-path.ts';
 import { handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 

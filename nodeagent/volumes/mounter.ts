@@ -7,7 +7,7 @@
  */
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import type { AccessMode } from '../../api/kinds/storage/persistent-volume-claim.ts';
-import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
+import type { HostPathType } from '../../api/kinds/tasks/volume-types/host-path.ts';
 
 /** One task's use of one volume. It is saved on the node's disk before the volume is mounted. */
 export interface VolumeUse {

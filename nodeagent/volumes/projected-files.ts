@@ -20,7 +20,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import type { Projection } from '../../api/kinds/tasks/task-volumes.ts';
+import type { Projection } from '../../api/kinds/tasks/volume-types/file-sources.ts';
 import type { ConfigData } from './config-source.ts';
 import { hasCode } from './system-errors.ts';
 

@@ -7,7 +7,7 @@
 import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, type Service } from '../../api/kinds/resources.ts';
 import { serviceHosts, serviceSigner, taskHost } from '../../api/kinds/tasks/service-identity.ts';
-import type { ProjectedSource } from '../../api/kinds/tasks/task-volumes.ts';
+import type { ProjectedSource } from '../../api/kinds/tasks/volume-types/file-sources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
 import { type IssuedCertificate, requestCertificate } from '../../client/access/certificate-request.ts';

@@ -2,10 +2,9 @@
  * Connects one task's sync loop to the node's `VolumeMounts`. No method waits: the loop asks for the state of the
  * work, and is woken when that work has finished.
  */
-import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { TaskRecord } from '../task/task-record.ts';
-import type { MountedVolume, VolumeMounts } from './volume-mounts.ts';
+import type { MountedVolume, VolumeMounts, VolumeToMount } from './volume-mounts.ts';
 
 /** Background work whose outcome is reported once. */
 interface Work {
@@ -35,7 +34,7 @@ export class TaskMounts {
   }
 
   /** Returns whether the container's volumes are ready, or else starts to mount them. Throws if that failed. */
-  mount(container: string, volumes: readonly Volume[], wake: () => void): boolean {
+  mount(container: string, volumes: readonly VolumeToMount[], wake: () => void): boolean {
     if (volumes.length === 0) return true;
     const work =
       this.#starts.get(container) ?? begin(Promise.all(volumes.map((each) => this.#mountOne(each))), wake);
@@ -64,7 +63,7 @@ export class TaskMounts {
     return isDone;
   }
 
-  #mountOne(volume: Volume): Promise<void> {
+  #mountOne(volume: VolumeToMount): Promise<void> {
     const { name } = volume;
     const mounting =
       this.#mounting.get(name) ??

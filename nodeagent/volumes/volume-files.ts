@@ -1,6 +1,6 @@
 /** Computes the files of ConfigMap, Secret, downward API and projected volumes. */
 import type { DownwardItem } from '../../api/kinds/tasks/task-downward.ts';
-import type { ProjectedSource, Projection, Volume } from '../../api/kinds/tasks/task-volumes.ts';
+import type { ProjectedSource } from '../../api/kinds/tasks/volume-types/file-sources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { fieldValue, resourceValue } from '../hooks/downward-values.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -15,42 +15,23 @@ export interface FileSources {
   config(kind: ConfigKind, name: string, optional?: boolean): Promise<ConfigData>;
 }
 
-/** Reports whether the agent generates the volume's files. Such volumes are read-only for containers. */
-export function isWrittenByAgent({ configMap, secret, downwardAPI, projected }: Volume): boolean {
-  return [configMap, secret, downwardAPI, projected].some((source) => source !== undefined);
+export interface FileVolume {
+  name: string;
+  sources: readonly ProjectedSource[];
+  defaultMode: number;
 }
 
-/**
- * Reports whether the volume contains Secrets, tokens or private keys, and so must be stored in memory only.
- */
-export function holdsSecrets({ secret, projected }: Volume): boolean {
-  const isSecret = projected?.sources.some(
-    (source) => source.secret ?? source.serviceAccountToken ?? source.podCertificate,
-  );
-  return secret !== undefined || (isSecret ?? false);
+/** Reports whether the volume contains Secrets, tokens or private keys, and so must be stored in memory only. */
+export function holdsSecrets({ sources }: Pick<FileVolume, 'sources'>): boolean {
+  return sources.some((source) => source.secret ?? source.serviceAccountToken ?? source.podCertificate);
 }
 
-/** Reports whether the volume has an optional ConfigMap or Secret source. */
-export function isOptional({ configMap, secret, projected }: Volume): boolean {
-  if (projected) return projected.sources.some(({ configMap, secret }) => (configMap ?? secret)?.optional);
-  return (configMap ?? secret)?.optional ?? false;
-}
-
-/** Returns the error message for a subPath that does not exist in the volume. */
-export function missingFile({ name, configMap, secret }: Volume, path: string): string {
-  const file = JSON.stringify(path);
-  if (configMap && !configMap.items)
-    return `${formatConfigRef('configMap', configMap.name)} has no key ${file}`;
-  if (secret && !secret.items) return `${formatConfigRef('secret', secret.secretName)} has no key ${file}`;
-  return `volume ${JSON.stringify(name)} has no file ${file}`;
-}
-
-/** A volume can list the same large value or ConfigMap a thousand times. The agent hashes and writes all of it. */
+/** Without limits, a volume could list one large ConfigMap a thousand times, and the agent would write every copy. */
 const maxMebibytes = 32;
 const maxFiles = 50_000;
 
 /** Returns a volume's files. Throws if a required object or key is missing, or if the files exceed the limits. */
-export async function volumeFiles(volume: Volume, from: FileSources): Promise<ProjectedFile[]> {
+export async function volumeFiles(volume: FileVolume, from: FileSources): Promise<ProjectedFile[]> {
   const files: ProjectedFile[] = [];
   let bytes = 0;
   for await (const part of partsOf(volume, from)) {
@@ -62,27 +43,19 @@ export async function volumeFiles(volume: Volume, from: FileSources): Promise<Pr
         );
     }
   }
-  return volume.projected ? lastOfEach(files) : files;
+  return lastOfEach(files);
 }
 
-async function* partsOf(volume: Volume, from: FileSources): AsyncGenerator<Iterable<ProjectedFile>> {
-  const { configMap, secret, downwardAPI, projected } = volume;
-  const filesOf = async (
-    kind: ConfigKind,
-    name: string,
-    projection: Projection,
-  ): Promise<ProjectedFile[]> => {
-    const data = await from.config(kind, name, projection.optional);
-    return projectedFiles(data, projection, formatConfigRef(kind, name));
-  };
-  if (secret) return yield await filesOf('secret', secret.secretName, secret);
-  if (configMap) return yield await filesOf('configMap', configMap.name, configMap);
-  if (downwardAPI) return yield downwardFiles(downwardAPI.items ?? [], downwardAPI.defaultMode, from);
-  const { sources, defaultMode } = projected ?? { sources: [], defaultMode: 0 };
+async function* partsOf(
+  { sources, defaultMode }: FileVolume,
+  from: FileSources,
+): AsyncGenerator<Iterable<ProjectedFile>> {
   for (const source of sources) {
     for (const kind of ['configMap', 'secret'] as const) {
       const projection = source[kind];
-      if (projection) yield await filesOf(kind, projection.name, { ...projection, defaultMode });
+      if (!projection) continue;
+      const data = await from.config(kind, projection.name, projection.optional);
+      yield projectedFiles(data, { ...projection, defaultMode }, formatConfigRef(kind, projection.name));
     }
     yield downwardFiles(source.downwardAPI?.items ?? [], defaultMode, from);
     if (source.serviceAccountToken) yield [await tokenFile(source.serviceAccountToken, defaultMode, from)];

@@ -8,12 +8,12 @@
  */
 
 import { PersistentVolume } from '../../api/kinds/resources.ts';
-import { inlineCsiSource } from '../../api/kinds/storage/csi-volumes.ts';
 import { accessModeOf, volumeTypeOf } from '../../api/kinds/storage/volume-access.ts';
 import { nodeThatMounts } from '../../api/kinds/storage/volume-names.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
+import { referenceOf } from '../../api/kinds/tasks/volume-references.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -45,15 +45,12 @@ export interface MountedVolume extends Mounted {
   readOnly: boolean;
 }
 
-const responseSeconds = 30;
-
-/** Reports whether a task's volume may need a mounter. */
-export function needsMounter(task: Task, volume: Volume): boolean {
-  const claim = claimSourceOf(task, volume);
-  return claim
-    ? Object.hasOwn(task.spec.claimVolumes ?? {}, claim.claimName)
-    : !!(volume.persistentVolume ?? volume.nfs ?? volume.csi);
+/** A task's volume that leads to a PersistentVolume, or one whose source is described as a PersistentVolume's. */
+export interface VolumeToMount extends Volume {
+  inline?: Partial<PersistentVolume['spec']> & Pick<PersistentVolume['spec'], 'accessModes'>;
 }
+
+const responseSeconds = 30;
 
 export class VolumeMounts {
   readonly probes: MountProbes;
@@ -99,7 +96,7 @@ export class VolumeMounts {
    * Mounts one of a task's volumes, and checks that it responds. Resolves with undefined if the volume turns out
    * to be a path on one node. The caller must not mount the same volume of the task twice at once.
    */
-  async mount(task: Task, source: Volume, signal: AbortSignal): Promise<MountedVolume | undefined> {
+  async mount(task: Task, source: VolumeToMount, signal: AbortSignal): Promise<MountedVolume | undefined> {
     const known = this.uses.find((use) => use.task.uid === task.metadata.uid && use.name === source.name);
     const use = known ?? (await this.#newUse(task, source));
     if (!use) return undefined;
@@ -141,10 +138,10 @@ export class VolumeMounts {
     this.#uses.delete(use);
   }
 
-  async #newUse(task: Task, source: Volume): Promise<VolumeUse | undefined> {
+  async #newUse(task: Task, source: VolumeToMount): Promise<VolumeUse | undefined> {
     const { client, clock, rootDirectory } = this.#options;
     const { metadata, spec } = task;
-    const [claim, direct] = [claimSourceOf(task, source), source.persistentVolume];
+    const [claim, direct] = [claimSourceOf(task, source), referenceOf(source, 'PersistentVolume')];
     const bound = claim && spec.claimVolumes?.[claim.claimName];
     const name = bound?.volumeName ?? direct?.name ?? '';
     const volume =
@@ -169,7 +166,7 @@ export class VolumeMounts {
       },
       name: source.name,
       volume,
-      ...(source.csi ? { isInline: true } : {}),
+      ...(source.inline ? { isInline: true } : {}),
       accessMode,
       readOnly: aliases.every((each) => each?.readOnly) || bound?.accessMode === 'ReadOnlyMany',
       mountPoint: mountPointOf(rootDirectory, volume.metadata.name),
@@ -209,19 +206,15 @@ export class VolumeMounts {
   }
 }
 
-/** Describes a task's own `nfs` or `csi` volume as a PersistentVolume, with a name that no stored one can have. */
-function inlineVolume({ metadata }: Task, { name, nfs, csi }: Volume): PersistentVolume | undefined {
-  const source: Pick<PersistentVolume['spec'], 'csi' | 'nfs'> | undefined = csi
-    ? { csi: { ...inlineCsiSource(metadata, name, csi) } }
-    : nfs && { nfs };
-  if (!source) return undefined;
+/** Wraps a source from the task's spec in a PersistentVolume, with a name that no stored one can have. */
+function inlineVolume({ metadata }: Task, { name, inline }: VolumeToMount): PersistentVolume | undefined {
+  if (!inline) return undefined;
   return {
     apiVersion: PersistentVolume.apiVersion,
     kind: PersistentVolume.kind,
     metadata: { name: `${metadata.uid}_${name}` },
     spec: {
-      ...source,
-      accessModes: [csi ? 'ReadWriteOnce' : 'ReadWriteMany'],
+      ...inline,
       capacity: {},
       persistentVolumeReclaimPolicy: 'Retain',
       volumeMode: 'Filesystem',

@@ -5,6 +5,7 @@
 import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
 import { ConfigMap, HorizontalPodAutoscaler, Job, Secret } from '../../api/kinds/resources.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
+import { claimTemplateOf } from '../../api/kinds/tasks/volume-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
@@ -18,11 +19,9 @@ interface Change {
 }
 
 function volumeNotes(workload: AnyObject | undefined, tasks: string): string[] {
-  const volumes = valueAt(workload ?? {}, 'spec.template.spec.volumes') as
-    | { name: string; ephemeral?: object }[]
-    | undefined;
+  const volumes = valueAt(workload ?? {}, 'spec.template.spec.volumes') as { name: string }[] | undefined;
   return (volumes ?? [])
-    .filter(({ ephemeral }) => ephemeral)
+    .filter(claimTemplateOf)
     .map(
       ({ name }) =>
         `the claims of the ephemeral volume "${name}" are deleted with their data when ${tasks} end, as in any update`,

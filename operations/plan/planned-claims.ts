@@ -3,6 +3,7 @@
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { type Job, PersistentVolumeClaim, type Task } from '../../api/kinds/resources.ts';
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
+import { claimTemplateOf } from '../../api/kinds/tasks/volume-references.ts';
 import { keyOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
@@ -44,7 +45,7 @@ async function ephemeralClaims(dryRuns: DryRuns, tasks: readonly Task[]): Promis
   const planned: PersistentVolumeClaim[] = [];
   for (const task of tasks)
     for (const volume of task.spec.volumes ?? []) {
-      const spec = volume.ephemeral?.volumeClaimTemplate.spec;
+      const spec = claimTemplateOf(volume)?.spec;
       if (!spec) continue;
       const { namespace = '' } = task.metadata;
       const key = JSON.stringify([namespace, spec]);

@@ -4,6 +4,8 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
 import { closedObject, count, flag, list, oneOf, optional, text, time } from '../shapes.ts';
+import { referenceOf } from '../tasks/volume-references.ts';
+import { inlineSourcesOf } from '../tasks/volume-types/volume-types.ts';
 import { annotatedPlacement, forwardedFields, placementAnnotation } from './dispatch-names.ts';
 import { type Placement, placementCauses } from './placement.ts';
 
@@ -40,7 +42,7 @@ export const dispatchShape = closedObject(
 
 type JobSpec = JsonObject & {
   placement?: Placement;
-  template: { spec: { volumes?: { upload?: unknown }[] } };
+  template: { spec: { volumes?: object[] } };
 };
 
 /** These fields depend on objects or controllers of the cluster in which the tasks run. */
@@ -53,8 +55,10 @@ export function jobPlacementCauses(spec: JobSpec, old?: JobSpec): Cause[] {
   if (!spec.placement) return [];
   const local = [
     ...localFields.filter((field) => spec[field] !== undefined),
-    ...(spec.template.spec.volumes ?? []).flatMap(({ upload }, index) =>
-      upload ? [`template.spec.volumes[${index}].upload`] : [],
+    ...(spec.template.spec.volumes ?? []).flatMap((volume, index) =>
+      referenceOf(volume, 'Upload')
+        ? [`template.spec.volumes[${index}].${inlineSourcesOf(volume)[0]?.name}`]
+        : [],
     ),
   ];
   const changed = Object.keys({ ...old, ...spec }).filter(

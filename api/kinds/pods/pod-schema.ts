@@ -14,7 +14,8 @@ import {
   taskSpecShape,
   taskStatusShape,
 } from '../tasks/task-schema.ts';
-import { taskOnlyFields, unsupportedPodVolumeTypes } from './pod-spec.ts';
+import { unsupportedPodVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { taskOnlyFields } from './pod-spec.ts';
 
 export interface Pod extends KubeObject {
   spec: Omit<TaskSpec, 'job' | 'index' | 'attempt' | 'runPolicy'> & {

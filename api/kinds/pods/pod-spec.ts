@@ -3,7 +3,7 @@
  * the workload controllers for pod templates, so this file must not load a schema. Pure functions.
  */
 import { omitFields, sortedJson } from '../../../lib/json.ts';
-import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { unsupportedPodVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { applyDifference, computeDifference } from './difference.ts';
 import { withoutUnsupportedFields } from './unsupported-fields.ts';
 
@@ -34,9 +34,6 @@ export const taskOnlyFields = [
   'outputs',
   'maxOutputBytes',
 ] as const;
-
-/** The Pod volume types that Gantry's nodes do not support. */
-export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'gitRepo'];
 
 /** Converts a Task spec to a Pod spec. `podOnlyFields` is a result of `podOnlyFieldsOf`. */
 export function asPodSpec(spec: Json, podOnlyFields?: string): Json {

@@ -38,11 +38,6 @@ export function csiSourceOf({ spec: { csi } }: { spec: { csi?: unknown } }): Csi
   return isUsable ? (csi as unknown as CsiSource) : undefined;
 }
 
-/** Returns the name of a driver's volumes in a Node's `status.volumeTypes`. */
-export function csiVolumeType(driver: string): string {
-  return `csi/${driver}`;
-}
-
 const uniqueNamePrefix = 'kubernetes.io/csi/';
 
 /** Returns the name of a volume in a Node's `status.volumesInUse` and `status.volumesAttached`. */

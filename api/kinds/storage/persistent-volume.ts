@@ -4,12 +4,9 @@
  *   Available ──▶ Bound ──▶ Released (claim deleted) ──▶ deleted, or retained (reclaim policy Retain)
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
-import { isPlainPath } from '../../meta/names.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
@@ -26,11 +23,11 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { accessModesShape, storageCauses, volumeModeShape } from '../tasks/claim-spec.ts';
-import { nfsCauses, nfsOptionCauses } from '../tasks/nfs-source.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
-import { hostPathTypes } from '../tasks/task-volumes.ts';
-import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
-import { csiSourceCauses } from './csi-validation.ts';
+import { type KubernetesVolumeType, unsupportedPersistentTypes } from '../tasks/unsupported-volumes.ts';
+import { schemaParts } from '../tasks/volume-types/schema-parts.ts';
+import { immutableCauses, type SourceSpec } from '../tasks/volume-types/volume-type.ts';
+import { persistentTypes, sourceFields, type TypeAllowed } from '../tasks/volume-types/volume-types.ts';
 import { shortModes } from './persistent-volume-claim.ts';
 import { nodeOfVolume, pathOfVolume, volumeProtection } from './volume-names.ts';
 
@@ -41,7 +38,7 @@ export const reclaimPolicyShape = oneOf(
 
 /** Volume sources that the API accepts but that tasks cannot mount. */
 const foreignSources = Object.fromEntries(
-  unsupportedVolumeTypes.map((source) => [
+  unsupportedPersistentTypes.map((source) => [
     source,
     optional(
       opaqueObject(
@@ -49,8 +46,10 @@ const foreignSources = Object.fromEntries(
       ),
     ),
   ]),
-) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof opaqueObject>>>>;
-type ForeignSource = (typeof unsupportedVolumeTypes)[number];
+) as Record<
+  Exclude<KubernetesVolumeType, TypeAllowed<'persistent'>>,
+  ReturnType<typeof optional<ReturnType<typeof opaqueObject>>>
+>;
 
 const volumeShape = objectShape(
   names.PersistentVolume,
@@ -58,35 +57,10 @@ const volumeShape = objectShape(
     spec: closedObject({
       accessModes: accessModesShape,
       capacity: quantities('The size of the volume, under the key storage.'),
-      local: optional(
-        closedObject({
-          path: text('Absolute path on the node.'),
-          fsType: optional(
-            text('The filesystem type of the volume. Gantry stores this field but does not use it.'),
-          ),
-        }),
-      ),
-      hostPath: optional(
-        opaqueObject(
-          'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
-        ),
-      ),
-      nfs: optional(
-        opaqueObject('An NFS export, with the fields server, path and readOnly of an nfs volume.'),
-      ),
-      csi: optional(
-        opaqueObject(
-          'A volume of a CSI driver, with the fields driver, volumeHandle, fsType, readOnly and volumeAttributes, and references to Secrets as in Kubernetes.',
-        ),
-      ),
+      ...sourceFields('persistent', schemaParts),
       ...foreignSources,
       mountOptions: optional(
         list(text('A mount option.'), 'The options with which nodes mount an nfs or csi volume.'),
-      ),
-      cephfs: optional(
-        opaqueObject(
-          "A directory of a Ceph file system, with the fields monitors, path, user, readOnly and secretRef. The Secret holds the user's key under key. Nodes need ceph-fuse to mount it.",
-        ),
       ),
       volumeAttributesClassName: optional(
         text(
@@ -186,14 +160,15 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, volumeProtection),
     validate: (volume, old) => [
-      ...validateVolume(volume),
-      ...csiSourceCauses(volume, old),
-      ...nfsVolumeCauses(volume, old),
-      ...(old ? fixedCauses(volume, old) : hostPathCauses(volume)),
+      ...storageCauses(volume.spec.capacity['storage'], 'spec.capacity.storage'),
+      ...sourceCauses(volume.spec, old?.spec),
+      ...(['nodeAffinity', 'volumeMode'] as const).flatMap((field) =>
+        old ? immutableCauses(field, volume.spec[field], old.spec[field]) : [],
+      ),
     ],
     warnings: (volume) => [
-      ...unsupportedVolumeTypes
-        .filter((source) => source in volume.spec && source !== 'cephfs')
+      ...unsupportedPersistentTypes
+        .filter((source) => source in volume.spec)
         .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
       ...(volume.spec.mountOptions?.length && pathOfVolume(volume) !== undefined
         ? ['spec.mountOptions: has no effect on a local or hostPath volume']
@@ -209,70 +184,20 @@ function claimCell({ spec: { claimRef } }: PersistentVolume): string {
   return claimRef ? `${claimRef.namespace ?? claimRef.kind}/${claimRef.name}` : '';
 }
 
-function validateVolume(volume: PersistentVolume): Cause[] {
-  const { spec } = volume;
-  const causes = storageCauses(spec.capacity['storage'], 'spec.capacity.storage');
-  if (spec.local && spec.volumeMode === 'Block')
-    causes.push(forbidden('spec.volumeMode', 'local volumes do not support Block mode'));
-  const sources = ['local', 'hostPath', 'nfs', 'csi', ...Object.keys(foreignSources)].filter(
-    (source) => source in spec,
+type Spec = PersistentVolume['spec'];
+
+function sourceCauses(spec: Spec, old: Spec | undefined): Cause[] {
+  const { length } = [...persistentTypes.keys(), ...unsupportedPersistentTypes].filter(
+    (name) => name in spec,
   );
-  if (sources.length !== 1)
-    causes.push({
-      field: 'spec',
-      message: `must specify exactly one volume source, but specifies ${sources.length}`,
-    });
-  if (spec.local && !isPlainPath(spec.local.path))
-    causes.push({ field: 'spec.local.path', message: 'must be an absolute path without ..' });
-  if (spec.local && !spec.nodeAffinity?.required)
-    causes.push({
-      field: 'spec.nodeAffinity.required',
-      message: 'a local volume requires node affinity',
-      reason: 'FieldValueRequired',
-    });
+  const causes = causeIf(
+    'spec',
+    length !== 1 && `must specify exactly one volume source, but specifies ${length}`,
+  );
+  for (const [name, type] of persistentTypes) {
+    const withSource = (one: Spec): SourceSpec<unknown> => ({ ...one, source: one[name as keyof Spec] });
+    if (name in spec || (old && name in old))
+      causes.push(...type.validate(withSource(spec), old && withSource(old)));
+  }
   return causes;
-}
-
-/** Applies only to new volumes, so that a stored volume that fails these checks can still be deleted. */
-function hostPathCauses(volume: PersistentVolume): Cause[] {
-  const { hostPath, volumeMode } = volume.spec;
-  if (!hostPath) return [];
-  const { type = '' } = hostPath as { type?: unknown };
-  const causes: Cause[] = [];
-  if (pathOfVolume(volume) === undefined)
-    causes.push({ field: 'spec.hostPath.path', message: 'must be an absolute path below / without ..' });
-  if (!hostPathTypes.some((known) => known === type))
-    causes.push({
-      field: 'spec.hostPath.type',
-      message: `must be one of ${hostPathTypes.filter(Boolean).join(', ')}`,
-    });
-  if (volumeMode === 'Block')
-    causes.push(forbidden('spec.volumeMode', 'hostPath volumes do not support Block mode'));
-  return causes;
-}
-
-/** Checks only what has changed, so that an invalid volume from an earlier release can still be deleted. */
-function nfsVolumeCauses({ spec }: PersistentVolume, old: PersistentVolume | undefined): Cause[] {
-  const { nfs, mountOptions = [], volumeMode } = spec;
-  if (!nfs || (old && isDeepStrictEqual([nfs, mountOptions], [old.spec.nfs, old.spec.mountOptions ?? []])))
-    return [];
-  return [
-    ...nfsCauses(nfs, 'spec.nfs'),
-    ...nfsOptionCauses(mountOptions, 'spec.mountOptions'),
-    ...(volumeMode === 'Block'
-      ? [forbidden('spec.volumeMode', 'nfs volumes do not support Block mode')]
-      : []),
-  ];
-}
-
-function fixedCauses({ spec }: PersistentVolume, old: PersistentVolume): Cause[] {
-  // An empty hostPath type equals an unset one, and protobuf clients send only the latter.
-  const [next, before] = [spec, old.spec].map((one) => ({ ...one, hostPath: { type: '', ...one.hostPath } }));
-  return (['local', 'hostPath', 'nodeAffinity', 'volumeMode'] as const)
-    .filter((field) => !isDeepStrictEqual(next![field], before![field]))
-    .map((field) => ({
-      field: `spec.${field}`,
-      message: 'Forbidden: is immutable after creation',
-      reason: 'FieldValueForbidden',
-    }));
 }

@@ -10,7 +10,8 @@ import type { Labels } from '../../meta/label-selector.ts';
 import { matchesNodeTerms } from '../nodes/node-match.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
 import type { Volume } from '../tasks/task-volumes.ts';
-import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { unsupportedPersistentTypes } from '../tasks/unsupported-volumes.ts';
+import { inlineSourcesOf, listedName, persistentSourceOf } from '../tasks/volume-types/volume-types.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { AccessMode, PersistentVolumeClaim } from './persistent-volume-claim.ts';
 import { nodeThatMounts } from './volume-names.ts';
@@ -32,22 +33,16 @@ export interface MountingNode {
 /** Stands for all volume types, on a node that the cluster autoscaler has not created yet. */
 export const anyVolumeType = '*';
 
-const sources = ['local', 'hostPath', 'nfs', ...unsupportedVolumeTypes];
-
 /** Returns the name of the volume's source field, such as `nfs`. For a CSI volume, returns `csi/<driver>`. */
 export function volumeTypeOf({ spec }: Pick<PersistentVolume, 'spec'>): string {
-  if (spec.csi) return `csi/${(spec.csi as { driver?: unknown }).driver}`;
-  return sources.find((source) => source in spec) ?? '';
+  const found = persistentSourceOf(spec);
+  return found ? listedName(found) : (unsupportedPersistentTypes.find((source) => source in spec) ?? '');
 }
 
-/** The types of a task's own volumes that a node must list. An earlier agent would mount an empty directory. */
-export const inlineVolumeTypes = ['ephemeral', 'image', 'nfs'] as const;
-
+/** Returns the types that a node must list to mount the volumes in a task's spec. */
 export function inlineVolumeTypesOf({ volumes = [] }: { volumes?: readonly Volume[] }): string[] {
-  return [
-    ...inlineVolumeTypes.filter((type) => volumes.some((volume) => volume[type])),
-    ...volumes.flatMap(({ csi }) => (csi ? [`csi/${csi.driver}`] : [])),
-  ];
+  const sources = volumes.flatMap(inlineSourcesOf).filter(({ type }) => type.needsNodeSupport);
+  return [...new Set(sources.map(listedName))];
 }
 
 /** Returns the first of the types that the node cannot mount. */

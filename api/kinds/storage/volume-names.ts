@@ -3,6 +3,8 @@ import { isPlainPath } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { hostnameLabel, systemNamespace } from '../names.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
+import { referencedNames } from '../tasks/volume-references.ts';
+import { persistentSourceOf } from '../tasks/volume-types/volume-types.ts';
 
 /**
  * The provisioner of local volumes, which are directories created on the node of the first task that uses
@@ -42,10 +44,9 @@ export function isDataTask({ metadata }: { metadata: ObjectMeta }): boolean {
 /** Returns the names of the PersistentVolumes that a data task mounts. Any other task has none. */
 export function dataTaskVolumes(task: {
   metadata: ObjectMeta;
-  spec: { volumes?: readonly { persistentVolume?: { name: string } }[] };
+  spec: { volumes?: readonly object[] };
 }): string[] {
-  if (!isDataTask(task)) return [];
-  return (task.spec.volumes ?? []).flatMap(({ persistentVolume }) => persistentVolume?.name ?? []);
+  return isDataTask(task) ? referencedNames(task.spec, 'PersistentVolume') : [];
 }
 
 export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
@@ -65,13 +66,10 @@ export function isExternalProvisioner(provisioner = ''): boolean {
   return provisioner !== '' && provisioner !== localProvisioner && !provisioner.startsWith('kubernetes.io/');
 }
 
-/** Returns the path of a `local` or `hostPath` volume on its node, or undefined for any other volume. */
-export function pathOfVolume({
-  spec,
-}: {
-  spec: { local?: { path: string }; hostPath?: object };
-}): string | undefined {
-  const { path } = (spec.local ?? spec.hostPath ?? {}) as { path?: unknown };
+/** Returns the path of a volume that is a path on a node, such as a `local` one. Otherwise returns undefined. */
+export function pathOfVolume({ spec }: { spec: object }): string | undefined {
+  const found = persistentSourceOf(spec);
+  const path = found?.type.pathOnNode(found.source);
   return typeof path === 'string' && isPlainPath(path) ? path : undefined;
 }
 
@@ -157,9 +155,7 @@ export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity }
 }
 
 /** Returns the node on which tasks can mount the volume, or undefined if no node can mount it. */
-export function nodeThatMounts(
-  volume: Parameters<typeof nodeOfVolume>[0] & Parameters<typeof pathOfVolume>[0],
-): string | undefined {
+export function nodeThatMounts(volume: Parameters<typeof nodeOfVolume>[0]): string | undefined {
   return pathOfVolume(volume) === undefined ? undefined : nodeOfVolume(volume);
 }
 

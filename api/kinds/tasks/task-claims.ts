@@ -3,16 +3,17 @@
  * is created for an `ephemeral` volume. Pure functions.
  */
 import type { Volume } from './task-volumes.ts';
+import { claimTemplateOf, referenceOf } from './volume-references.ts';
 
 export interface ClaimSource {
   claimName: string;
-  readOnly?: boolean;
+  readOnly?: boolean | undefined;
 }
 
 export function claimSourceOf(task: { metadata: { name: string } }, volume: Volume): ClaimSource | undefined {
-  return volume.ephemeral
-    ? { claimName: `${task.metadata.name}-${volume.name}` }
-    : volume.persistentVolumeClaim;
+  if (claimTemplateOf(volume)) return { claimName: `${task.metadata.name}-${volume.name}` };
+  const claim = referenceOf(volume, 'PersistentVolumeClaim');
+  return claim && { claimName: claim.name, readOnly: claim.readOnly };
 }
 
 /** Returns the names of the claims of the task's `ephemeral` volumes. The task may use them only if it owns them. */
@@ -21,7 +22,7 @@ export function ephemeralClaimsOf(task: {
   spec: { volumes?: Volume[] };
 }): string[] {
   return (task.spec.volumes ?? []).flatMap((volume) =>
-    volume.ephemeral ? [claimSourceOf(task, volume)!.claimName] : [],
+    claimTemplateOf(volume) ? [claimSourceOf(task, volume)!.claimName] : [],
   );
 }
 

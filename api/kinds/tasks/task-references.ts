@@ -6,6 +6,7 @@
 import { claimSourceOf } from './task-claims.ts';
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';
+import { referencedNames } from './volume-references.ts';
 
 export interface TaskReferences {
   configMaps: Set<string>;
@@ -21,15 +22,11 @@ export function taskReferences({
 }: Pick<TemplateSpec, 'containers' | 'initContainers' | 'imagePullSecrets' | 'volumes'> & {
   ephemeralContainers?: TemplateSpec['containers'];
 }): TaskReferences {
-  const configMaps: (string | undefined)[] = volumes.map(({ configMap }) => configMap?.name);
+  const configMaps: (string | undefined)[] = referencedNames({ volumes }, 'ConfigMap');
   const secrets: (string | undefined)[] = [
-    ...volumes.map(({ secret, csi }) => secret?.secretName ?? csi?.nodePublishSecretRef?.name),
+    ...referencedNames({ volumes }, 'Secret'),
     ...imagePullSecrets.map(({ name }) => name),
   ];
-  for (const { configMap, secret } of volumes.flatMap(({ projected }) => projected?.sources ?? [])) {
-    configMaps.push(configMap?.name);
-    secrets.push(secret?.name);
-  }
   for (const { env = [], envFrom = [] } of [...containers, ...initContainers, ...ephemeralContainers]) {
     for (const { valueFrom } of env) {
       configMaps.push(valueFrom?.configMapKeyRef?.name);

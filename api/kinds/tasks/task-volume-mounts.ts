@@ -5,6 +5,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { isPlainPath, isRelativePath } from '../../meta/names.ts';
 import { closedObject, flag, optional, text, withDefault } from '../shapes.ts';
 import type { Volume } from './task-volumes.ts';
+import { inlineSourcesOf } from './volume-types/volume-types.ts';
 
 export const volumeMountShape = closedObject({
   name: text('The name of a volume of the task.'),
@@ -66,7 +67,7 @@ function validateMount(
       field: `${path}.mountPath`,
       message: "must be an absolute path other than '/', and must not contain '..'",
     });
-  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !volume?.hostPath)
+  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !mayMountOverProcAndSys(volume))
     causes.push({
       field: `${path}.mountPath`,
       message: 'must not be /proc, /sys or a path below them, unless the volume is a hostPath',
@@ -80,4 +81,9 @@ function validateMount(
   if (subPath !== undefined && subPathExpr !== undefined)
     causes.push({ field: `${path}.subPathExpr`, message: 'cannot be set together with subPath' });
   return causes;
+}
+
+function mayMountOverProcAndSys(volume: Volume | undefined): boolean {
+  const security = volume && inlineSourcesOf(volume)[0]?.type.podSecurity;
+  return security !== undefined && security.level !== 'restricted' && security.mayMountOverProcAndSys;
 }

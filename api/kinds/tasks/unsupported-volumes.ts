@@ -1,5 +1,8 @@
-/** The Kubernetes volume types that Gantry's nodes cannot mount, by their field name in a volume. */
-export const unsupportedVolumeTypes = [
+/** The volume types of Kubernetes that the API accepts although no node can mount them. */
+import { inlineTypes, persistentTypes } from './volume-types/volume-types.ts';
+
+/** Types that both Pods and PersistentVolumes can have. Where Gantry declares one, it counts as supported. */
+const kubernetesTypes = [
   'awsElasticBlockStore',
   'azureDisk',
   'azureFile',
@@ -19,3 +22,10 @@ export const unsupportedVolumeTypes = [
   'storageos',
   'vsphereVolume',
 ] as const;
+
+export type KubernetesVolumeType = (typeof kubernetesTypes)[number];
+
+export const unsupportedPodVolumeTypes = [...kubernetesTypes, 'gitRepo'].filter(
+  (type) => !inlineTypes.has(type),
+);
+export const unsupportedPersistentTypes = kubernetesTypes.filter((type) => !persistentTypes.has(type));

@@ -1,12 +1,13 @@
 /**
  * Determines which namespaces, ConfigMaps, Secrets, Uploads and PersistentVolumes a node may read. It may read
- * an object if a task on that node references the object and has not terminated. A task also references the
- * claims of its CSI volumes, and the Secrets that its CSI and CephFS volumes name for node operations.
+ * an object if a task on that node references the object and has not terminated. The type of a PersistentVolume
+ * declares which Secrets the node needs to mount it, and whether the node needs its claim.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
  * only if one of its unterminated tasks is pinned to that revision.
  */
 
+import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
@@ -16,6 +17,8 @@ import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
+import { referencedNames } from '../../kinds/tasks/volume-references.ts';
+import { persistentSourceOf } from '../../kinds/tasks/volume-types/volume-types.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindTable } from '../objects/kind-table.ts';
@@ -56,8 +59,9 @@ export function isReferencedFrom(
       .get(`${namespace}/${name}`)
       ?.parse<PersistentVolumeClaim>();
     const volume = cache.kind(names.PersistentVolume).get(claim?.spec.volumeName ?? '');
-    const { csi, claimRef } = volume?.parse<PersistentVolume>().spec ?? {};
-    return csi !== undefined && claimRef?.uid === claim?.metadata.uid && isMountedOn(cache, node, volume);
+    const spec = volume?.parse<PersistentVolume>().spec;
+    if (!spec || !persistentSourceOf(spec)?.type.nodeReadsClaim) return false;
+    return spec.claimRef?.uid === claim?.metadata.uid && isMountedOn(cache, node, volume);
   }
   const isNamespace = plural === 'namespaces';
   if (isNamespace && name === systemNamespace) return true;
@@ -94,28 +98,20 @@ function usesUpload(
   { metadata, spec }: Pick<Task, 'metadata' | 'spec'>,
   name: string,
 ): boolean {
-  return (spec.volumes ?? []).some(({ upload }) => {
-    if (!upload) return false;
-    const whole = cache.kind(names.Upload).get(`${metadata.namespace}/${upload.name}`);
-    return upload.name === name || whole?.fact(partsOfUpload).includes(name);
+  return referencedNames(spec, 'Upload').some((upload) => {
+    const whole = cache.kind(names.Upload).get(`${metadata.namespace}/${upload}`);
+    return upload === name || whole?.fact(partsOfUpload).includes(name);
   });
 }
 
-const nodeSecretFields = ['nodeStageSecretRef', 'nodePublishSecretRef', 'nodeExpandSecretRef'];
+/** Returns the Secrets that a node needs to mount a PersistentVolume. Pass this function to `CachedObject.fact`. */
+function nodeSecretsOf({ spec = {} }: AnyObject): JsonObject[] {
+  const found = persistentSourceOf(spec);
+  return found?.type.nodeSecrets(found.source).filter(isJsonObject) ?? [];
+}
 
 function namesNodeSecret(volume: CachedObject, { namespace, name }: Omit<Reference, 'plural'>): boolean {
-  if (volume.bytes.includes('"cephfs"')) {
-    const { secretRef } = (volume.parse<PersistentVolume>().spec.cephfs ?? {}) as {
-      secretRef?: Partial<Reference>;
-    };
-    if (secretRef?.name === name && secretRef.namespace === namespace) return true;
-  }
-  if (!volume.bytes.includes('SecretRef"')) return false;
-  const csi = (volume.parse<PersistentVolume>().spec.csi ?? {}) as Record<
-    string,
-    Partial<Reference> | undefined
-  >;
-  return nodeSecretFields.some((field) => csi[field]?.name === name && csi[field].namespace === namespace);
+  return volume.fact(nodeSecretsOf).some((one) => one['name'] === name && one['namespace'] === namespace);
 }
 
 /** Returns whether a task on the node uses the volume, through its claim or as a data task. */
@@ -131,7 +127,7 @@ function isMountedOn(cache: WatchCache, node: string, volume: CachedObject | und
       const { spec, status } = cached.parse<Task>();
       const used = [
         ...Object.values(spec.claimVolumes ?? {}).map(({ volumeName }) => volumeName),
-        ...(spec.volumes ?? []).map(({ persistentVolume }) => persistentVolume?.name),
+        ...referencedNames(spec, 'PersistentVolume'),
       ];
       if (!isTerminal(status.phase) && used.includes(metadata.name)) return true;
     }

@@ -11,6 +11,7 @@ import { capabilityName } from '../../kinds/tasks/capabilities-and-signals.ts';
 import { isSafeSysctl } from '../../kinds/tasks/sysctls.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { Container } from '../../kinds/tasks/task-spec.ts';
+import { inlineSourcesOf } from '../../kinds/tasks/volume-types/volume-types.ts';
 import type { Cause } from '../../meta/api-error.ts';
 
 export const securityLevels = ['privileged', 'baseline', 'restricted'] as const;
@@ -45,27 +46,7 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
   const restricted = level === 'restricted';
   return [
     ...hostAccessViolations(spec, path),
-    ...(spec.volumes ?? []).flatMap(({ hostPath }, index) =>
-      hostPath
-        ? [
-            violation(
-              `${path}.volumes[${index}].hostPath`,
-              "hostPath volumes are not allowed; use another volume type, such as persistentVolumeClaim. Directories shared with 'gantry up --mount' need no volume in containers that have no image and run programs from the host",
-            ),
-          ]
-        : [],
-    ),
-    // The node connects with its own address and as root, so a server would grant any export that it grants the node.
-    ...(spec.volumes ?? []).flatMap(({ nfs }, index) =>
-      nfs
-        ? [
-            violation(
-              `${path}.volumes[${index}].nfs`,
-              'nfs volumes are not allowed; ask an administrator for an nfs PersistentVolume, and use it through a persistentVolumeClaim',
-            ),
-          ]
-        : [],
-    ),
+    ...volumeViolations(level, spec, path),
     ...unconfined(spec.securityContext?.seccompProfile?.type, `${path}.securityContext`),
     ...containersOf(spec, path).flatMap(([container, field]) => [
       ...baselineViolations(container, `${field}.securityContext`),
@@ -104,6 +85,19 @@ export function imagelessViolations(spec: Spec, path: string): Cause[] {
 function containersOf(spec: Spec, path: string): [Container, string][] {
   return (['initContainers', 'containers', 'ephemeralContainers'] as const).flatMap((field) =>
     (spec[field] ?? []).map((each, index): [Container, string] => [each, `${path}.${field}[${index}]`]),
+  );
+}
+
+function volumeViolations(level: 'baseline' | 'restricted', { volumes = [] }: Spec, path: string): Cause[] {
+  return volumes.flatMap((volume, index) =>
+    inlineSourcesOf(volume).flatMap(({ name, type: { podSecurity } }) =>
+      podSecurity.level === 'restricted' || podSecurity.level === level
+        ? []
+        : violation(
+            `${path}.volumes[${index}].${name}`,
+            `${name} volumes are not allowed; ${podSecurity.advice}`,
+          ),
+    ),
   );
 }
 

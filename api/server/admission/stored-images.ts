@@ -10,6 +10,7 @@ import type { StoredImage } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
 import { parseReference } from '../../kinds/tasks/image-reference.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
+import { imageOfVolume } from '../../kinds/tasks/volume-references.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -62,6 +63,6 @@ function imagesOf(task: AnyObject): string[] {
   const { initContainers = [], containers, ephemeralContainers = [], volumes = [] } = (task as Task).spec;
   return [
     ...[...initContainers, ...containers, ...ephemeralContainers].flatMap(({ image }) => image ?? []),
-    ...volumes.flatMap(({ image }) => image?.reference ?? []),
+    ...volumes.flatMap((volume) => imageOfVolume(volume)?.reference ?? []),
   ];
 }

@@ -10,6 +10,7 @@ import type { BackupTarget, PersistentVolumeClaim, Task } from '../../kinds/reso
 import { isEphemeral } from '../../kinds/storage/move-rules.ts';
 import { roleLabel, sharedStorage } from '../../kinds/storage/shared-storage.ts';
 import { isDataTask } from '../../kinds/storage/volume-names.ts';
+import { referencedNames } from '../../kinds/tasks/volume-references.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import type { Item, RegistryState } from './registry-state.ts';
 import type { RestorePlan } from './restore-plan.ts';
@@ -135,9 +136,10 @@ function neededSecrets({ key, kindId: kind, object }: Item): [string, string][] 
   if (key.startsWith(systemSecret('backup-target-')))
     return [[key, 'it holds the password of a backup target']];
   if (kind === tasks && isDataTask(object))
-    return ((object as Task).spec.volumes ?? []).flatMap(({ secret }): [string, string][] =>
-      secret ? [[systemSecret(secret.secretName), `task ${metadata.name} uses it to copy data`]] : [],
-    );
+    return referencedNames((object as Task).spec, 'Secret').map((name) => [
+      systemSecret(name),
+      `task ${metadata.name} uses it to copy data`,
+    ]);
   if (kind !== volumes) return [];
   const sourceFields = Object.values(spec).filter(isJsonObject).flatMap(Object.entries);
   return sourceFields

@@ -1,8 +1,18 @@
 /**
  * Definitions of Kubernetes protobuf messages that can appear in requests. The field numbers come from the
- * generated.proto files of Kubernetes 1.33. The messages of the remaining kinds are in api/kinds/messages,
+ * generated.proto files of Kubernetes 1.33. The messages of the remaining kinds are in api/kinds/protobuf,
  * which also explains the notation.
  */
+import type { InlineSource } from '../../kinds/tasks/volume-types/volume-type.ts';
+import { inlineTypes, persistentTypes } from '../../kinds/tasks/volume-types/volume-types.ts';
+
+/** Defines `message` with one field for each volume type, followed by the messages of those types. */
+function sourceMessages(message: string, types: ReadonlyMap<string, Pick<InlineSource, 'protobuf'>>): string {
+  const encoded = [...types].flatMap(([name, { protobuf }]) => (protobuf ? { name, ...protobuf } : []));
+  const fields = encoded.map(({ field, name, messages }) => `${field} ${name} ${messages[0].split(':')[0]}`);
+  return [`${message}: ${fields.join(', ')}`, ...encoded.flatMap(({ messages }) => messages)].join('\n');
+}
+
 export const protobufMessages = `
 Pod: 1 metadata ObjectMeta, 2 spec PodSpec, 3 status PodStatus
 ObjectMeta: 1 name, 2 generateName, 3 namespace, 4 -, 5 uid, 6 resourceVersion, 7 generation number?,
@@ -21,28 +31,13 @@ PodSpec: 1 volumes Volume[], 2 containers Container[], 3 restartPolicy,
   34 ephemeralContainers EphemeralContainer[], 35 setHostnameAsFQDN flag, 36 os PodOS, 37 hostUsers flag,
   38 schedulingGates PodSchedulingGate[], 40 resources ResourceRequirements, 41 hostnameOverride
 Volume: 1 name, 2 ...VolumeSource
-VolumeSource: 1 hostPath HostPathVolumeSource, 2 emptyDir EmptyDirVolumeSource, 6 secret SecretVolumeSource,
-  7 nfs NFSVolumeSource, 10 persistentVolumeClaim PersistentVolumeClaimVolumeSource,
-  16 downwardAPI DownwardAPIVolumeSource, 19 configMap ConfigMapVolumeSource,
-  26 projected ProjectedVolumeSource, 29 ephemeral EphemeralVolumeSource,
-  28 csi CSIVolumeSource, 30 image ImageVolumeSource
-CSIVolumeSource: 1 driver, 2 readOnly flag, 3 fsType, 4 volumeAttributes {text},
-  5 nodePublishSecretRef LocalObjectReference
-HostPathVolumeSource: 1 path, 2 type
-EmptyDirVolumeSource: 1 medium, 2 sizeLimit quantity
-SecretVolumeSource: 1 secretName, 2 items KeyToPath[], 3 defaultMode number, 4 optional flag
+${sourceMessages('VolumeSource', inlineTypes)}
 KeyToPath: 1 key, 2 path, 3 mode number
-ImageVolumeSource: 1 reference, 2 pullPolicy
-NFSVolumeSource: 1 server, 2 path, 3 readOnly flag?
 LocalObjectReference: 1 name
-PersistentVolumeClaimVolumeSource: 1 claimName, 2 readOnly flag?
-DownwardAPIVolumeSource: 1 items DownwardAPIVolumeFile[], 2 defaultMode number
 DownwardAPIVolumeFile: 1 path, 2 fieldRef ObjectFieldSelector, 3 resourceFieldRef ResourceFieldSelector,
   4 mode number
 ObjectFieldSelector: 1 apiVersion, 2 fieldPath
 ResourceFieldSelector: 1 containerName, 2 resource, 3 divisor quantity
-ConfigMapVolumeSource: 1 ...LocalObjectReference, 2 items KeyToPath[], 3 defaultMode number, 4 optional flag
-ProjectedVolumeSource: 1 sources VolumeProjection[], 2 defaultMode number
 VolumeProjection: 1 secret SecretProjection, 2 downwardAPI DownwardAPIProjection,
   3 configMap ConfigMapProjection, 4 serviceAccountToken ServiceAccountTokenProjection,
   5 clusterTrustBundle ClusterTrustBundleProjection, 6 podCertificate PodCertificateProjection
@@ -54,8 +49,6 @@ ServiceAccountTokenProjection: 1 audience, 2 expirationSeconds number, 3 path
 ClusterTrustBundleProjection: 1 name, 2 signerName, 3 labelSelector LabelSelector, 4 path, 5 optional flag
 LabelSelector: 1 matchLabels {text}, 2 matchExpressions LabelSelectorRequirement[]
 LabelSelectorRequirement: 1 key, 2 operator, 3 values text[]
-EphemeralVolumeSource: 1 volumeClaimTemplate PersistentVolumeClaimTemplate
-PersistentVolumeClaimTemplate: 1 metadata ObjectMeta, 2 spec PersistentVolumeClaimSpec
 PersistentVolumeClaimSpec: 1 accessModes text[], 2 resources VolumeResourceRequirements, 3 volumeName,
   4 selector LabelSelector, 5 storageClassName, 6 volumeMode, 7 dataSource TypedLocalObjectReference,
   8 dataSourceRef TypedObjectReference, 9 volumeAttributesClassName
@@ -212,14 +205,8 @@ PersistentVolume: 1 metadata ObjectMeta, 2 spec PersistentVolumeSpec, 3 status P
 PersistentVolumeSpec: 1 capacity {quantity}, 2 ...PersistentVolumeSource, 3 accessModes text[],
   4 claimRef ObjectReference, 5 persistentVolumeReclaimPolicy, 6 storageClassName, 7 mountOptions text[],
   8 volumeMode, 9 nodeAffinity VolumeNodeAffinity, 10 volumeAttributesClassName
-PersistentVolumeSource: 3 hostPath HostPathVolumeSource, 5 nfs NFSVolumeSource, 20 local LocalVolumeSource,
-  22 csi CSIPersistentVolumeSource
-CSIPersistentVolumeSource: 1 driver, 2 volumeHandle, 3 readOnly flag?, 4 fsType, 5 volumeAttributes {text},
-  6 controllerPublishSecretRef SecretReference, 7 nodeStageSecretRef SecretReference,
-  8 nodePublishSecretRef SecretReference, 9 controllerExpandSecretRef SecretReference,
-  10 nodeExpandSecretRef SecretReference
+${sourceMessages('PersistentVolumeSource', persistentTypes)}
 SecretReference: 1 name, 2 namespace
-LocalVolumeSource: 1 path, 2 fsType
 VolumeNodeAffinity: 1 required NodeSelector
 PersistentVolumeStatus: 1 phase, 2 message, 3 reason, 4 lastPhaseTransitionTime time
 StorageClass: 1 metadata ObjectMeta, 2 provisioner, 3 parameters {text}, 4 reclaimPolicy,

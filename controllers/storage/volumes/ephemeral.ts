@@ -13,6 +13,7 @@ import {
 } from '../../../api/kinds/tasks/task-claims.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import type { Volume } from '../../../api/kinds/tasks/task-volumes.ts';
+import { claimTemplateOf } from '../../../api/kinds/tasks/volume-references.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { controllerOf, keyOf, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
@@ -73,8 +74,8 @@ async function create(
 }
 
 function ephemeralClaim(task: Task, volume: Volume): Draft<PersistentVolumeClaim> | undefined {
-  if (!volume.ephemeral) return undefined;
-  const { metadata: template, spec } = volume.ephemeral.volumeClaimTemplate;
+  const { metadata: template, spec } = claimTemplateOf(volume) ?? {};
+  if (!spec) return undefined;
   return {
     metadata: {
       name: claimSourceOf(task, volume)!.claimName,

@@ -1,6 +1,8 @@
 /** What each container of a task or template runs: image, command, ports, resources, environment and mounts. */
 import type { ComponentChildren } from 'preact';
 import type { Task } from '../../../api/kinds/resources.ts';
+import { type NamedReference, referencesOf } from '../../../api/kinds/tasks/volume-references.ts';
+import type { VolumeReference } from '../../../api/kinds/tasks/volume-types/volume-type.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { shellWord } from '../../../lib/shell-quote.ts';
 import type { TemplateSpec } from '../../protocol/workloads.ts';
@@ -31,16 +33,10 @@ export function Containers({ of: spec, namespace, status }: ContainersProps) {
     const own = statuses.find((one) => one.name === name);
     const words = [...command, ...args].map(shellWord).join(' ');
     const mounts = volumeMounts?.map((mount) => {
-      const {
-        persistentVolumeClaim: claim,
-        configMap,
-        secret,
-      } = volumes.find((one) => one.name === mount.name) ?? {};
-      const source = linkTo({
-        PersistentVolumeClaim: claim?.claimName,
-        ConfigMap: configMap?.name,
-        Secret: secret?.secretName,
-      });
+      const [shown, ...others] = referencesOf(volumes.find((one) => one.name === mount.name) ?? {}).filter(
+        isLinked,
+      );
+      const source = shown && others.length === 0 ? linkTo({ [shown.kind]: shown.name }) : undefined;
       return (
         <p key={mount.mountPath}>
           <code>{mount.mountPath}</code> from {source ?? mount.name}
@@ -72,6 +68,11 @@ export function Containers({ of: spec, namespace, status }: ContainersProps) {
       </Card>
     );
   });
+}
+
+/** Reports whether the reference names an object whose data is the content of the volume. */
+function isLinked(reference: VolumeReference): reference is NamedReference {
+  return reference.kind !== 'ClaimTemplate' && !reference.isCredential;
 }
 
 function environment(

@@ -9,7 +9,7 @@
 import { setMaxListeners } from 'node:events';
 import { type FSWatcher, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { csiVolumeType } from '../../../api/kinds/storage/csi-volumes.ts';
+import { csiVolumeType } from '../../../api/kinds/tasks/volume-types/csi.ts';
 import { csiDriverNameError } from '../../../api/meta/names.ts';
 import type { Client } from '../../../client/client.ts';
 import type { EventRecorder } from '../../../client/event-recorder.ts';

@@ -8,7 +8,6 @@
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
-import { csiVolumeType } from '../../../api/kinds/storage/csi-volumes.ts';
 import {
   dataSourceOf,
   isUnpopulated,
@@ -36,6 +35,7 @@ import {
   unsupportedClaimReason,
 } from '../../../api/kinds/storage/volume-names.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
+import { csiVolumeType } from '../../../api/kinds/tasks/volume-types/csi.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';

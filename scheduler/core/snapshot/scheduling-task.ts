@@ -22,6 +22,7 @@ import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
 import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts';
+import { claimTemplateOf } from '../../../api/kinds/tasks/volume-references.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
@@ -153,7 +154,7 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   // The claim of an ephemeral volume has the task's name, so no other task has the same requirements.
-  if (!isAdmitted(task) || spec.volumes?.some(({ ephemeral }) => ephemeral)) return commonPartOf(task);
+  if (!isAdmitted(task) || spec.volumes?.some(claimTemplateOf)) return commonPartOf(task);
   // Cache the scheduling requirements, so that they are computed once per job and not once per task. Leave
   // the task's labels out of the cache key, because one label differs for each task of a job. The exception
   // is a task with pod affinity or topology spread rules. Those rules depend on its labels, so all of its

@@ -11,7 +11,7 @@ import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { tryCommand } from '../../../nodeagent/command.ts';
 import { isBrokenMount, MountProbes } from '../../../nodeagent/volumes/mount-probes.ts';
 import type { Mounter, VolumeUse } from '../../../nodeagent/volumes/mounter.ts';
-import { nfsMounter } from '../../../nodeagent/volumes/nfs-mounter.ts';
+import { nfsMounter } from '../../../nodeagent/volumes/plugins/nfs.ts';
 import { isMountPoint, unmountAt } from '../../../nodeagent/volumes/task-directory.ts';
 import { VolumeMounts } from '../../../nodeagent/volumes/volume-mounts.ts';
 import { eventually } from '../../kit/eventually.ts';

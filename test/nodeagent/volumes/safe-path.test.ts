@@ -17,7 +17,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { HostPathType } from '../../../api/kinds/tasks/task-volumes.ts';
+import type { HostPathType } from '../../../api/kinds/tasks/volume-types/host-path.ts';
 import { allowedRealPath, openHostPath, parseAllowedPaths } from '../../../nodeagent/volumes/host-path.ts';
 import { handlePath, openBelow } from '../../../nodeagent/volumes/safe-path.ts';
 

@@ -32,6 +32,22 @@ it("a container restarts with its task's existing files even if the new agent ca
   expect(await readFile(join(bound?.source ?? '', 'key'), 'utf8')).toBe('value');
 });
 
+it.each([{ configMap: { name: 'conf' } }, { downwardAPI: {} }, { projected: { sources: [] } }])(
+  'the volume %j is read-only even if the container asks to write',
+  async (source) => {
+    const own = record(task({ spec: { volumes: [{ name: 'v', ...source }] as never } }));
+    const volumes = new TaskVolumes({ volumeDirectory } as NodeFacts, own, { read: async () => new Map() });
+    const [bound] = await volumes.mount('c-0', [{ name: 'v', mountPath: '/a', readOnly: false }]);
+    expect(bound).toMatchObject({ readOnly: true, volume: 'projected' });
+  },
+);
+
+it('a volume of a type that the agent does not know is an error, not an empty directory', async () => {
+  const own = record(task({ spec: { volumes: [{ name: 'config', tape: {} }] as never } }));
+  const volumes = new TaskVolumes({ volumeDirectory } as NodeFacts, own, { read: away });
+  await expect(volumes.mount('c-0', mounts)).rejects.toThrow('does not know its type');
+});
+
 it('a container does not start if its files were never fetched', async () => {
   await expect(volumesWith(away).mount('c-0', mounts)).rejects.toThrow('the API server is down');
 });

@@ -6,7 +6,7 @@ import type { Client } from '../../../client/client.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import type { NodeFacts } from '../../../nodeagent/node/node-facts.ts';
 import { TaskCertificates } from '../../../nodeagent/volumes/task-certificates.ts';
-import { holdsSecrets, isWrittenByAgent, volumeFiles } from '../../../nodeagent/volumes/volume-files.ts';
+import { type FileVolume, holdsSecrets, volumeFiles } from '../../../nodeagent/volumes/volume-files.ts';
 import { container, record, task } from '../../kit/nodeagent-objects.ts';
 
 const apiAccess = { token: async (_of: unknown, { audience = 'api' }) => `token for ${audience}` };
@@ -30,8 +30,8 @@ const of = record(
   }),
 );
 
-async function files(volume: object): Promise<Record<string, string>> {
-  const written = await volumeFiles({ name: 'v', ...volume } as Volume, {
+async function files(content: object): Promise<Record<string, string>> {
+  const written = await volumeFiles({ name: 'v', ...content } as FileVolume, {
     node,
     record: of,
     config: async (kind, name, optional) => {
@@ -43,6 +43,9 @@ async function files(volume: object): Promise<Record<string, string>> {
     written.map(({ path, mode, content }) => [`${path} ${mode.toString(8)}`, `${content}`]),
   );
 }
+
+const downward = (items: object[]): FileVolume =>
+  ({ name: 'v', sources: [{ downwardAPI: { items } }], defaultMode: 0o644 }) as FileVolume;
 
 describe('downward API files', () => {
   it("contain fields, maps in the kubelet's format, and resources scaled by their divisor", async () => {
@@ -59,7 +62,7 @@ describe('downward API files', () => {
       item('megabytes', resource('limits.memory', '1Mi')),
       item('unlimited', resource('limits.ephemeral-storage')),
     ];
-    expect(await files({ downwardAPI: { items, defaultMode: 0o644 } })).toEqual({
+    expect(await files(downward(items))).toEqual({
       'name 600': 'web-0-0',
       'labels 644': 'a="one \\"quoted\\""\nb="two"',
       'b 644': 'two',
@@ -75,7 +78,7 @@ describe('downward API files', () => {
     const items = fields.map((fieldPath) => ({ path: fieldPath, fieldRef: { fieldPath } }));
     const own = { ...record(task({ spec: { serviceAccountName: 'robot' } })), address: '10.88.0.2' };
     const volume = { name: 'v', downwardAPI: { items, defaultMode: 0o644 } } as Volume;
-    const written = await volumeFiles(volume, { node, record: own, config: async () => new Map() });
+    const written = await volumeFiles(downward(items), { node, record: own, config: async () => new Map() });
     expect(written.map(({ content }) => `${content}`)).toEqual(['robot', '10.0.0.1', '10.88.0.2', own.uid]);
     expect(validateVolumes([volume], 'spec.volumes')).toEqual([]);
   });
@@ -88,43 +91,42 @@ describe('downward API files', () => {
         resourceFieldRef: { containerName: 'main', resource: 'limits.memory', divisor: '1Gi' },
       },
     ];
-    const volume = { name: 'v', downwardAPI: { items, defaultMode: 0o644 } } as Volume;
-    const [file] = await volumeFiles(volume, { node, record: bare, config: async () => new Map() });
+    const [file] = await volumeFiles(downward(items), { node, record: bare, config: async () => new Map() });
     expect(`${file?.content}`).toBe('4');
   });
 });
 
 describe('a projected volume', () => {
+  const content = (...sources: object[]): FileVolume => ({ name: 'v', sources, defaultMode: 0o444 });
   const projected = (...sources: object[]): object => ({ projected: { sources, defaultMode: 0o444 } });
 
   it('has the files of all its sources; the last one at a path wins', async () => {
-    const volume = projected(
+    const volume = content(
       { configMap: { name: 'c' } },
       { secret: { name: 's', items: [{ key: 'key', path: 'deep/er', mode: 0o400 }] } },
       { downwardAPI: { items: [{ path: 'key', fieldRef: { fieldPath: 'spec.nodeName' } }] } },
     );
     expect(await files(volume)).toEqual({ 'key 444': 'n1', 'deep/er 400': 'secret of s' });
-    expect(holdsSecrets(volume as Volume)).toBe(true);
-    expect(isWrittenByAgent(volume as Volume)).toBe(true);
+    expect(holdsSecrets(volume)).toBe(true);
   });
 
   it('contains service account tokens, and is kept in memory', async () => {
-    const volume = projected(
+    const volume = content(
       { serviceAccountToken: { path: 'token', expirationSeconds: 600 } },
       { serviceAccountToken: { path: 'vault', audience: 'vault', expirationSeconds: 600 } },
     );
     expect(await files(volume)).toEqual({ 'token 444': 'token for api', 'vault 444': 'token for vault' });
-    expect(holdsSecrets(volume as Volume)).toBe(true);
+    expect(holdsSecrets(volume)).toBe(true);
   });
 
   it('fails on a missing source unless it is optional', async () => {
-    await expect(files(projected({ configMap: { name: 'gone' } }))).rejects.toThrow('not found');
-    expect(await files(projected({ configMap: { name: 'gone', optional: true } }))).toEqual({});
+    await expect(files(content({ configMap: { name: 'gone' } }))).rejects.toThrow('not found');
+    expect(await files(content({ configMap: { name: 'gone', optional: true } }))).toEqual({});
     const bundle = { signerName: 'example.com/x', path: 'ca.crt' };
-    await expect(files(projected({ clusterTrustBundle: bundle }))).rejects.toThrow(
+    await expect(files(content({ clusterTrustBundle: bundle }))).rejects.toThrow(
       'unknown clusterTrustBundle signerName',
     );
-    expect(await files(projected({ clusterTrustBundle: { ...bundle, optional: true } }))).toEqual({});
+    expect(await files(content({ clusterTrustBundle: { ...bundle, optional: true } }))).toEqual({});
   });
 
   it('references exactly the ConfigMaps and Secrets of its sources', () => {
@@ -161,7 +163,7 @@ it('a volume that repeats a large source is refused before all of it is read', a
   let reads = 0;
   const config = async () => new Map([[`key-${reads++}`, Buffer.alloc(1024 * 1024)]]);
   const sources = Array.from({ length: 1000 }, () => ({ configMap: { name: 'large' } }));
-  const volume = { name: 'v', projected: { sources, defaultMode: 0o644 } } as Volume;
+  const volume = { name: 'v', sources, defaultMode: 0o644 };
   await expect(volumeFiles(volume, { node, record: of, config })).rejects.toThrow(
     'volume "v" has more than 50000 files or 32 MiB',
   );

@@ -12,13 +12,17 @@ import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { TaskUploads } from '../../../nodeagent/volumes/task-uploads.ts';
 import { unpackUpload } from '../../../nodeagent/volumes/unpack-upload.ts';
 import { UploadSource } from '../../../nodeagent/volumes/upload-source.ts';
 import { type PackedUpload, packUpload } from '../../../operations/run/pack-upload.ts';
 import { listProjectFiles } from '../../../operations/run/project-files.ts';
 import { sendUpload } from '../../../operations/run/send-upload.ts';
 import { project } from './project.ts';
+import { TaskVolumes } from '../../../nodeagent/volumes/task-volumes.ts';
+import { prepareVolumesHook } from '../../../nodeagent/hooks/prepare-volumes.ts';
+import type { Start } from '../../../nodeagent/hooks/hook.ts';
+import type { NodeFacts } from '../../../nodeagent/node/node-facts.ts';
+import { record, task } from '../../kit/nodeagent-objects.ts';
 
 const namespace = 'default';
 const large = randomBytes(1024 ** 2);
@@ -49,16 +53,20 @@ const stored = async (): Promise<string[]> =>
   (await cluster.client.list(Upload, { namespace })).items.map(({ metadata }) => metadata.name).sort();
 
 /** Fills a volume as the node agent does, and returns its directory. */
-async function fill(name: string, taskDirectory = project()): Promise<string> {
-  const uploads = new TaskUploads({
-    source: new UploadSource(cluster.client, cluster.clock),
-    namespace,
-    taskDirectory,
-  });
-  const volume = { name: 'work', upload: { name } };
-  await new Promise<void>((wake) => uploads.fill(volume, wake) && wake());
-  expect(uploads.fill(volume, () => {})).toBe(true);
-  return join(taskDirectory, 'volumes/work');
+async function fill(name: string, volumeDirectory = project()): Promise<string> {
+  const node = {
+    volumeDirectory,
+    uploads: new UploadSource(cluster.client, cluster.clock),
+  } as unknown as NodeFacts;
+  const own = record(task({ metadata: { namespace }, spec: { volumes: specWith(name).volumes } }));
+  const volumes = new TaskVolumes(node, own, { read: async () => undefined });
+  const container = { volumeMounts: [{ name: 'work' }] };
+  const start = { record: own, containerRecord: own.containers[0], container, volumes, nowMs: () => 0 };
+  const prepare = (wake: () => void) => prepareVolumesHook({ ...start, wake } as unknown as Start);
+  await new Promise<void>((wake) => void prepare(wake).then((waiting) => waiting ?? wake()));
+  const failure = await prepare(() => {});
+  if (failure) throw new Error(failure.message);
+  return join(volumeDirectory, own.uid, 'volumes/work');
 }
 
 describe('an upload volume', () => {

@@ -1,5 +1,6 @@
 /** Finds the fields of a task spec that name an image. The spec need not have been validated. */
 import { isJsonObject } from '../../../../lib/json.ts';
+import { imageOfVolume } from '../../../kinds/tasks/volume-references.ts';
 
 export interface ImageUse {
   /** The path within the spec, such as `containers[0].image`. */
@@ -28,17 +29,15 @@ export function imageListOf({ spec }: { spec?: unknown }): (string | undefined)[
 
 function useIn(item: unknown, list: string, index: number): ImageUse | undefined {
   if (!isJsonObject(item)) return undefined;
-  const [holder, key, path] =
-    list === 'volumes' ? [item['image'], 'reference', 'image.reference'] : [item, 'image', 'image'];
-  if (!isJsonObject(holder)) return undefined;
-  const image = typeof holder[key] === 'string' ? holder[key] : undefined;
-  if (image === undefined && list === 'volumes') return undefined;
+  const place = list === 'volumes' ? imageOfVolume(item) : { source: item, field: 'image', path: 'image' };
+  if (!place) return undefined;
+  const { source, field, path } = place;
   return {
     field: `${list}[${index}].${path}`,
     owner: JSON.stringify([list, item['name']]),
-    image,
+    image: typeof source[field] === 'string' ? source[field] : undefined,
     set: (pinned) => {
-      holder[key] = pinned;
+      source[field] = pinned;
     },
   };
 }

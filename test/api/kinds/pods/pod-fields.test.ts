@@ -5,9 +5,10 @@
 import * as kubernetes from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { podSchema } from '../../../../api/kinds/pods/pod-schema.ts';
-import { asTaskSpec, unsupportedPodVolumeTypes } from '../../../../api/kinds/pods/pod-spec.ts';
+import { asTaskSpec } from '../../../../api/kinds/pods/pod-spec.ts';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { taskSpecShape } from '../../../../api/kinds/tasks/task-schema.ts';
+import { unsupportedPodVolumeTypes } from '../../../../api/kinds/tasks/unsupported-volumes.ts';
 import { valueAt } from '../../../../api/meta/field-path.ts';
 import { taskDraft, templateHash } from '../../../../controllers/workloads/job/task-template.ts';
 import { taskTemplateOf } from '../../../../controllers/workloads/kubernetes/job-of.ts';

@@ -18,6 +18,8 @@ import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { NodeCsi } from '../../../../nodeagent/volumes/csi/node-csi.ts';
 import { createKubeletDirectories } from '../../../../nodeagent/volumes/host-root.ts';
+import type { TaskVolume } from '../../../../nodeagent/volumes/plugins/volume-plugin.ts';
+import { findPlugin } from '../../../../nodeagent/volumes/plugins/volume-plugins.ts';
 import { removeTaskDirectory } from '../../../../nodeagent/volumes/task-directory.ts';
 import { VolumeMounts } from '../../../../nodeagent/volumes/volume-mounts.ts';
 import { ControlPlane } from '../../../controllers/control-plane.ts';
@@ -73,7 +75,10 @@ export class CsiNode {
 
   /** Mounts the task's first volume, and returns its path. */
   async mount(task: Task, signal = new AbortController().signal): Promise<string> {
-    return (await this.mounts.mount(task, task.spec.volumes![0]!, signal))!.path;
+    const spec = task.spec.volumes![0]!;
+    const { plugin, source } = findPlugin(spec)!;
+    const request = plugin.toMount!({ name: spec.name, spec, source, record: { task } } as TaskVolume);
+    return (await this.mounts.mount(task, request!, signal))!.path;
   }
 
   unmount(task: Task): Promise<void> {

@@ -5,20 +5,21 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { Secret } from '../../api/kinds/resources.ts';
+import { Secret } from '../../../api/kinds/resources.ts';
 import {
   monitorsSecretKey,
   sessionNodeKey,
   sharedAttachmentId,
   sharedVolumeType,
-} from '../../api/kinds/storage/shared-storage.ts';
-import { toolEnvironment, tryCommand } from '../command.ts';
-import { withApiTimeout } from './api-timeout.ts';
-import { type CephfsOptions, forgetAttachment, mountWhileAttached } from './cephfs-attachment.ts';
-import { cephFuse, stopClients } from './cephfs-clients.ts';
-import { isBrokenMount } from './mount-probes.ts';
-import type { Mounter, VolumeUse } from './mounter.ts';
-import { isMountPoint, unmountAt } from './task-directory.ts';
+} from '../../../api/kinds/storage/shared-storage.ts';
+import { toolEnvironment, tryCommand } from '../../command.ts';
+import { withApiTimeout } from '../api-timeout.ts';
+import { type CephfsOptions, forgetAttachment, mountWhileAttached } from '../cephfs-attachment.ts';
+import { cephFuse, stopClients } from '../cephfs-clients.ts';
+import { isBrokenMount } from '../mount-probes.ts';
+import type { Mounter, VolumeUse } from '../mounter.ts';
+import { isMountPoint, unmountAt } from '../task-directory.ts';
+import type { VolumePlugin } from './volume-plugin.ts';
 
 interface CephfsSource {
   monitors?: string[];
@@ -30,7 +31,9 @@ interface CephfsSource {
 
 const timeoutMs = 45_000;
 
-export function cephfsMounter(options: CephfsOptions): Mounter {
+export const cephfs: VolumePlugin<'cephfs'> = { mounter: cephfsMounter };
+
+function cephfsMounter(options: CephfsOptions): Mounter {
   const { clock } = options;
   const directories = toolEnvironment.PATH.split(':');
   return {
@@ -71,7 +74,7 @@ async function realMountPoint({ mountPoint }: VolumeUse): Promise<string> {
   return join(await realpath(dirname(mountPoint)), basename(mountPoint));
 }
 
-/** A mount fails for good if its process has died or Ceph has evicted it. One that only waits will recover. */
+/** A mount never recovers if its process has died or Ceph has evicted it. A mount that only hangs counts as alive. */
 async function isAlive(path: string, signal: AbortSignal): Promise<boolean> {
   return (await isMountPoint(path)) && !(await isBrokenMount(path, signal));
 }

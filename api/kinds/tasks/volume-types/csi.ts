@@ -1,0 +1,141 @@
+/** The `csi` volume type: a volume that a CSI driver provides. */
+import { isJsonObject, type JsonObject, sameJson } from '../../../../lib/json.ts';
+import { type Cause, causeIf } from '../../../meta/api-error.ts';
+import { csiDriverNameError, dnsLabelError, dnsSubdomainError } from '../../../meta/names.ts';
+import { forbidden, objectNameCauses, requiredValue } from '../../causes.ts';
+import { defineVolumeType, type SourceSpec } from './volume-type.ts';
+
+export const csi = defineVolumeType({
+  inline: {
+    schema: ({ closedObject, flag, optional, stringMap, text }) =>
+      closedObject(
+        {
+          driver: text(
+            'The name of the driver. Its CSIDriver object must list Ephemeral in volumeLifecycleModes.',
+          ),
+          readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+          fsType: optional(text('The type of file system to mount, such as ext4.')),
+          volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
+          nodePublishSecretRef: optional(
+            closedObject(
+              { name: text('The name of a Secret in the same namespace.') },
+              { description: 'A Secret whose data the agent passes to the driver.' },
+            ),
+          ),
+        },
+        { description: 'A volume that a CSI driver provides for the life of the task.' },
+      ),
+    protobuf: {
+      field: 28,
+      messages: [
+        'CSIVolumeSource: 1 driver, 2 readOnly flag, 3 fsType, 4 volumeAttributes {text}, 5 nodePublishSecretRef LocalObjectReference',
+      ],
+    },
+    validate: ({ driver, nodePublishSecretRef: secret }, path) => [
+      ...causeIf(`${path}.driver`, csiDriverNameError(driver)),
+      ...(secret ? objectNameCauses(secret.name, `${path}.nodePublishSecretRef.name`) : []),
+    ],
+    podSecurity: { level: 'restricted' },
+    references: ({ nodePublishSecretRef: secret }) =>
+      secret ? [{ kind: 'Secret', name: secret.name, isCredential: true }] : [],
+    describe: () => 'csi',
+    needsNodeSupport: true,
+    listedAs: ({ driver }) => csiVolumeType(driver),
+  },
+  persistent: {
+    schema: ({ opaqueObject }) =>
+      opaqueObject(
+        'A volume of a CSI driver, with the fields driver, volumeHandle, fsType, readOnly and volumeAttributes, and references to Secrets as in Kubernetes.',
+      ),
+    protobuf: {
+      field: 22,
+      messages: [
+        `CSIPersistentVolumeSource: 1 driver, 2 volumeHandle, 3 readOnly flag?, 4 fsType, 5 volumeAttributes {text},
+          6 controllerPublishSecretRef SecretReference, 7 nodeStageSecretRef SecretReference,
+          8 nodePublishSecretRef SecretReference, 9 controllerExpandSecretRef SecretReference,
+          10 nodeExpandSecretRef SecretReference`,
+      ],
+    },
+    validate: (spec, old) => persistentCauses(spec, old),
+    pathOnNode: () => undefined,
+    nodeSecrets: ({
+      nodeStageSecretRef: stage,
+      nodePublishSecretRef: publish,
+      nodeExpandSecretRef: expand,
+    }) => [stage, publish, expand],
+    // The agent reports the expansion of the file system in the claim's status.
+    nodeReadsClaim: true,
+    listedAs: ({ driver }) => csiVolumeType(String(driver)),
+  },
+});
+
+/** Returns the name of a driver's volumes in a Node's `status.volumeTypes`. */
+export function csiVolumeType(driver: string): string {
+  return `csi/${driver}`;
+}
+
+const path = 'spec.csi';
+/** The fields that can be added to an existing volume, so that a volume can be expanded later. */
+const expandSecrets = ['controllerExpandSecretRef', 'nodeExpandSecretRef'];
+
+type Check = (value: unknown, field: string) => Cause[];
+
+const isText = (value: unknown): value is string => typeof value === 'string';
+const textCauses: Check = (value, field) => causeIf(field, !isText(value) && 'must be a string');
+
+const secretCauses: Check = (value, field) => {
+  const { name, namespace, ...rest } = isJsonObject(value) ? value : {};
+  return [
+    ...(isText(name) ? causeIf(`${field}.name`, dnsSubdomainError(name)) : [requiredValue(`${field}.name`)]),
+    ...(isText(namespace)
+      ? causeIf(`${field}.namespace`, dnsLabelError(namespace))
+      : [requiredValue(`${field}.namespace`)]),
+    ...Object.keys(rest).map((unknown) => forbidden(`${field}.${unknown}`, 'unknown field')),
+  ];
+};
+
+const checks = new Map<string, Check>([
+  ['driver', (value, field) => causeIf(field, csiDriverNameError(value))],
+  ['volumeHandle', textCauses],
+  ['fsType', textCauses],
+  ['readOnly', (value, field) => causeIf(field, typeof value !== 'boolean' && 'must be true or false')],
+  [
+    'volumeAttributes',
+    (value, field) =>
+      isJsonObject(value)
+        ? Object.entries(value).flatMap(([key, each]) => textCauses(each, `${field}.${key}`))
+        : [{ field, message: 'must be a map of strings' }],
+  ],
+  ...['controllerPublishSecretRef', 'nodeStageSecretRef', 'nodePublishSecretRef', ...expandSecrets].map(
+    (field) => [field, secretCauses] as const,
+  ),
+]);
+
+/** The schema accepts any object, so that volumes that were stored without these checks can still be deleted. */
+function persistentCauses({ source }: SourceSpec<object>, old: SourceSpec<object> | undefined): Cause[] {
+  if (!old) return newSourceCauses(setFields(source));
+  const [next, before] = [setFields(source), setFields(old.source)];
+  const added = expandSecrets.filter((field) => old.source && field in next && !(field in before));
+  const kept = Object.fromEntries(Object.entries(next).filter(([field]) => !added.includes(field)));
+  return sameJson(kept, before)
+    ? added.flatMap((field) => secretCauses(next[field], `${path}.${field}`))
+    : [forbidden(path, 'is immutable after creation')];
+}
+
+function newSourceCauses(source: JsonObject): Cause[] {
+  const missing = ['driver', 'volumeHandle'].filter((field) => !(field in source));
+  return [
+    ...missing.map((field) => requiredValue(`${path}.${field}`)),
+    ...Object.entries(source).flatMap(
+      ([field, value]) =>
+        checks.get(field)?.(value, `${path}.${field}`) ?? [forbidden(`${path}.${field}`, 'unknown field')],
+    ),
+  ];
+}
+
+/** Leaves out empty values, which equal unset ones. Protobuf clients cannot tell the two apart. */
+function setFields(source: object = {}): JsonObject {
+  const isEmpty = (value: unknown): boolean =>
+    value === null || value === '' || value === false || sameJson(value, {});
+  return Object.fromEntries(Object.entries(source).filter(([, value]) => !isEmpty(value)));
+}

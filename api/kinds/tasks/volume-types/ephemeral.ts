@@ -1,0 +1,47 @@
+/** The `ephemeral` volume type: a claim that is created for one task and deleted with it. */
+import { forbidden } from '../../causes.ts';
+import { defineVolumeType } from './volume-type.ts';
+
+/** Go clients write an empty creationTimestamp into every template. */
+const allowedMetadata = ['labels', 'annotations', 'creationTimestamp'];
+
+export const ephemeral = defineVolumeType({
+  inline: {
+    schema: ({ claimSpecShape, closedObject, objectMetaShape, optional }) =>
+      closedObject(
+        {
+          volumeClaimTemplate: closedObject(
+            { metadata: optional(objectMetaShape), spec: claimSpecShape },
+            { description: 'The labels, annotations and spec of the claim, which is named <task>-<volume>.' },
+          ),
+        },
+        {
+          description:
+            'A volume from a PersistentVolumeClaim that is created for the task and deleted with it.',
+        },
+      ),
+    protobuf: {
+      field: 29,
+      messages: [
+        'EphemeralVolumeSource: 1 volumeClaimTemplate PersistentVolumeClaimTemplate',
+        'PersistentVolumeClaimTemplate: 1 metadata ObjectMeta, 2 spec PersistentVolumeClaimSpec',
+      ],
+    },
+    validate: ({ volumeClaimTemplate: { metadata = {}, spec } }, path, parts) => [
+      ...Object.entries(metadata)
+        .filter(([field, value]) => value && !allowedMetadata.includes(field))
+        .map(([field]) =>
+          forbidden(
+            `${path}.volumeClaimTemplate.metadata.${field}`,
+            'only labels and annotations can be set',
+          ),
+        ),
+      ...parts.claimSpecCauses(spec, `${path}.volumeClaimTemplate.spec`),
+    ],
+    podSecurity: { level: 'restricted' },
+    references: ({ volumeClaimTemplate }) => [{ kind: 'ClaimTemplate', template: volumeClaimTemplate }],
+    describe: () => 'ephemeral',
+    needsNodeSupport: true,
+  },
+  persistent: false,
+});

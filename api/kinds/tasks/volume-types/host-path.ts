@@ -1,0 +1,78 @@
+/** The `hostPath` volume type: a file or directory of the node. */
+import { causeIf } from '../../../meta/api-error.ts';
+import { isPlainPath } from '../../../meta/names.ts';
+import { blockModeCauses, defineVolumeType, immutableCauses } from './volume-type.ts';
+
+export const hostPathTypes = [
+  '',
+  'Directory',
+  'DirectoryOrCreate',
+  'File',
+  'FileOrCreate',
+  'Socket',
+  'CharDevice',
+  'BlockDevice',
+] as const;
+export type HostPathType = (typeof hostPathTypes)[number];
+
+const messages = ['HostPathVolumeSource: 1 path, 2 type'] as const;
+
+export const hostPath = defineVolumeType({
+  inline: {
+    schema: ({ closedObject, oneOf, optional, text }) =>
+      closedObject(
+        {
+          path: text(
+            "The absolute path on the node. The namespace must have the Pod Security level privileged. The node agent's --allow-host-path flag can restrict the path.",
+          ),
+          type: optional(
+            oneOf(
+              hostPathTypes,
+              'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there. Without a type, a missing path is created as a directory.',
+            ),
+          ),
+        },
+        { description: "A file or directory from the node's filesystem." },
+      ),
+    protobuf: { field: 1, messages },
+    validate: ({ path }, field) =>
+      causeIf(
+        `${field}.path`,
+        path !== '/' && !isPlainPath(path) && "must be an absolute path and must not contain '..'",
+      ),
+    podSecurity: {
+      level: 'privileged',
+      advice:
+        "use another volume type, such as persistentVolumeClaim. Directories shared with 'gantry up --mount' need no volume in containers that have no image and run programs from the host",
+      mayMountOverProcAndSys: true,
+    },
+    references: () => [],
+    describe: ({ path }) => `host path ${path}`,
+    needsNodeSupport: false,
+  },
+  persistent: {
+    schema: ({ opaqueObject }) =>
+      opaqueObject(
+        'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
+      ),
+    protobuf: { field: 3, messages },
+    validate(spec, old) {
+      // An empty type equals an unset one, and protobuf clients send only the latter.
+      if (old) return immutableCauses('hostPath', { type: '', ...spec.source }, { type: '', ...old.source });
+      const { path, type = '' } = spec.source ?? {};
+      const isValidPath = typeof path === 'string' && isPlainPath(path);
+      const isValidType = hostPathTypes.some((known) => known === type);
+      return [
+        ...causeIf('spec.hostPath.path', !isValidPath && 'must be an absolute path below / without ..'),
+        ...causeIf(
+          'spec.hostPath.type',
+          !isValidType && `must be one of ${hostPathTypes.filter(Boolean).join(', ')}`,
+        ),
+        ...blockModeCauses('hostPath', spec),
+      ];
+    },
+    pathOnNode: ({ path }) => path,
+    nodeSecrets: () => [],
+    nodeReadsClaim: false,
+  },
+});

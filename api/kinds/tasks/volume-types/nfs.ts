@@ -1,0 +1,92 @@
+/** The `nfs` volume type: an export of an NFS server, which the node mounts. */
+import { sameJson } from '../../../../lib/json.ts';
+import type { Cause } from '../../../meta/api-error.ts';
+import { blockModeCauses, defineVolumeType } from './volume-type.ts';
+
+const messages = ['NFSVolumeSource: 1 server, 2 path, 3 readOnly flag?'] as const;
+
+export const nfs = defineVolumeType({
+  inline: {
+    schema: ({ closedObject, flag, optional, text }) =>
+      closedObject(
+        {
+          server: text('The host name or IP address of the NFS server. The node resolves the name.'),
+          path: text('The path that the server exports.'),
+          readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+        },
+        {
+          description:
+            'An NFS export that the node mounts. The namespace must have the Pod Security level privileged.',
+        },
+      ),
+    protobuf: { field: 7, messages },
+    validate: (source, path) => nfsCauses(source, path),
+    // The node connects with its own address and as root, so a task could mount every export that the node may.
+    podSecurity: {
+      level: 'privileged',
+      advice: 'ask an administrator for an nfs PersistentVolume, and use it through a persistentVolumeClaim',
+      mayMountOverProcAndSys: false,
+    },
+    references: () => [],
+    describe: () => 'nfs',
+    needsNodeSupport: true,
+  },
+  persistent: {
+    schema: ({ opaqueObject }) =>
+      opaqueObject('An NFS export, with the fields server, path and readOnly of an nfs volume.'),
+    protobuf: { field: 5, messages },
+    validate(spec, old) {
+      const { source, mountOptions = [] } = spec;
+      if (!source || (old && sameJson([source, mountOptions], [old.source, old.mountOptions ?? []])))
+        return [];
+      return [
+        ...nfsCauses(source, 'spec.nfs'),
+        ...nfsOptionCauses(mountOptions, 'spec.mountOptions'),
+        ...blockModeCauses('nfs', spec),
+      ];
+    },
+    pathOnNode: () => undefined,
+    nodeSecrets: () => [],
+    nodeReadsClaim: false,
+  },
+});
+
+export interface NfsSource {
+  server: string;
+  path: string;
+  readOnly?: boolean;
+}
+
+/** Returns the server without the brackets that may surround an IPv6 address. */
+export function nfsHostOf(server: string): string {
+  return server.replace(/^\[(.*)\]$/, '$1');
+}
+
+/** The server and path become an argument of mount.nfs, so they must not look like an option or another server. */
+export function nfsCauses({ server, path, readOnly }: Record<string, unknown>, field: string): Cause[] {
+  const causes: Cause[] = [];
+  const host = typeof server === 'string' ? nfsHostOf(server) : '';
+  const isIpv6 = /^[0-9a-f:.]+$/i.test(host) && URL.canParse(`http://[${host}]`);
+  if (!/^[a-z0-9][a-z0-9._-]{0,252}$/i.test(host) && !isIpv6)
+    causes.push({
+      field: `${field}.server`,
+      message: 'must be a host name or an IP address, without a port',
+    });
+  if (typeof path !== 'string' || !/^\/\P{Cc}*$/u.test(path))
+    causes.push({ field: `${field}.path`, message: 'must be an absolute path' });
+  if (readOnly !== undefined && typeof readOnly !== 'boolean')
+    causes.push({ field: `${field}.readOnly`, message: 'must be true or false' });
+  return causes;
+}
+
+/** With these options, the mount command can succeed although nothing is mounted. */
+const refusedOptions = ['bg', 'bind', 'rbind', 'move', 'remount'];
+
+export function nfsOptionCauses(options: readonly string[], field: string): Cause[] {
+  return options.flatMap((entry, index) =>
+    entry
+      .split(',')
+      .filter((option) => refusedOptions.includes(option.trim()))
+      .map((option) => ({ field: `${field}[${index}]`, message: `the option ${option} is not supported` })),
+  );
+}
