@@ -50,8 +50,7 @@ function withPolicyValues(spec: Spec, admitted: Spec): Spec {
     initContainers: spec.initContainers?.map(withValues),
     volumes: spec.volumes?.map(
       (volume) =>
-        (imageOfVolume(volume) && admitted.volumes?.find(({ name }) => name === volume.name)) ||
-        volume,
+        (imageOfVolume(volume) && admitted.volumes?.find(({ name }) => name === volume.name)) || volume,
     ),
   };
 }

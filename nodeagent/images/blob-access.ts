@@ -45,8 +45,13 @@ export async function forgetDownloads(user: BlobUser, digests: readonly string[]
   for (const digest of digests) await rm(recordPath(user, digest), { force: true });
 }
 
-function prefixOf({ fingerprint = 'everybody' }: BlobUser): string {
-  return `${fingerprint}.`;
+/** Returns the name that marks the files of a pull as belonging to its credential. */
+export function ownerOfFiles({ fingerprint = 'everybody' }: BlobUser): string {
+  return fingerprint;
+}
+
+function prefixOf(user: BlobUser): string {
+  return `${ownerOfFiles(user)}.`;
 }
 
 function recordPath(user: BlobUser, digest: string): string {

@@ -12,7 +12,13 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import { hasCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
-import { type BlobUser, forgetDownloads, recordDownload, reusableBlobs } from './blob-access.ts';
+import {
+  type BlobUser,
+  forgetDownloads,
+  ownerOfFiles,
+  recordDownload,
+  reusableBlobs,
+} from './blob-access.ts';
 import { pinBlobs, removeUnusedBlobs } from './blob-removal.ts';
 import { type FreeDiskSpace, freeBytes, noSpace, requireSpace } from './disk-space.ts';
 import { grantPrivateAccess } from './image-access.ts';
@@ -181,11 +187,8 @@ function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Desc
  * Returns the path at which a partially downloaded blob is saved, so that the next pull can resume the
  * download with the same credential. If no pull resumes it, garbage collection deletes the file.
  */
-function savedPartPath(
-  { directory, fingerprint = 'everybody' }: FetchOptions,
-  { digest }: Descriptor,
-): string {
-  return join(directory, 'tmp', `part-${fingerprint}-${digest.replace(':', '-')}`);
+function savedPartPath(options: FetchOptions, { digest }: Descriptor): string {
+  return join(options.directory, 'tmp', `part-${ownerOfFiles(options)}-${digest.replace(':', '-')}`);
 }
 
 /**

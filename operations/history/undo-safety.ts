@@ -168,7 +168,7 @@ async function whyArtifactsNeed(client: Client, rewind: Rewind): Promise<string 
   const run = items.find((one) => artifactOwnerUids(one).includes(now.metadata.uid));
   return (
     run &&
-    `its earlier ${field} could delete workflow/${run.metadata.name} with its artifacts; if you want that, set the field yourself`
+    `its earlier spec.${field} could delete workflow/${run.metadata.name} with its artifacts; if you want that, set the field yourself`
   );
 }
 

@@ -4,16 +4,15 @@ import { artifactsFinalizer } from '../names.ts';
 
 const limits = ['ttlSecondsAfterFinished', 'successfulJobsHistoryLimit', 'failedJobsHistoryLimit'];
 
-/** Returns the path of a limit on finished runs that is lower in `next`, if there is one. */
+/** Returns the field of the spec with a limit on finished runs that is lower in `next`, if there is one. */
 export function loweredRunLimit(present: AnyObject | undefined, next: AnyObject): string | undefined {
   const limitOf = ({ spec }: AnyObject, field: string): number => Number(spec?.[field] ?? Infinity);
-  const field = present && limits.find((one) => limitOf(next, one) < limitOf(present, one));
-  return field && `spec.${field}`;
+  return present && limits.find((one) => limitOf(next, one) < limitOf(present, one));
 }
 
 export function loweredRunLimitNote(present: AnyObject | undefined, next: AnyObject): string | undefined {
   const field = loweredRunLimit(present, next);
-  return field && `the earlier ${field} deletes finished runs sooner, with their ephemeral volumes`;
+  return field && `the earlier spec.${field} deletes finished runs sooner, with their ephemeral volumes`;
 }
 
 /** Returns the UIDs of the objects whose limits can delete a workflow's artifacts: the workflow and its owners. */

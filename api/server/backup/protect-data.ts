@@ -214,12 +214,11 @@ export function keepRunLimits(saved: RegistryState, plan: RestorePlan): void {
     const old = saved.withUid(uid ?? '');
     if (!present || !old) continue;
     let { object } = old;
-    for (let path = loweredRunLimit(present, object); path; path = loweredRunLimit(present, object)) {
-      const field = path.slice('spec.'.length);
+    for (let field = loweredRunLimit(present, object); field; field = loweredRunLimit(present, object)) {
       const { [field]: _earlier, ...spec } = object.spec ?? {};
       const limit = present.spec?.[field];
       object = { ...object, spec: limit === undefined ? spec : { ...spec, [field]: limit } };
-      plan.except('keep', present, `its ${path} stays, because the earlier one could delete artifacts`);
+      plan.except('keep', present, `its spec.${field} stays, because the earlier one could delete artifacts`);
     }
     if (object !== old.object) saved.replace(old, object);
   }

@@ -22,6 +22,7 @@ import {
 import { sharedAttachmentId } from '../../../api/kinds/storage/shared-storage.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
+import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
@@ -45,7 +46,7 @@ const attachedNodeIndex = 'attached-node';
 function usedVolumes(task: Task): string[] {
   const { nodeName, volumes } = task.spec;
   if (!volumes || nodeName === undefined || isTerminal(task.status.phase)) return [];
-  return [...claimKeysOf(task), ...volumes.flatMap(({ persistentVolume }) => persistentVolume?.name ?? [])];
+  return [...claimKeysOf(task), ...referencedNames(task.spec, 'PersistentVolume')];
 }
 
 const whenUseChanges: Predicate<Task> = (change) => {

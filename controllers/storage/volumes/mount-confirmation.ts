@@ -1,5 +1,5 @@
 /**
- * Confirms the restored volumes that no agent looks after, such as CSI and NFS volumes. A container starts only
+ * Confirms the restored volumes whose data no node agent can look for, such as CSI and NFS volumes. A container starts only
  * after its volumes are mounted, so its start shows that they exist. Reads only caches.
  */
 import { PersistentVolume, PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
@@ -11,6 +11,9 @@ import {
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import type { Caches } from '../../../client/controller.ts';
+
+/** Indexes tasks by `claimKeysOf`. */
+export const claimUserIndex = 'claim-user';
 
 const awaitsMount = (volume: PersistentVolume): boolean => isUnconfirmed(volume) && !isProvisioned(volume);
 
@@ -32,7 +35,7 @@ export function wasMountedSinceRestore(volume: PersistentVolume, { cache }: Pick
   // An undo writes no time into the annotation. It recreates the volume, so the creation time serves instead.
   const sinceMs = Date.parse(annotations[unconfirmedAnnotation] ?? '') || Date.parse(creationTimestamp);
   return cache(Task)
-    .list(namespace)
+    .by(claimUserIndex, `${namespace}/${name}`)
     .some((task) => hasMounted(task, name, sinceMs));
 }
 

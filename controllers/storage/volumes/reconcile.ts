@@ -42,7 +42,7 @@ import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { needsItsVolumes } from './data-task.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
-import { volumesToConfirm, wasMountedSinceRestore } from './mount-confirmation.ts';
+import { claimUserIndex, volumesToConfirm, wasMountedSinceRestore } from './mount-confirmation.ts';
 import { deselect } from './provisioning.ts';
 
 /**
@@ -60,6 +60,7 @@ const whenAvailable: Predicate<PersistentVolume> = (change) =>
 const whenItComesOrGoes: Predicate<Node> = ({ type }) => type !== 'updated';
 
 export const claimController = controller(PersistentVolumeClaim)
+  .index(Task, claimUserIndex, claimKeysOf)
   .watches(PersistentVolume, claimKeysOfVolume)
   .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeysOfVolume), whenItComesOrGoes)
   .watches(Node, claimsThatSelect, ({ type }) => type === 'deleted')
@@ -70,6 +71,7 @@ export const claimController = controller(PersistentVolumeClaim)
   .reconcile(reconcileClaim);
 
 export const volumeController = controller(PersistentVolume)
+  .index(Task, claimUserIndex, claimKeysOf)
   .watches(PersistentVolumeClaim, ({ spec }) => (spec.volumeName === undefined ? [] : [spec.volumeName]))
   .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
   .watches(PersistentVolumeClaim, volumesReservedFor, ({ type }) => type === 'deleted')
@@ -146,7 +148,7 @@ async function isUsed(
 ): Promise<boolean> {
   const uses = (task: Task): boolean => isUsing(task) && claimKeysOf(task).includes(key);
   const { namespace = '' } = metadata;
-  if (cache(Task).list(namespace).some(uses)) return true;
+  if (cache(Task).by(claimUserIndex, key).some(isUsing)) return true;
   return (await client.list(Task, { namespace })).items.some(uses);
 }
 

@@ -10,11 +10,24 @@ import { textOf } from '../../structure/source-tree.ts';
 
 describe.each(['baseline', 'restricted'] as const)('the level %s', (level) => {
   const refused = (volume: object): string[] =>
-    securityViolations(level, { containers: [], volumes: [volume as Volume] }, 'spec').map(({ field }) => field);
+    securityViolations(level, { containers: [], volumes: [volume as Volume] }, 'spec').map(
+      ({ field }) => field,
+    );
 
   it('allows exactly these volume types', () => {
     expect([...inlineTypes.keys()].filter((type) => refused({ [type]: {} }).length === 0).sort()).toEqual([
-      'configMap', 'csi', 'downwardAPI', 'emptyDir', 'ephemeral', 'foreign', 'image', 'persistentVolume', 'persistentVolumeClaim', 'projected', 'secret', 'upload',
+      'configMap',
+      'csi',
+      'downwardAPI',
+      'emptyDir',
+      'ephemeral',
+      'foreign',
+      'image',
+      'persistentVolume',
+      'persistentVolumeClaim',
+      'projected',
+      'secret',
+      'upload',
     ]);
   });
 
@@ -46,7 +59,14 @@ it.each([
   ['local', []],
   ['iscsi', []],
 ])('of the Secrets of a %s PersistentVolume, a node may read %j', (type, readable) => {
-  const fields = ['secretRef', 'nodeStageSecretRef', 'nodePublishSecretRef', 'nodeExpandSecretRef', 'controllerPublishSecretRef', 'controllerExpandSecretRef'];
+  const fields = [
+    'secretRef',
+    'nodeStageSecretRef',
+    'nodePublishSecretRef',
+    'nodeExpandSecretRef',
+    'controllerPublishSecretRef',
+    'controllerExpandSecretRef',
+  ];
   const found = persistentSourceOf({ [type]: Object.fromEntries(fields.map((field) => [field, field])) });
   expect(found?.type.nodeSecrets(found.source) ?? []).toEqual(readable);
 });
