@@ -33,10 +33,10 @@ interface AttachedMount {
 /** The pauses between reads of the attachment. After the last, the task reports why it is waiting. */
 const pausesMs = [100, 200, 400, 800, 1000, 1000, 1000, 1000, 2000, 2000];
 
-/** No volume's name has an underscore. */
+/** The directory that records an attachment. It is never a mount point, because no volume's name has an underscore. */
 const markerOf = (mountPoint: string): string => `${mountPoint}_attached`;
 
-/** Must be called whenever the mount ends. */
+/** Removes the record of the attachment. Must be called whenever the mount ends. */
 export function forgetAttachment(mountPoint: string): Promise<void> {
   return rm(markerOf(mountPoint), { recursive: true, force: true });
 }
@@ -55,7 +55,7 @@ export async function mountWhileAttached(
     if (existsSync(marker)) return;
     throw error;
   }
-  // The detachment waits for the mount that this node's previous task has left.
+  // A previous task on this node has left a mount. End it, because the volume cannot be detached before that.
   if (uid === undefined && existsSync(marker)) await unmount();
   for (const pauseMs of pausesMs) {
     if (uid !== undefined || signal.aborted) break;

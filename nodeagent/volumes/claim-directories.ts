@@ -95,7 +95,7 @@ export class ClaimDirectories {
     volume: PersistentVolume | undefined,
     volumes: readonly PersistentVolume[],
   ): Promise<string> {
-    // The link of a lost image remains if the user has let the volume start empty.
+    // If the volume's image was lost and the user has let the volume start empty, the old link is still there.
     if ((await lstat(path).catch(() => undefined))?.isSymbolicLink()) await rm(path);
     await mkdir(this.directory, { recursive: true, mode: 0o711 });
     if (volume && isProvisioned(volume) && volume.metadata.annotations?.[sizeLimitAnnotation] !== 'soft') {
@@ -195,7 +195,7 @@ export class ClaimDirectories {
     const isMissing = (hasData(volume) || !isOwn) && !exists;
     const mountError = found.status === 'rejected' ? messageOf(found.reason).slice(0, 500) : undefined;
     const annotations = {
-      // Keep the first error, because a message that differs at each attempt would be written without end.
+      // Keep the first error. Otherwise a message that differs at each attempt would cause endless updates.
       ...((mountError === undefined) === (mountErrorOf(volume) === undefined)
         ? {}
         : { [mountErrorAnnotation]: mountError ?? null }),

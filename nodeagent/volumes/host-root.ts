@@ -64,9 +64,9 @@ export async function machinePath(
   const own = [resolve(path), real].find((each) => nodeDirectories.some((root) => isWithin(each, root)));
   if (own !== undefined) return join(hostRoot, own);
   if (exists || !systemDirectories.some((root) => isWithin(real, root))) return path;
-  // An administrator who allows writing to a path of the machine wants the data there.
+  // If the allowlist permits writing to this path, the administrator wants the data there, so do not redirect it.
   if ((await findEntry(real, allowedHostPaths))?.writable) return path;
-  // The type FileOrCreate does not create the parent, which pods expect wherever the machine has it.
+  // If the machine has the parent directory, create it in the host root too. The type FileOrCreate needs it.
   if (existsSync(dirname(real))) await mkdir(join(hostRoot, dirname(real)), { recursive: true, mode: 0o755 });
   return join(hostRoot, real);
 }

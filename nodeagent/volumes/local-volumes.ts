@@ -122,7 +122,7 @@ export class LocalVolumes {
     const { client, claims, events, logger } = this.#options;
     const { name, resourceVersion } = volume.metadata;
     try {
-      // The directory of this name is not the volume's if the volume has another path.
+      // If the volume has another path, a directory with its name holds other data, and must not be deleted.
       const isHere = volume.spec.local?.path === join(claims.directory, name);
       if (isHere && isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
         await claims.remove(name);

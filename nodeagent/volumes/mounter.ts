@@ -39,7 +39,7 @@ export interface Mounted {
 export interface Mounter {
   /** The volume types that the mounter can mount now, as `volumeTypeOf` names them. */
   types(): readonly string[];
-  /** Claims a use whose type no mounter lists now, such as a mounted volume whose CSI driver is restarting. */
+  /** Whether this mounter handles a use although no mounter lists its type now, as when a CSI driver is restarting. */
   isResponsibleFor?(use: VolumeUse): boolean;
   /**
    * Called before every start of a container, also after a restart of the agent or the machine. If the volume

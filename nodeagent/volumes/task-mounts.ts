@@ -28,7 +28,10 @@ export class TaskMounts {
     this.#record = record;
   }
 
-  /** Returns a volume that `mount` has reported as ready, unless it is a path on one node. */
+  /**
+   * Returns a volume that `mount` has reported as ready. Returns undefined for a path on one node, which needs no
+   * mount.
+   */
   get(name: string): MountedVolume | undefined {
     return this.#mounted.get(name);
   }

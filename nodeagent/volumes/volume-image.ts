@@ -37,7 +37,7 @@ const tmpfsMagic = 0x01021994;
 /** Describes the contents of a new file system to mkfs.xfs: a world-writable directory `data`. */
 const prototype = '/dev/null\n0 0\nd--711 0 0\ndata d--777 0 0\n$\n$\n';
 
-/** Reports whether the volume's data is in an image. A directory that someone has put at the path wins. */
+/** Reports whether the volume's data is in an image. If the volume's path is a directory, the image is ignored. */
 export async function hasImage(path: string): Promise<boolean> {
   const [entry, image] = await Promise.all([entryAt(path), entryAt(imageFileOf(path))]);
   return image !== undefined && !entry?.isDirectory();

@@ -7,7 +7,10 @@ import { wholeUnits } from '../../meta/quantity.ts';
 import { backupTimeMs } from './backup-names.ts';
 import type { VolumeBackup } from './volume-backup.ts';
 
-/** Backups that have not started, and those of earlier versions, have no claim UID. Their time decides. */
+/**
+ * Reports whether a backup is of this claim, and not of an earlier claim with the same name. A backup that has not
+ * started, or that an earlier release made, records no claim UID. It counts if it is not older than the claim.
+ */
 export function isOfClaim(backup: VolumeBackup, { metadata }: { metadata: ObjectMeta }): boolean {
   const { uid } = backup.status.claim ?? {};
   return uid === undefined
@@ -18,7 +21,10 @@ export function isOfClaim(backup: VolumeBackup, { metadata }: { metadata: Object
 /** A volume that keeps less than this share of its data may have been wiped. */
 const wipedShare = 0.1;
 
-/** Returns the last backup before the data last shrank as if it was wiped. `backups` are ordered newest first. */
+/**
+ * Finds the latest point at which the data shrank so much that it may have been wiped, and returns the backup just
+ * before that point. `backups` are ordered newest first.
+ */
 export function lastBeforeShrinking(backups: readonly VolumeBackup[]): VolumeBackup | undefined {
   const sizeOf = ({ status }: VolumeBackup): number => status.sizeBytes ?? 0;
   return backups.find((one, index) => index > 0 && sizeOf(backups[index - 1]!) < sizeOf(one) * wipedShare);
@@ -32,7 +38,8 @@ export function irreplaceableBackups(backups: readonly VolumeBackup[]): VolumeBa
   const volumeOf = (backup?: VolumeBackup): string | undefined => backup?.status.claim?.volumeName;
   const ofFormerVolume = backups.find((one) => volumeOf(one) && volumeOf(one) !== volumeOf(backups[0]));
   const full = lastBeforeShrinking(backups);
-  // Without the small backup that followed, data that has grown a little would hide the shrinking.
+  // Also keep the first backup after the shrinking. Compared with a later and larger one, the shrinking might no
+  // longer look like a wipe, and the full backup would lose its protection.
   const shrunk = full && backups[backups.indexOf(full) - 1];
   return [ofFormerVolume, full, shrunk].filter((one) => one !== undefined);
 }
@@ -45,7 +52,10 @@ export function restoredVolumeBytes({ status }: Pick<VolumeBackup, 'status'>, cl
   return restoreBytes <= claimBytes ? claimBytes : withRoomToSpare(restoreBytes);
 }
 
-/** Returns the size for a new claim. If the original's size is not known, the data may double. */
+/**
+ * Returns the size of a new claim for a backup. If the backup does not record the size of its claim, the result is
+ * twice the size of its files.
+ */
 export function newClaimBytes(backup: VolumeBackup): number {
   const { claim, sizeBytes = 0 } = backup.status;
   if (claim) return restoredVolumeBytes(backup, wholeUnits(claim.storage));

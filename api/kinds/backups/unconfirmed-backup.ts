@@ -16,8 +16,9 @@ export function unconfirmedStatus(old: Status, nowMs: number): Status {
 }
 
 /**
- * Returns a backup from an earlier state of the cluster as it may be stored again: its data may have been pruned
- * since. `formerNamespaceUid` is needed if the namespace now has another UID, and thus another directory.
+ * Prepares a backup from an earlier state of the cluster to be stored again. It is marked as unconfirmed, because
+ * its data may have been pruned since. Pass `formerNamespaceUid` if the namespace now has another UID, because the
+ * path of the repository contains the old one.
  */
 export function unconfirmedBackup(
   backup: VolumeBackup,

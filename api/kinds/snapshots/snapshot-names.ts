@@ -4,7 +4,10 @@ const prefix = 'snapshot.storage.kubernetes.io';
 
 /** Set to "true" on the VolumeSnapshotClass that applies to its driver's volumes if a snapshot names no class. */
 export const defaultSnapshotClassAnnotation = `${prefix}/is-default-class`;
-/** Set on a VolumeSnapshotContent once its VolumeSnapshot is being deleted. A driver deletes nothing before. */
+/**
+ * Set on a VolumeSnapshotContent once its VolumeSnapshot is being deleted. A driver does not delete the snapshot's
+ * data until it sees this annotation.
+ */
 export const beingDeletedAnnotation = `${prefix}/volumesnapshot-being-deleted`;
 /** The annotations on a VolumeSnapshotContent that name the Secret with the CSI driver's credentials. */
 export const secretNameAnnotation = `${prefix}/deletion-secret-name`;

@@ -1,4 +1,7 @@
-/** What can move and what moves together, for the move controller, the scheduler and drains. Pure functions. */
+/**
+ * Decides which volumes can move to another node, and which must move together. The move controller, the scheduler
+ * and drains share these rules. Pure functions.
+ */
 import { controllerOf, keyOf } from '../../meta/object-meta.ts';
 import { isTerminal } from '../tasks/task-phase.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
@@ -46,7 +49,10 @@ export function usersOf(keys: readonly string[], tasks: readonly Task[]): Task[]
   );
 }
 
-/** Returns `first` and those of `movable` that are connected to it through tasks with several claims. */
+/**
+ * Returns `first` and the volumes in `movable` that must move with it. Volumes that one task mounts must be on the
+ * same node, so the group grows through every task that has several claims.
+ */
 export function movingTogether(
   first: ClaimedVolume,
   movable: readonly ClaimedVolume[],
@@ -85,7 +91,7 @@ export function leavesOnScaleDown(volume: PersistentVolume, moves: readonly Volu
       metadata.name === scaleDownMoveName(volume),
   );
   const isMovable = isProvisioned(volume) && claimRef?.uid !== undefined && !isDataMissing(volume);
-  // A move needs a bound claim, which neither a snapshot nor a volume that is still being filled has.
+  // A move needs a bound claim. The volume of a snapshot has none, and neither has one that is still being filled.
   if (holdsSnapshot(volume) || isUnpopulated(volume)) return false;
   return isMovable && persistentVolumeReclaimPolicy === 'Delete' && !hasFailed;
 }

@@ -25,7 +25,7 @@ export function failed(status: BackupStatus, why: Explanation, nowMs: number): B
   return inPhase(status, { ...why, phase: 'Failed' }, nowMs);
 }
 
-/** The labels become part of a command line. */
+/** The limit for the claim's labels in a backup. They are passed to restic on its command line. */
 const maxLabelsLength = 8192;
 
 export function started(
@@ -43,7 +43,7 @@ export function started(
     ...(labels && JSON.stringify(labels).length <= maxLabelsLength ? { labels } : {}),
     uid,
     volumeName,
-    // A restore in place, like a move, gives the claim a volume with another name.
+    // A claim that was restored in place or moved has a volume with another name, which did not start empty.
     startedEmpty: !dataSourceOf(claim) && volumeName === `pvc-${uid}`,
   };
   const running = {

@@ -18,7 +18,7 @@ export function dataNodes(nodes: readonly Node[]): string[] {
     .map(({ metadata }) => metadata.name);
 }
 
-/** Returns those of the nodes that are known to reach the target, or all of them if there is none. */
+/** Returns the nodes that are known to reach the target. If none is known to, returns all nodes. */
 export function nodesForTarget({ status }: BackupTarget, nodes: readonly string[]): readonly string[] {
   const checked = nodes.filter((name) => status.checkedNodes?.includes(name));
   return checked.length > 0 ? checked : nodes;

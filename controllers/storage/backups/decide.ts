@@ -71,7 +71,7 @@ function afterHookStep(backup: VolumeBackup, facts: ClaimFacts): BackupStep | un
   if (backup.status.hookTask === undefined) return undefined;
   if (isWanted(backup) && !hasReadVolume(backup, facts)) return undefined;
   const task = facts.users.find(({ metadata }) => metadata.name === backup.status.hookTask);
-  // The hook waits for an unreachable task. A task that has ended has nothing left to undo.
+  // If the task is unreachable, wait to run the after hook. If the task has ended, the hook is not needed.
   if (task?.status.phase === 'Unknown') return undefined;
   const step = change(backup, withoutHookTask(backup.status));
   return task?.status.phase === 'Running' ? { ...step, hook: { hook: 'after', backup, task } } : step;
@@ -86,7 +86,7 @@ function hasReadVolume(backup: VolumeBackup, { writer, volume }: ClaimFacts): bo
   return phase === 'Succeeded' || (hasView && containerStatuses?.[0]?.state?.running !== undefined);
 }
 
-/** Returns undefined while the task has more to do. */
+/** Returns the step that follows from the state of the repository's data task, or undefined while that task runs. */
 function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   const { backups, volume, nowMs } = facts;
   const backup = backups.find((one) => isWanted(one) && worksOn(writer, one));

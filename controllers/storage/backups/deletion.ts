@@ -43,7 +43,7 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
   return { create: { task: deletionTask(batch, place), place } };
 }
 
-/** Returns undefined while the task has more to do. */
+/** Returns the step that follows the end of a deletion task, or undefined while that task runs. */
 export function deletionResult(task: Task, facts: ClaimFacts): BackupStep | undefined {
   const { backups, nowMs } = facts;
   const outcome = outcomeOf(task, nowMs);

@@ -53,7 +53,7 @@ async function reconcileTask(task: Task, context: ReconcileContext): Promise<Res
   return result;
 }
 
-/** Returns why the task has no claim of its own, if so. */
+/** Creates the task's claim unless it exists. Returns the problem if that fails, or if the claim has another owner. */
 async function create(
   claim: Draft<PersistentVolumeClaim>,
   task: Task,

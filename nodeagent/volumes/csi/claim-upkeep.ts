@@ -77,7 +77,7 @@ export class ClaimUpkeep {
 
   async #sync(): Promise<void> {
     const { mounter, mounts, clock, logger } = this.#options;
-    // One use stands for each volume, a writable one if possible.
+    // Several tasks can use a volume. Pick one use for each volume, and prefer a writable one.
     const all = mounter
       .persistentUses()
       .sort((left, right) => Number(right.readOnly) - Number(left.readOnly));
@@ -95,7 +95,7 @@ export class ClaimUpkeep {
           state.work = undefined;
         });
     }
-    // A Node that was restored from a backup or registered again lacks the list.
+    // Report `volumesInUse` regularly, because a Node that was restored from a backup or registered again lacks it.
     if (uses.size === 0 || clock.monotonicMs() - this.#listedMs < measureMs) return;
     await mounter.reportInUse();
     this.#listedMs = clock.monotonicMs();

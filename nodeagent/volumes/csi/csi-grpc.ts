@@ -10,7 +10,7 @@ import { systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { handlePath } from '../safe-path.ts';
 
-/** A call whose request or response is not defined here has an empty one. */
+/** The messages of the calls. A request or response that is not defined here is encoded as `Empty`. */
 const { root } = protobuf.parse(`
 syntax = "proto3";
 

@@ -62,7 +62,7 @@ const attachmentPausesMs = [100, 200, 400, 800, 1500, 2000, 2000, 2000];
 export class CsiMounter implements Mounter {
   readonly #options: CsiMounterOptions;
   readonly #reporting = new InFlightLimit(1);
-  /** The uses that are unmounted, but that the caller has not forgotten yet. */
+  /** The uses that are unmounted, but that `VolumeMounts` still lists. */
   readonly #ended = new WeakSet<VolumeUse>();
 
   constructor(options: CsiMounterOptions) {
@@ -187,8 +187,9 @@ export class CsiMounter implements Mounter {
   }
 
   /**
-   * Has the driver undo the volume's broken mounts, such as those of a FUSE process that has died. A driver takes any
-   * existing mount for a working one. The volume is unstaged too, unless a task still has a working mount of it.
+   * Asks the driver to remove the volume's broken mounts, such as those of a FUSE process that has died. Otherwise
+   * the driver would assume that they work, and not mount again. The volume is unstaged too, unless a task still
+   * has a working mount of it.
    */
   async #discardBrokenMounts(use: VolumeUse, signal: AbortSignal): Promise<void> {
     const { paths } = this.#options;
@@ -204,7 +205,10 @@ export class CsiMounter implements Mounter {
     if (!isInUse) await this.#unstage(use);
   }
 
-  /** Needs the driver only for the steps that it may have begun, so a task that never got its volume can end. */
+  /**
+   * Calls the driver only to undo steps that may have begun. A task whose mount never began can thus end without
+   * it.
+   */
   async #unpublish(use: VolumeUse): Promise<void> {
     await this.#unpublishTarget(use);
     if (this.#otherUses(use).length === 0) await this.#unstage(use);

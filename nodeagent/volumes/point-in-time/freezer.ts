@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { toolOptions } from '../../command.ts';
 
-/** Fails if the time was up, which tells the agent that the tasks resumed before the work was done. */
+/** Freezes and thaws the cgroups. It fails if the time was up, so the agent learns that the tasks resumed too early. */
 const script = `
 trap '' HUP INT TERM PIPE
 seconds=$1 frozen=$2 thawed=$3; shift 3

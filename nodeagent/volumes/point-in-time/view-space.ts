@@ -5,7 +5,7 @@
  */
 import type { Space } from '../disk-reserve.ts';
 
-/** A view starts inside a volume only if this share is free, and is given up below the second share. */
+/** A view is made inside a volume only if `startShare` of the volume is free, and is given up below `stopShare`. */
 const startShare = 0.15;
 const stopShare = 0.05;
 

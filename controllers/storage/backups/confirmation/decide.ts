@@ -20,7 +20,7 @@ import { type Explanation, outcomeOf, pendingTaskPollMs } from '../task-outcome.
 export interface ConfirmationFacts {
   taskName: string;
   task: Task | undefined;
-  /** The unconfirmed backups that the task of this name serves. */
+  /** The unconfirmed backups that are assigned to this data task. */
   backups: readonly VolumeBackup[];
   targetOf(backup: VolumeBackup): BackupTarget | undefined;
   namespaceOf(backup: VolumeBackup): Namespace | undefined;
@@ -93,7 +93,10 @@ function resultOf(task: Task, { backups, nodes, nowMs }: ConfirmationFacts): Bac
   return { changes: batch.map((backup) => ({ backup, status: statusOf(backup) })), remove: task };
 }
 
-/** A target that is not Ready may still be readable, so only the lack of its ID or its password prevents a try. */
+/**
+ * Returns why a backup cannot be confirmed now. A target that is not Ready may still be readable, so it counts as
+ * an obstacle only if its repository ID or its password is missing.
+ */
 function obstacleOf(backup: VolumeBackup, { targetOf, nodes }: ConfirmationFacts): Explanation | undefined {
   const target = targetOf(backup);
   if (!target) return targetNotFound(backup.spec.targetName);

@@ -76,7 +76,10 @@ async function act(
   }
 }
 
-/** The task only reads, so it need not keep its name until an unreachable node reports its end. */
+/**
+ * Deletes a data task without waiting for its node, which may be unreachable. The task only reads, so its
+ * replacement can safely run at the same time.
+ */
 function immediateDeletion({ metadata: { namespace, name, uid } }: Task): Write {
   const options = { gracePeriodSeconds: 0, preconditions: { uid } };
   return { verb: 'delete', resource: Task, key: { namespace, name }, options };

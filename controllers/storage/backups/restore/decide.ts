@@ -96,7 +96,8 @@ export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): Rest
       `the claim is no longer Lost, and its data may be newer than the backup (to replace it anyway, run 'gantry volume restore -n ${claim.metadata.namespace} ${claim.metadata.name}')`,
     );
   if (restore.status.phase === 'Pending') return stage(restore, claim, facts);
-  // Only controllers can set a holder, so this also proves that the claim is the one that was staged.
+  // Only controllers can set a holder, so the holder check also rejects a user's claim with the staging claim's
+  // name.
   if (!staging || staging.metadata.deletionTimestamp || holderOf(staging) !== holderFor(restore))
     return fail('RestoreFailed', `the staging claim ${stagingName(restore)} was deleted`);
   // A switch to a volume on a lost node would delete the only data that can still be read.
@@ -185,7 +186,8 @@ function replace(
     reason: 'Stopping',
     message: "stopping the claim's tasks",
   };
-  // The claim keeps its request, so a quota would not count a larger volume unless the status names it.
+  // The claim's request does not change. If the new volume is larger, record its size in the claim's status, so that
+  // quotas count it.
   const isLarger =
     storageBytes(staging.spec.resources.requests) > storageBytes(claim.spec.resources.requests);
   if (isLarger && !claim.status.allocatedResources)

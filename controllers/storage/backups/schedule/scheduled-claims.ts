@@ -12,7 +12,7 @@ import { type Caches, type ControllerBuilder, controller } from '../../../../cli
 
 export interface ScheduledClaim {
   claim: PersistentVolumeClaim;
-  /** Newest first. Those of an earlier claim with the same name are left out, and so never expire. */
+  /** Newest first. The backups of an earlier claim with the same name are left out, and so never expire. */
   backups: VolumeBackup[];
   /** The number of backups that were left out. */
   formerCount: number;

@@ -37,7 +37,7 @@ export interface Operator {
   ceph: Ceph;
   /** The latest report. Unset while Ceph does not respond. */
   latest?: { status: SharedStatus; monitors: Monitor[] };
-  /** The nodes that existed when the mounts of all other nodes were last evicted. */
+  /** The nodes that existed when the operator last evicted the mounts of deleted nodes. */
   fencedAt?: ReadonlySet<string>;
 }
 

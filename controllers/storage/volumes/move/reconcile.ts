@@ -113,7 +113,7 @@ async function observe(move: VolumeMove, { client, cache, clock }: ReconcileCont
   };
 }
 
-/** Removes what was created for the key, and is not needed by the move that has this key now. */
+/** Removes the holds and objects that were created for a move with this key, unless `move` still needs them. */
 async function cleanUp(key: string, move: VolumeMove | undefined, context: ReconcileContext): Promise<void> {
   const { client, cache } = context;
   const phase = move?.status.phase;

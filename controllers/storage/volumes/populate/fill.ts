@@ -28,7 +28,7 @@ import { failedCopiesAnnotation, failureAnnotations, whyAbandoned } from './paus
 import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
 
 export interface FillState extends SourceProblem {
-  /** Whether the user may have to do something. */
+  /** Whether the state is reported as a warning, because the user may have to act. */
   isWarning?: boolean;
   requeueAfterMs?: number;
 }

@@ -23,7 +23,7 @@ export interface SourceData {
   node?: string | undefined;
   /** The volume that holds the data. The node must be able to mount it. */
   volume?: PersistentVolume;
-  /** A limit of the copy that the user must know. It is added to the condition's message. */
+  /** A limitation of the copy that the user must know about. It is added to the condition's message. */
   caveat?: string | undefined;
   /**
    * Returns the work of the data task, just before each attempt. It may create objects that the task needs. The

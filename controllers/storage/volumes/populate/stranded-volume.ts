@@ -8,7 +8,7 @@ import type { ReconcileContext } from '../../../../client/controller.ts';
 import { type FillState, fillTaskOf } from './fill.ts';
 import { isProblem, type SourceData, type SourceProblem } from './source.ts';
 
-/** `volume` is unpopulated. Returns undefined if it is kept. */
+/** Discards an unpopulated volume that cannot be filled on its node. Returns undefined if the volume is kept. */
 export async function discardIfStranded(
   volume: PersistentVolume,
   source: SourceData | SourceProblem,

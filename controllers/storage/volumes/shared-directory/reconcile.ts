@@ -34,7 +34,7 @@ async function reconcileVolume(
 ): Promise<Result | undefined> {
   if (!isDirectoryVolume(volume)) return undefined;
   const { cache, clock } = context;
-  // A tenant can name any owner for a task of their own.
+  // Ignore tasks outside kube-system, because a tenant can create a task that names the volume as its owner.
   const tasks = cache(Task)
     .ownedBy(volume)
     .filter(({ metadata }) => metadata.namespace === systemNamespace);

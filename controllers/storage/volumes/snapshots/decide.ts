@@ -38,7 +38,7 @@ export type SnapshotStep =
   | { do: 'updateContent' | 'deleteContent'; content: VolumeSnapshotContent };
 
 export interface SnapshotFacts {
-  /** The content that has the name which the snapshot expects. It may belong to another snapshot. */
+  /** The VolumeSnapshotContent with the name that the snapshot expects. It may belong to another snapshot. */
   content: VolumeSnapshotContent | undefined;
   /** The claim to take the snapshot of with its volume, or why there is none. */
   source: { claim: PersistentVolumeClaim; volume: PersistentVolume } | string;

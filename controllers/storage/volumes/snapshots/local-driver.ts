@@ -219,7 +219,7 @@ function lossOf(volume: PersistentVolume, { cache }: Caches): FillState | undefi
   return isDataMissing(volume) ? failure(`the snapshot's data is missing from node ${node}`) : undefined;
 }
 
-/** `volume` is set once the copy is complete, and `state` while the snapshot is not usable. */
+/** Writes the content's status. Pass `volume` once the copy is complete, and `state` while it is not usable. */
 async function report(
   content: VolumeSnapshotContent,
   { volume, state }: { volume?: PersistentVolume; state: FillState | undefined },
