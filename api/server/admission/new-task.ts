@@ -4,6 +4,8 @@ import { copyJson } from '../../../lib/json.ts';
 import { defaultAccount, names, systemNamespace } from '../../kinds/names.ts';
 import type { ServiceAccount } from '../../kinds/resources.ts';
 import type { Volume } from '../../kinds/tasks/task-volumes.ts';
+import { referenceOf } from '../../kinds/tasks/volume-references.ts';
+import { inlineSourcesOf } from '../../kinds/tasks/volume-types/volume-types.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
@@ -41,12 +43,12 @@ function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void 
 
 /** A task that mounts a PersistentVolume by name could read the data of any namespace. */
 function refuseDirectVolumes({ served }: Call, { metadata, spec }: AnyObject): void {
-  const index = ((spec?.['volumes'] ?? []) as Volume[]).findIndex(({ persistentVolume }) => persistentVolume);
+  const volumes = (spec?.['volumes'] ?? []) as Volume[];
+  const index = volumes.findIndex((volume) => referenceOf(volume, 'PersistentVolume'));
   if (index < 0 || metadata.namespace === systemNamespace) return;
   const message = `Forbidden: only tasks in ${systemNamespace} may mount a PersistentVolume by name; use persistentVolumeClaim`;
-  throw invalidError(served.kind, metadata.name, [
-    { field: `spec.volumes[${index}].persistentVolume`, message, reason: 'FieldValueForbidden' },
-  ]);
+  const field = `spec.volumes[${index}].${inlineSourcesOf(volumes[index]!)[0]?.name}`;
+  throw invalidError(served.kind, metadata.name, [{ field, message, reason: 'FieldValueForbidden' }]);
 }
 
 function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
