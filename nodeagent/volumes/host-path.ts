@@ -3,8 +3,8 @@ import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { HostPathType } from '../../api/kinds/tasks/volume-types/host-path.ts';
+import { hasCode } from '../../lib/errors.ts';
 import { handlePath, openBelow } from './safe-path.ts';
-import { hasCode } from './system-errors.ts';
 
 /**
  * A host path that volumes are allowed to use. An entry grants read access, and also write access if it has

@@ -20,8 +20,8 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hasCode } from '../../lib/errors.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
-import { hasCode } from './system-errors.ts';
 import { applyFsGroup } from './volume-group.ts';
 
 /** A directory that exists until the copy is complete, so that an interrupted copy continues. */

@@ -21,8 +21,8 @@ import {
 } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import type { Projection } from '../../api/kinds/tasks/volume-types/file-sources.ts';
+import { hasCode } from '../../lib/errors.ts';
 import type { ConfigData } from './config-source.ts';
-import { hasCode } from './system-errors.ts';
 
 export interface ProjectedFile {
   /** The path relative to the volume root, without `..`. */

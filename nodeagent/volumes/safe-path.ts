@@ -5,9 +5,9 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { hasCode } from '../../lib/errors.ts';
 import type { Propagation } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
-import { hasCode } from './system-errors.ts';
 
 const anyFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const directoryFlags = anyFlags | constants.O_DIRECTORY;

@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { storePrefix } from '../../api/kinds/storage/shared-storage.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
-import { hasCode } from './system-errors.ts';
+import { hasCode } from '../../lib/errors.ts';
 import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './volume-image.ts';
 
 export interface StoredVolume {

@@ -11,8 +11,8 @@
 import type { Stats } from 'node:fs';
 import { type FileHandle, lchown, readdir } from 'node:fs/promises';
 import type { TaskSecurity } from '../../api/kinds/tasks/security-context.ts';
+import { hasCode } from '../../lib/errors.ts';
 import { handlePath, openBelow, openEntry } from './safe-path.ts';
-import { hasCode } from './system-errors.ts';
 
 const fileBits = 0o660;
 const directoryBits = 0o2770;

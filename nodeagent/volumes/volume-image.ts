@@ -20,10 +20,10 @@
  */
 import { lstat, mkdir, open, rename, stat, statfs, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { hasCode } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { checkSpareBytes } from './disk-reserve.ts';
 import { fileSystemBytes, newImageLayout, reservedBytes, xfsBlockBytes } from './image-layout.ts';
-import { hasCode } from './system-errors.ts';
 import { isMounted, removeTaskDirectory, unmountBelow } from './task-directory.ts';
 
 export const imageSuffix = '.image';

@@ -9,8 +9,8 @@
  */
 import { mkdir, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { hasCode } from '../../lib/errors.ts';
 import type { VolumeUse } from './mounter.ts';
-import { hasCode } from './system-errors.ts';
 import { unmountAt } from './task-directory.ts';
 
 const usesIn = (rootDirectory: string): string => join(rootDirectory, 'volume-uses');

@@ -11,8 +11,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, realpath, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { hasCode } from '../../../lib/errors.ts';
 import { mountPoints } from '../../mounts.ts';
-import { hasCode } from '../system-errors.ts';
 
 /** What the agent must know about a published volume to restart a container without the API server. */
 export interface Publication {

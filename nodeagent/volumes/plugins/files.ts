@@ -4,10 +4,10 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hasCode } from '../../../lib/errors.ts';
 import { formatConfigRef } from '../config-source.ts';
 import { currentVersion, writeProjected } from '../projected-files.ts';
 import { openBelow } from '../safe-path.ts';
-import { hasCode } from '../system-errors.ts';
 import { mountTmpfs } from '../task-directory.ts';
 import { type FileVolume, holdsSecrets, volumeFiles } from '../volume-files.ts';
 import { allowPropagation, bindOpened } from './mount-sources.ts';
