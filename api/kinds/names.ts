@@ -1,346 +1,290 @@
-/** The names of every kind. Kind definitions, typed clients and the registry all read this table. */
+/**
+ * The names and traits of every built-in kind. Kind definitions, typed clients and the registry all read this
+ * table. traits.ts explains the traits.
+ */
 
 import { infrastructureNames } from './infrastructure-names.ts';
+import {
+  appConfig,
+  basic,
+  declareKind,
+  editable,
+  type KindNames,
+  readOnly,
+  replicated,
+  type Traits,
+} from './traits.ts';
 
-export interface KindNames {
-  /** The API group, or '' for the core group. */
-  group: string;
-  version: string;
-  kind: string;
-  plural: string;
-  singular: string;
-  /** The kind of a list of these objects. Defaults to `<kind>List`. */
-  listKind?: string;
-  shortNames: readonly string[];
-  categories: readonly string[];
-  namespaced: boolean;
-  /**
-   * Set if this kind is only a view of another, stored kind. For example, each Pod is converted from a stored
-   * Task. The value identifies the stored resource.
-   */
-  viewOf?: { group: string; plural: string };
-}
+export type { KindNames };
 
-const gantry = {
-  group: 'gantry.dev',
-  version: 'v1',
-  namespaced: true,
-  categories: ['all', 'gantry'],
-} as const;
-const gantryOnly = { ...gantry, shortNames: [], categories: ['gantry'] } as const;
-const rbac = {
-  group: 'rbac.authorization.k8s.io',
-  version: 'v1',
-  shortNames: [],
-  categories: [],
-} as const;
-const admission = {
-  group: 'admissionregistration.k8s.io',
-  version: 'v1',
-  shortNames: [],
-  categories: ['api-extensions'],
-  namespaced: false,
-} as const;
-const apps = { group: 'apps', version: 'v1', namespaced: true, categories: ['all'] } as const;
-const autoscaler = {
-  group: 'autoscaling',
-  kind: 'HorizontalPodAutoscaler',
-  plural: 'horizontalpodautoscalers',
-  singular: 'horizontalpodautoscaler',
-  shortNames: ['hpa'],
-  categories: ['all'],
-  namespaced: true,
-} as const;
-const batch = { group: 'batch', version: 'v1', namespaced: true, categories: ['all'] } as const;
-const core = { group: '', version: 'v1', namespaced: true, categories: [] } as const;
+const v1 = { version: 'v1', namespaced: true } as const;
+const gantry = { ...v1, group: 'gantry.dev', categories: ['all', 'gantry'] } as const;
+const gantryOnly = { ...gantry, categories: ['gantry'] } as const;
+const gantryCluster = { ...gantryOnly, namespaced: false } as const;
+const apps = { ...v1, group: 'apps', categories: ['all'] } as const;
+const batch = { ...v1, group: 'batch', categories: ['all'] } as const;
+const core = { ...v1, group: '' } as const;
+const coreCluster = { ...core, namespaced: false } as const;
+const rbac = { ...v1, group: 'rbac.authorization.k8s.io' } as const;
+const autoscaler = { ...apps, group: 'autoscaling', shortNames: ['hpa'] } as const;
+const extensions = { ...v1, categories: ['api-extensions'], namespaced: false } as const;
+const admission = { ...extensions, group: 'admissionregistration.k8s.io' } as const;
 
-/** Derives the singular and plural resource names from the kind. */
-function deriveNames<const K extends string, B extends object>(kind: K, base: B) {
-  const singular = kind.toLowerCase();
-  return { ...base, kind, singular, plural: `${singular}s` };
-}
+const viewable = { ...basic, roles: readOnly() } as const;
+const managed = { ...basic, roles: editable('status') } as const;
+const hiddenFromViewers = { read: 'edit', write: 'edit' } as const;
+const accessControl = { ...appConfig, roles: { read: 'admin', write: 'admin' } } as const;
+const autoscaling = { ...managed, restorable: true, health: 'autoscaler' } as const;
+const withoutRollout = { type: 'Replicated', rollout: false } as const;
+const cron = { ...managed, restorable: true, health: 'cron' } as const;
+const task = { ...basic, template: { type: 'Task', path: 'spec' } } as const;
+const podSubresources = [
+  'attach',
+  'ephemeralcontainers',
+  'eviction',
+  'exec',
+  'log',
+  'portforward',
+  'proxy',
+  'resize',
+  'status',
+];
 
 export const names = {
-  Job: { ...gantry, kind: 'Job', plural: 'jobs', singular: 'job', shortNames: ['gj'] },
-  Task: { ...gantry, kind: 'Task', plural: 'tasks', singular: 'task', shortNames: ['gt'] },
-  Workflow: { ...gantry, kind: 'Workflow', plural: 'workflows', singular: 'workflow', shortNames: ['wf'] },
-  WorkflowTemplate: {
-    ...gantry,
-    kind: 'WorkflowTemplate',
-    plural: 'workflowtemplates',
-    singular: 'workflowtemplate',
-    shortNames: ['wft'],
-    categories: [],
-  },
-  CronJob: { ...gantry, kind: 'CronJob', plural: 'cronjobs', singular: 'cronjob', shortNames: ['gcj'] },
-  CronWorkflow: deriveNames('CronWorkflow', { ...gantry, shortNames: ['cwf'] }),
-  Backfill: deriveNames('Backfill', gantryOnly),
-  FleetDeployment: deriveNames('FleetDeployment', { ...gantryOnly, shortNames: ['fd'] }),
-  Queue: {
-    ...gantry,
-    kind: 'Queue',
-    plural: 'queues',
-    singular: 'queue',
-    shortNames: ['gq'],
-    namespaced: false,
-    categories: ['gantry'],
-  },
-  NodePool: {
-    ...gantry,
-    kind: 'NodePool',
-    plural: 'nodepools',
-    singular: 'nodepool',
-    shortNames: ['np'],
-    namespaced: false,
-    categories: ['gantry'],
-  },
-  NodeMaintenance: deriveNames('NodeMaintenance', { ...gantryOnly, namespaced: false }),
-  NodeHealthCheck: deriveNames('NodeHealthCheck', { ...gantryOnly, namespaced: false }),
-  Reservation: deriveNames('Reservation', { ...gantry, shortNames: ['rsv'] }),
-  Probe: deriveNames('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
-  MemberCluster: deriveNames('MemberCluster', {
-    ...gantryOnly,
-    shortNames: ['member', 'members'],
-    namespaced: false,
+  // If several workloads or schedules have the same name, `gantry why NAME` explains the first in this order.
+  Deployment: declareKind('Deployment', { ...apps, shortNames: ['deploy'] }, replicated),
+  StatefulSet: declareKind('StatefulSet', { ...apps, shortNames: ['sts'] }, replicated),
+  DaemonSet: declareKind(
+    'DaemonSet',
+    { ...apps, shortNames: ['ds'] },
+    { ...replicated, workload: { type: 'PerNode', rollout: true }, health: 'daemonSet' },
+  ),
+  BatchJob: declareKind('Job', batch, {
+    ...managed,
+    template: { type: 'Kubernetes', path: 'spec' },
+    workload: { type: 'Batch', rollout: false },
+    health: 'batchJob',
   }),
-  BackupTarget: deriveNames('BackupTarget', { ...gantryOnly, namespaced: false }),
-  VolumeBackup: deriveNames('VolumeBackup', gantryOnly),
-  VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),
-  VolumeRestore: deriveNames('VolumeRestore', gantryOnly),
-  VolumeMove: deriveNames('VolumeMove', { ...gantry, shortNames: [], categories: ['gantry'] }),
-  ImagePolicy: { ...deriveNames('ImagePolicy', gantryOnly), plural: 'imagepolicies', namespaced: false },
-  StoredImage: deriveNames('StoredImage', { ...gantryOnly, categories: [] }),
-  Upload: deriveNames('Upload', { ...gantryOnly, categories: [] }),
-  Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),
-  Offer: deriveNames('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),
-  Deployment: {
-    ...apps,
-    kind: 'Deployment',
-    plural: 'deployments',
-    singular: 'deployment',
-    shortNames: ['deploy'],
-  },
-  ReplicaSet: {
-    ...apps,
-    kind: 'ReplicaSet',
-    plural: 'replicasets',
-    singular: 'replicaset',
-    shortNames: ['rs'],
-  },
-  StatefulSet: {
-    ...apps,
-    kind: 'StatefulSet',
-    plural: 'statefulsets',
-    singular: 'statefulset',
-    shortNames: ['sts'],
-  },
-  DaemonSet: {
-    ...apps,
-    kind: 'DaemonSet',
-    plural: 'daemonsets',
-    singular: 'daemonset',
-    shortNames: ['ds'],
-  },
-  ControllerRevision: {
-    ...apps,
-    kind: 'ControllerRevision',
-    plural: 'controllerrevisions',
-    singular: 'controllerrevision',
-    shortNames: [],
-    categories: [],
-  },
-  ReplicationController: {
-    ...core,
-    kind: 'ReplicationController',
-    plural: 'replicationcontrollers',
-    singular: 'replicationcontroller',
-    shortNames: ['rc'],
-    categories: ['all'],
-  },
-  PodTemplate: {
-    ...core,
-    kind: 'PodTemplate',
-    plural: 'podtemplates',
-    singular: 'podtemplate',
-    shortNames: [],
-  },
-  BatchJob: { ...batch, kind: 'Job', plural: 'jobs', singular: 'job', shortNames: [] },
-  BatchCronJob: { ...batch, kind: 'CronJob', plural: 'cronjobs', singular: 'cronjob', shortNames: ['cj'] },
-  Pod: {
-    ...core,
-    kind: 'Pod',
-    plural: 'pods',
-    singular: 'pod',
-    shortNames: ['po'],
-    categories: ['all'],
-    viewOf: { group: 'gantry.dev', plural: 'tasks' },
-  },
-  Namespace: {
-    ...core,
-    kind: 'Namespace',
-    plural: 'namespaces',
-    singular: 'namespace',
-    shortNames: ['ns'],
-    namespaced: false,
-  },
-  Node: { ...core, kind: 'Node', plural: 'nodes', singular: 'node', shortNames: ['no'], namespaced: false },
-  Event: { ...core, kind: 'Event', plural: 'events', singular: 'event', shortNames: ['ev'] },
-  NewerEvent: {
-    group: 'events.k8s.io',
-    version: 'v1',
-    kind: 'Event',
-    plural: 'events',
-    singular: 'event',
-    shortNames: [],
-    categories: [],
-    namespaced: true,
-    viewOf: { group: '', plural: 'events' },
-  },
-  ResourceQuota: {
-    ...core,
-    kind: 'ResourceQuota',
-    plural: 'resourcequotas',
-    singular: 'resourcequota',
-    shortNames: ['quota'],
-  },
-  LimitRange: {
-    ...core,
-    kind: 'LimitRange',
-    plural: 'limitranges',
-    singular: 'limitrange',
-    shortNames: ['limits'],
-  },
-  ConfigMap: { ...core, kind: 'ConfigMap', plural: 'configmaps', singular: 'configmap', shortNames: ['cm'] },
-  Secret: { ...core, kind: 'Secret', plural: 'secrets', singular: 'secret', shortNames: [] },
-  ServiceAccount: {
-    ...core,
-    kind: 'ServiceAccount',
-    plural: 'serviceaccounts',
-    singular: 'serviceaccount',
-    shortNames: ['sa'],
-  },
-  Service: {
-    ...core,
-    kind: 'Service',
-    plural: 'services',
-    singular: 'service',
-    shortNames: ['svc'],
-    categories: ['all'],
-  },
-  Endpoints: { ...core, kind: 'Endpoints', plural: 'endpoints', singular: 'endpoints', shortNames: ['ep'] },
-  PersistentVolume: {
-    ...core,
-    kind: 'PersistentVolume',
-    plural: 'persistentvolumes',
-    singular: 'persistentvolume',
-    shortNames: ['pv'],
-    namespaced: false,
-  },
-  PersistentVolumeClaim: {
-    ...core,
-    kind: 'PersistentVolumeClaim',
-    plural: 'persistentvolumeclaims',
-    singular: 'persistentvolumeclaim',
-    shortNames: ['pvc'],
-  },
-  StorageClass: {
-    group: 'storage.k8s.io',
-    version: 'v1',
-    kind: 'StorageClass',
-    plural: 'storageclasses',
-    singular: 'storageclass',
-    shortNames: ['sc'],
-    categories: [],
-    namespaced: false,
-  },
-  EndpointSlice: {
-    group: 'discovery.k8s.io',
-    version: 'v1',
-    kind: 'EndpointSlice',
-    plural: 'endpointslices',
-    singular: 'endpointslice',
-    shortNames: [],
-    categories: [],
-    namespaced: true,
-  },
-  Lease: {
-    group: 'coordination.k8s.io',
-    version: 'v1',
-    kind: 'Lease',
-    plural: 'leases',
-    singular: 'lease',
-    shortNames: [],
-    categories: [],
-    namespaced: true,
-  },
-  PriorityClass: {
-    group: 'scheduling.k8s.io',
-    version: 'v1',
-    kind: 'PriorityClass',
-    plural: 'priorityclasses',
-    singular: 'priorityclass',
-    shortNames: ['pc'],
-    categories: [],
-    namespaced: false,
-  },
-  PodDisruptionBudget: {
-    group: 'policy',
-    version: 'v1',
-    kind: 'PodDisruptionBudget',
-    plural: 'poddisruptionbudgets',
-    singular: 'poddisruptionbudget',
-    shortNames: ['pdb'],
-    categories: [],
-    namespaced: true,
-  },
-  Role: { ...rbac, kind: 'Role', plural: 'roles', singular: 'role', namespaced: true },
-  ClusterRole: {
-    ...rbac,
-    kind: 'ClusterRole',
-    plural: 'clusterroles',
-    singular: 'clusterrole',
-    namespaced: false,
-  },
-  RoleBinding: {
-    ...rbac,
-    kind: 'RoleBinding',
-    plural: 'rolebindings',
-    singular: 'rolebinding',
-    namespaced: true,
-  },
-  ClusterRoleBinding: {
-    ...rbac,
-    kind: 'ClusterRoleBinding',
-    plural: 'clusterrolebindings',
-    singular: 'clusterrolebinding',
-    namespaced: false,
-  },
-  HorizontalPodAutoscaler: { ...autoscaler, version: 'v2' },
-  OlderAutoscaler: {
-    ...autoscaler,
-    version: 'v1',
-    viewOf: { group: autoscaler.group, plural: autoscaler.plural },
-  },
-  CustomResourceDefinition: {
-    group: 'apiextensions.k8s.io',
-    version: 'v1',
-    kind: 'CustomResourceDefinition',
-    plural: 'customresourcedefinitions',
-    singular: 'customresourcedefinition',
-    shortNames: ['crd', 'crds'],
-    categories: ['api-extensions'],
-    namespaced: false,
-  },
-  MutatingWebhookConfiguration: deriveNames('MutatingWebhookConfiguration', admission),
-  ValidatingWebhookConfiguration: deriveNames('ValidatingWebhookConfiguration', admission),
-  ValidatingAdmissionPolicy: {
-    ...deriveNames('ValidatingAdmissionPolicy', admission),
-    plural: 'validatingadmissionpolicies',
-  },
-  APIService: deriveNames('APIService', { ...admission, group: 'apiregistration.k8s.io' }),
-  ValidatingAdmissionPolicyBinding: deriveNames('ValidatingAdmissionPolicyBinding', admission),
+  ReplicaSet: declareKind(
+    'ReplicaSet',
+    { ...apps, shortNames: ['rs'] },
+    { ...replicated, workload: { ...withoutRollout, isRevision: true }, health: 'replicaSet' },
+  ),
+  ReplicationController: declareKind(
+    'ReplicationController',
+    { ...core, shortNames: ['rc'], categories: ['all'] },
+    { ...replicated, workload: withoutRollout },
+  ),
+  FleetDeployment: declareKind(
+    'FleetDeployment',
+    { ...gantryOnly, shortNames: ['fd'] },
+    { ...replicated, workload: { type: 'Fleet', rollout: true }, health: 'fleetDeployment' },
+  ),
+  Job: declareKind(
+    'Job',
+    { ...gantry, shortNames: ['gj'] },
+    {
+      template: { type: 'Job', path: 'spec' },
+      workload: { type: 'Job', rollout: true },
+      schedule: false,
+      restorable: true,
+      health: 'job',
+      roles: editable('demand', 'scale', 'status'),
+    },
+  ),
+  CronJob: declareKind(
+    'CronJob',
+    { ...gantry, shortNames: ['gcj'] },
+    { ...cron, template: { type: 'Job', path: 'spec.jobTemplate.spec' }, schedule: { starts: 'Job' } },
+  ),
+  BatchCronJob: declareKind(
+    'CronJob',
+    { ...batch, shortNames: ['cj'] },
+    {
+      ...cron,
+      template: { type: 'Kubernetes', path: 'spec.jobTemplate.spec' },
+      schedule: { starts: 'BatchJob' },
+      health: 'batchCronJob',
+    },
+  ),
+  CronWorkflow: declareKind(
+    'CronWorkflow',
+    { ...gantry, shortNames: ['cwf'] },
+    { ...cron, template: { type: 'Workflow', path: 'spec.workflowSpec' }, schedule: { starts: 'Workflow' } },
+  ),
+
+  Task: declareKind(
+    'Task',
+    { ...gantry, shortNames: ['gt'] },
+    { ...task, health: 'task', roles: editable(...podSubresources, 'messages') },
+  ),
+  Pod: declareKind(
+    'Pod',
+    { ...core, shortNames: ['po'], categories: ['all'], viewOf: { group: gantry.group, plural: 'tasks' } },
+    { ...task, health: 'pod', roles: editable(...podSubresources) },
+  ),
+  Workflow: declareKind(
+    'Workflow',
+    { ...gantry, shortNames: ['wf'] },
+    {
+      ...basic,
+      template: { type: 'Workflow', path: 'spec' },
+      health: 'workflow',
+      roles: editable('approval', 'retry', 'status', 'stop'),
+    },
+  ),
+  WorkflowTemplate: declareKind(
+    'WorkflowTemplate',
+    { ...gantry, shortNames: ['wft'], categories: [] },
+    { ...appConfig, template: { type: 'Workflow', path: 'spec' } },
+  ),
+  Backfill: declareKind('Backfill', gantryOnly, { ...managed, health: 'backfill' }),
+  Queue: declareKind('Queue', { ...gantryCluster, shortNames: ['gq'] }, { ...viewable, health: 'queue' }),
+  NodePool: declareKind(
+    'NodePool',
+    { ...gantryCluster, shortNames: ['np'] },
+    { ...viewable, health: 'nodePool' },
+  ),
+  NodeMaintenance: declareKind('NodeMaintenance', gantryCluster, { ...basic, health: 'maintenance' }),
+  NodeHealthCheck: declareKind('NodeHealthCheck', gantryCluster, { ...basic, health: 'nodeCheck' }),
+  Reservation: declareKind(
+    'Reservation',
+    { ...gantry, shortNames: ['rsv'] },
+    { ...managed, health: 'reservation' },
+  ),
+  Probe: declareKind('Probe', gantryOnly, { ...managed, restorable: true, health: 'probe' }),
+  MemberCluster: declareKind('MemberCluster', { ...gantryCluster, shortNames: ['member', 'members'] }, basic),
+  BackupTarget: declareKind('BackupTarget', gantryCluster, basic),
+  VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, health: 'operation' }),
+  VolumeBackupSchedule: declareKind('VolumeBackupSchedule', gantryOnly, {
+    ...managed,
+    health: 'backupSchedule',
+  }),
+  VolumeRestore: declareKind('VolumeRestore', gantryOnly, { ...managed, health: 'operation' }),
+  VolumeMove: declareKind('VolumeMove', gantryOnly, {
+    ...basic,
+    health: 'operation',
+    roles: readOnly('status'),
+  }),
+  ImagePolicy: declareKind('ImagePolicy', gantryCluster, basic),
+  StoredImage: declareKind('StoredImage', { ...gantry, categories: [] }, viewable),
+  // Viewers may not read Uploads, because a working directory may contain credentials.
+  Upload: declareKind('Upload', { ...gantry, categories: [] }, { ...basic, roles: hiddenFromViewers }),
+  Framework: declareKind('Framework', { ...gantry, shortNames: ['fw'] }, managed),
+  Offer: declareKind('Offer', gantryOnly, viewable),
+
+  ControllerRevision: declareKind('ControllerRevision', { ...apps, categories: [] }, viewable),
+  // Nothing runs the template of a PodTemplate, so admission does not check it.
+  PodTemplate: declareKind('PodTemplate', core, { ...basic, restorable: true }),
+  Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, viewable),
+  Node: declareKind('Node', { ...coreCluster, shortNames: ['no'] }, { ...basic, health: 'node' }),
+  Event: declareKind('Event', { ...core, shortNames: ['ev'] }, viewable),
+  NewerEvent: declareKind(
+    'Event',
+    { ...v1, group: 'events.k8s.io', viewOf: { group: '', plural: 'events' } },
+    viewable,
+  ),
+  ResourceQuota: declareKind(
+    'ResourceQuota',
+    { ...core, shortNames: ['quota'] },
+    { ...basic, roles: readOnly('status') },
+  ),
+  LimitRange: declareKind(
+    'LimitRange',
+    { ...core, shortNames: ['limits'] },
+    { ...viewable, restorable: true },
+  ),
+  ConfigMap: declareKind('ConfigMap', { ...core, shortNames: ['cm'] }, appConfig),
+  // Editors may read Secrets and request tokens, because the tasks that they run can obtain both anyway.
+  Secret: declareKind('Secret', core, { ...appConfig, roles: hiddenFromViewers }),
+  ServiceAccount: declareKind(
+    'ServiceAccount',
+    { ...core, shortNames: ['sa'] },
+    { ...appConfig, roles: editable('token') },
+  ),
+  Service: declareKind(
+    'Service',
+    { ...core, shortNames: ['svc'], categories: ['all'] },
+    { ...appConfig, health: 'service', roles: editable('proxy') },
+  ),
+  Endpoints: declareKind('Endpoints', { ...core, plural: 'endpoints', shortNames: ['ep'] }, viewable),
+  PersistentVolume: declareKind(
+    'PersistentVolume',
+    { ...coreCluster, shortNames: ['pv'] },
+    { ...basic, health: 'volume' },
+  ),
+  PersistentVolumeClaim: declareKind(
+    'PersistentVolumeClaim',
+    { ...core, shortNames: ['pvc'] },
+    { ...basic, health: 'claim', roles: editable() },
+  ),
+  StorageClass: declareKind(
+    'StorageClass',
+    { ...coreCluster, group: 'storage.k8s.io', shortNames: ['sc'] },
+    basic,
+  ),
+  EndpointSlice: declareKind('EndpointSlice', { ...v1, group: 'discovery.k8s.io' }, viewable),
+  Lease: declareKind(
+    'Lease',
+    { ...v1, group: 'coordination.k8s.io' },
+    { ...basic, roles: hiddenFromViewers },
+  ),
+  PriorityClass: declareKind(
+    'PriorityClass',
+    { ...coreCluster, group: 'scheduling.k8s.io', shortNames: ['pc'] },
+    basic,
+  ),
+  PodDisruptionBudget: declareKind(
+    'PodDisruptionBudget',
+    { ...v1, group: 'policy', shortNames: ['pdb'] },
+    { ...managed, restorable: true },
+  ),
+  Role: declareKind('Role', rbac, accessControl),
+  ClusterRole: declareKind('ClusterRole', { ...rbac, namespaced: false }, basic),
+  RoleBinding: declareKind('RoleBinding', rbac, accessControl),
+  ClusterRoleBinding: declareKind('ClusterRoleBinding', { ...rbac, namespaced: false }, basic),
+  HorizontalPodAutoscaler: declareKind(
+    'HorizontalPodAutoscaler',
+    { ...autoscaler, version: 'v2' },
+    autoscaling,
+  ),
+  OlderAutoscaler: declareKind(
+    'HorizontalPodAutoscaler',
+    { ...autoscaler, viewOf: { group: autoscaler.group, plural: 'horizontalpodautoscalers' } },
+    autoscaling,
+  ),
+  CustomResourceDefinition: declareKind(
+    'CustomResourceDefinition',
+    { ...extensions, group: 'apiextensions.k8s.io', shortNames: ['crd', 'crds'] },
+    basic,
+  ),
+  MutatingWebhookConfiguration: declareKind('MutatingWebhookConfiguration', admission, basic),
+  ValidatingWebhookConfiguration: declareKind('ValidatingWebhookConfiguration', admission, basic),
+  ValidatingAdmissionPolicy: declareKind('ValidatingAdmissionPolicy', admission, basic),
+  APIService: declareKind('APIService', { ...extensions, group: 'apiregistration.k8s.io' }, basic),
+  ValidatingAdmissionPolicyBinding: declareKind('ValidatingAdmissionPolicyBinding', admission, basic),
   ...infrastructureNames,
-} as const satisfies Record<string, KindNames>;
+} as const satisfies Record<string, KindNames & { traits: Traits }>;
+
+export type BuiltinNames = (typeof names)[keyof typeof names];
+
+/** Refers to a kind, as its names, an object of the kind or an owner reference does. */
+export type KindReference = { kind: string } & ({ group: string } | { apiVersion: string });
+
+const traitsByKind = new Map<string, Traits>(
+  Object.values(names).map(({ group, kind, traits }) => [`${group}/${kind}`, traits]),
+);
+
+/** Returns the `basic` traits for a custom kind. */
+export function traitsOf(reference: KindReference): Traits {
+  const group = 'apiVersion' in reference ? (reference.apiVersion.split('/').at(-2) ?? '') : reference.group;
+  return traitsByKind.get(`${group}/${reference.kind}`) ?? basic;
+}
+
+/** Returns the kinds whose traits pass `test`, in the order of the table. */
+export function kindsWith(test: (traits: Traits) => unknown): BuiltinNames[] {
+  return Object.values(names).filter(({ traits }) => test(traits));
+}
 
 export function listKindOf({ kind, listKind = `${kind}List` }: KindNames): string {
   return listKind;

@@ -39,7 +39,8 @@ const orders: Record<string, readonly string[]> = {
     'access alerts bucket control-plane custom history nodes',
     'define-kind shapes',
     'names',
-    'causes formats infrastructure-names selector-rules',
+    'infrastructure-names',
+    'causes formats selector-rules traits',
   ],
 };
 

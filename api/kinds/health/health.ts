@@ -9,6 +9,7 @@ import { type Health, health } from '../../meta/health.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
+import { type BuiltinNames, traitsOf } from '../names.ts';
 import { Job, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import {
@@ -49,54 +50,45 @@ export { type Related, relatedIn } from './related.ts';
 /** A kind's health function, followed by the kinds that it looks up. */
 type Rule = [(object: never, related: Related) => Health | undefined, ...Resource<KubeObject>[]];
 
-const route: Rule = [routeHealth, Service, Job, Task];
-
-/** The rules by `group/Kind`. */
-const rules: Readonly<Record<string, Rule>> = {
-  'gantry.dev/Task': [(task: Task, { nowMs }) => taskHealth(task, new NextDeadline(nowMs))],
-  'gantry.dev/Job': [jobHealth],
-  'gantry.dev/CronJob': [cronHealth],
-  'gantry.dev/CronWorkflow': [cronHealth],
-  'gantry.dev/Workflow': [workflowHealth, Job],
-  'gantry.dev/Backfill': [backfillHealth],
-  'gantry.dev/FleetDeployment': [fleetDeploymentHealth],
-  'gantry.dev/NodePool': [nodePoolHealth],
-  'gantry.dev/NodeMaintenance': [maintenanceHealth],
-  'gantry.dev/NodeHealthCheck': [nodeCheckHealth],
-  'gantry.dev/Queue': [queueHealth],
-  'gantry.dev/Reservation': [reservationHealth],
-  'gantry.dev/Probe': [probeHealth],
-  'gantry.dev/VolumeBackup': [operationHealth],
-  'gantry.dev/VolumeRestore': [operationHealth],
-  'gantry.dev/VolumeMove': [operationHealth],
-  'gantry.dev/VolumeBackupSchedule': [backupScheduleHealth],
-  '/Pod': [podHealth, Task],
-  '/Node': [nodeHealth],
-  '/Service': [serviceHealth, Job, Task],
-  '/PersistentVolumeClaim': [claimHealth, Task],
-  '/PersistentVolume': [volumeHealth],
-  '/ReplicationController': [replicatedHealth, Job],
-  'apps/Deployment': [replicatedHealth, Job],
-  'apps/StatefulSet': [replicatedHealth, Job],
-  'apps/ReplicaSet': [replicatedHealth, Job, Task],
-  'apps/DaemonSet': [daemonSetHealth, Job],
-  'batch/Job': [batchJobHealth, Job],
-  'batch/CronJob': [batchCronJobHealth],
-  'autoscaling/HorizontalPodAutoscaler': [autoscalerHealth],
-  'certificates.k8s.io/CertificateSigningRequest': [signingRequestHealth],
-  'snapshot.storage.k8s.io/VolumeSnapshot': [snapshotHealth],
-  'networking.k8s.io/Ingress': [ingressHealth, Service, Job, Task],
-  'gateway.networking.k8s.io/Gateway': [gatewayHealth],
-  'gateway.networking.k8s.io/HTTPRoute': route,
-  'gateway.networking.k8s.io/GRPCRoute': route,
-  'gateway.networking.k8s.io/TLSRoute': route,
-  'gateway.networking.k8s.io/TCPRoute': route,
+/** Each kind names one of these rules in its traits. */
+const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
+  conditions: [genericHealth],
+  task: [(task: Task, { nowMs }) => taskHealth(task, new NextDeadline(nowMs))],
+  pod: [podHealth, Task],
+  job: [jobHealth],
+  replicated: [replicatedHealth, Job],
+  replicaSet: [replicatedHealth, Job, Task],
+  daemonSet: [daemonSetHealth, Job],
+  batchJob: [batchJobHealth, Job],
+  fleetDeployment: [fleetDeploymentHealth],
+  cron: [cronHealth],
+  batchCronJob: [batchCronJobHealth],
+  workflow: [workflowHealth, Job],
+  backfill: [backfillHealth],
+  node: [nodeHealth],
+  nodePool: [nodePoolHealth],
+  maintenance: [maintenanceHealth],
+  nodeCheck: [nodeCheckHealth],
+  queue: [queueHealth],
+  reservation: [reservationHealth],
+  autoscaler: [autoscalerHealth],
+  signingRequest: [signingRequestHealth],
+  probe: [probeHealth],
+  claim: [claimHealth, Task],
+  volume: [volumeHealth],
+  snapshot: [snapshotHealth],
+  operation: [operationHealth],
+  backupSchedule: [backupScheduleHealth],
+  service: [serviceHealth, Job, Task],
+  ingress: [ingressHealth, Service, Job, Task],
+  gateway: [gatewayHealth],
+  route: [routeHealth, Service, Job, Task],
 };
 
 type TypeMeta = Pick<KubeObject, 'apiVersion' | 'kind'>;
 
-function ruleOf({ apiVersion, kind }: TypeMeta): Rule {
-  return rules[`${apiVersion.split('/').at(-2) ?? ''}/${kind}`] ?? [genericHealth];
+function ruleOf(type: TypeMeta): Rule {
+  return rules[traitsOf(type).health as keyof typeof rules];
 }
 
 /**

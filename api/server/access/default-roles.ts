@@ -1,12 +1,15 @@
 /**
  * The default ClusterRoles of every cluster, as in Kubernetes. The roles view, edit, admin and cluster-admin
- * are for users. The role system:auth-delegator is for programs that delegate authentication and
- * authorization to the API server, and system:persistent-volume-provisioner is for external provisioners.
+ * are for users, and the traits of each kind say what they grant. The role system:auth-delegator is for
+ * programs that delegate authentication and authorization to the API server, and
+ * system:persistent-volume-provisioner is for external provisioners.
  */
 
+import { groupBy } from '../../../lib/group-by.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { names } from '../../kinds/names.ts';
+import type { DefaultRole, KindNames, Traits } from '../../kinds/traits.ts';
 import { anonymousUser, groupNames } from '../user.ts';
 
 /**
@@ -18,206 +21,56 @@ export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate
 const read = ['get', 'list', 'watch'];
 const write = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
-/**
- * Returns the `resource/subresource` names for `pods` or `tasks`. Pods (core group) and tasks (gantry.dev)
- * are the same objects under two names.
- */
-const ofTasks = (plural: string, subresources: readonly string[]): string[] =>
-  subresources.map((subresource) => `${plural}/${subresource}`);
-const readSubresources = ['log', 'status'];
-const writeSubresources = [
-  'attach',
-  'ephemeralcontainers',
-  'eviction',
-  'exec',
-  'portforward',
-  'proxy',
-  'resize',
-];
+/** A permission that the default role `role` grants, and the more privileged ones with it. */
+interface Grant {
+  role: DefaultRole;
+  verbs: readonly string[];
+  group: string;
+  resource: string;
+}
 
-/** The workload resources of the apps/v1 API. */
-const workloads = ['daemonsets', 'deployments', 'replicasets', 'statefulsets'];
+function grantsOf({ group, plural, traits: { roles } }: KindNames & { traits: Traits }): Grant[] {
+  const reading = { role: roles.read, verbs: read };
+  const writing = { role: roles.write, verbs: write };
+  // Even a GET of these subresources can act on a task, so readers get no access.
+  const connecting = [{ ...writing, verbs: read }, writing];
+  const bySubresource: Record<string, Pick<Grant, 'role' | 'verbs'>[]> = {
+    log: [reading],
+    status: [reading],
+    scale: [reading, writing],
+    messages: connecting,
+    proxy: connecting,
+  };
+  return [
+    ...[reading, writing].map((access) => ({ ...access, group, resource: plural })),
+    ...(roles.subresources ?? []).flatMap((name) =>
+      (bySubresource[name] ?? [writing]).map((access) => ({
+        ...access,
+        group,
+        resource: `${plural}/${name}`,
+      })),
+    ),
+  ];
+}
 
-/** The namespaced Gateway API resources, which teams create themselves. */
-const gatewayKinds = ['gateways', 'grpcroutes', 'httproutes', 'referencegrants', 'tcproutes', 'tlsroutes'];
-
-/** The resources of the batch/v1 API. */
-const batchKinds = ['cronjobs', 'jobs'];
-
-const backupKinds = ['volumebackups', 'volumebackupschedules', 'volumerestores'];
-
-const viewRules: readonly PolicyRule[] = [
-  {
-    verbs: read,
-    apiGroups: [names.VolumeSnapshot.group],
-    resources: ['volumesnapshots', 'volumesnapshots/status', 'volumesnapshotclasses'],
-  },
-  {
-    verbs: read,
-    apiGroups: [''],
-    resources: [
-      'configmaps',
-      'endpoints',
-      'events',
-      'namespaces',
-      'persistentvolumeclaims',
-      'pods',
-      'services',
-      'limitranges',
-      'resourcequotas',
-      'resourcequotas/status',
-      'serviceaccounts',
-      ...ofTasks('pods', readSubresources),
-      'replicationcontrollers',
-      'replicationcontrollers/scale',
-      'replicationcontrollers/status',
-    ],
-  },
-  {
-    verbs: read,
-    apiGroups: ['gantry.dev'],
-    resources: [
-      'cronjobs',
-      'cronjobs/status',
-      'cronworkflows',
-      'cronworkflows/status',
-      'backfills',
-      'backfills/status',
-      'fleetdeployments',
-      'fleetdeployments/scale',
-      'fleetdeployments/status',
-      'jobs',
-      'jobs/scale',
-      'jobs/status',
-      'tasks',
-      'nodepools',
-      'queues',
-      'reservations',
-      'reservations/status',
-      'workflows',
-      'workflows/status',
-      'workflowtemplates',
-      'frameworks',
-      'frameworks/status',
-      'offers',
-      'probes',
-      'probes/status',
-      'storedimages',
-      ...backupKinds.flatMap((kind) => [kind, `${kind}/status`]),
-      'volumemoves',
-      'volumemoves/status',
-      ...ofTasks('tasks', readSubresources),
-    ],
-  },
-  {
-    verbs: read,
-    apiGroups: ['apps'],
-    resources: [
-      'controllerrevisions',
-      ...workloads.flatMap((kind) => [kind, `${kind}/scale`, `${kind}/status`]),
-    ],
-  },
-  {
-    verbs: read,
-    apiGroups: ['batch'],
-    resources: batchKinds.flatMap((kind) => [kind, `${kind}/status`]),
-  },
-  { verbs: read, apiGroups: ['discovery.k8s.io'], resources: ['endpointslices'] },
-  { verbs: read, apiGroups: ['events.k8s.io'], resources: ['events'] },
-  { verbs: read, apiGroups: ['metrics.k8s.io'], resources: ['pods', 'tasks'] },
-  { verbs: read, apiGroups: ['policy'], resources: ['poddisruptionbudgets', 'poddisruptionbudgets/status'] },
-  {
-    verbs: read,
-    apiGroups: ['autoscaling'],
-    resources: ['horizontalpodautoscalers', 'horizontalpodautoscalers/status'],
-  },
-  {
-    verbs: read,
-    apiGroups: ['networking.k8s.io'],
-    resources: ['ingresses', 'ingresses/status', 'networkpolicies'],
-  },
-  {
-    verbs: read,
-    apiGroups: [names.Gateway.group],
-    resources: ['gatewayclasses', ...gatewayKinds.flatMap((kind) => [kind, `${kind}/status`])],
-  },
-  {
-    verbs: read,
-    apiGroups: ['resource.k8s.io'],
-    resources: ['resourceclaims', 'resourceclaims/status', 'resourceclaimtemplates'],
-  },
-];
-
-/**
- * The rules of the `edit` role. They include Secrets and service account tokens, because a user who can run
- * tasks in a namespace can already obtain both through those tasks.
- */
-const editRules: readonly PolicyRule[] = [
-  ...viewRules,
-  { verbs: read, apiGroups: [''], resources: ['pods/proxy', 'secrets', 'services/proxy'] },
-  { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks/messages', 'tasks/proxy'] },
-  { verbs: [...read, ...write], apiGroups: [names.Lease.group], resources: ['leases'] },
-  // The view role excludes Uploads, because a working directory may contain credentials.
-  { verbs: [...read, ...write], apiGroups: ['gantry.dev'], resources: ['uploads'] },
+const grants: readonly Grant[] = [
+  ...Object.values(names).flatMap(grantsOf),
+  { role: 'view', verbs: read, group: 'metrics.k8s.io', resource: 'pods' },
+  { role: 'view', verbs: read, group: 'metrics.k8s.io', resource: 'tasks' },
   // Users write StoredImages by pushing to the registry, which checks the image's name.
-  { verbs: ['delete', 'deletecollection'], apiGroups: ['gantry.dev'], resources: ['storedimages'] },
-  { verbs: ['get', 'create', 'delete'], apiGroups: ['gantry.dev'], resources: ['storedimages/content'] },
-  {
-    verbs: write,
-    apiGroups: [''],
-    resources: [
-      'configmaps',
-      'persistentvolumeclaims',
-      'pods',
-      'secrets',
-      'serviceaccounts',
-      'services',
-      'serviceaccounts/token',
-      'services/proxy',
-      ...ofTasks('pods', writeSubresources),
-      'replicationcontrollers',
-      'replicationcontrollers/scale',
-    ],
-  },
-  {
-    verbs: write,
-    apiGroups: ['gantry.dev'],
-    resources: [
-      'backfills',
-      'cronjobs',
-      'cronworkflows',
-      'fleetdeployments',
-      'fleetdeployments/scale',
-      'frameworks',
-      'jobs',
-      'jobs/demand',
-      'jobs/scale',
-      'probes',
-      ...backupKinds,
-      'reservations',
-      'tasks',
-      'workflows',
-      'workflows/approval',
-      'workflows/retry',
-      'workflows/stop',
-      'workflowtemplates',
-      ...ofTasks('tasks', ['messages', ...writeSubresources]),
-    ],
-  },
-  { verbs: write, apiGroups: ['apps'], resources: workloads.flatMap((kind) => [kind, `${kind}/scale`]) },
-  { verbs: write, apiGroups: [names.VolumeSnapshot.group], resources: ['volumesnapshots'] },
-  { verbs: write, apiGroups: ['batch'], resources: batchKinds },
-  { verbs: write, apiGroups: ['policy'], resources: ['poddisruptionbudgets'] },
-  { verbs: write, apiGroups: ['autoscaling'], resources: ['horizontalpodautoscalers'] },
-  { verbs: write, apiGroups: ['networking.k8s.io'], resources: ['ingresses', 'networkpolicies'] },
-  { verbs: write, apiGroups: [names.Gateway.group], resources: gatewayKinds },
-  { verbs: write, apiGroups: ['resource.k8s.io'], resources: ['resourceclaims', 'resourceclaimtemplates'] },
+  { role: 'edit', verbs: ['delete', 'deletecollection'], group: 'gantry.dev', resource: 'storedimages' },
+  { role: 'edit', verbs: ['get', 'create', 'delete'], group: 'gantry.dev', resource: 'storedimages/content' },
 ];
 
-const adminRules: readonly PolicyRule[] = [
-  ...editRules,
-  { verbs: [...read, ...write], apiGroups: [names.Role.group], resources: ['rolebindings', 'roles'] },
-];
+/** Returns the grants of the given roles, as one rule for each API group and set of verbs. */
+function rulesOf(roles: readonly DefaultRole[]): PolicyRule[] {
+  const granted = grants.filter(({ role }) => roles.includes(role));
+  return [...groupBy(granted, ({ group, verbs }) => `${group} ${verbs}`).values()].map((alike) => ({
+    verbs: [...alike[0]!.verbs],
+    apiGroups: [alike[0]!.group],
+    resources: [...new Set(alike.map(({ resource }) => resource))].sort(),
+  }));
+}
 
 const everything: readonly PolicyRule[] = [
   { verbs: ['*'], apiGroups: ['*'], resources: ['*'] },
@@ -241,9 +94,9 @@ const provisionerRules: readonly PolicyRule[] = [
  * `aggregate-to-<name>`. `lesser` names less privileged default roles. The new role also inherits the rules
  * that are aggregated to those roles.
  */
-const aggregatedRole = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
+const aggregatedRole = (name: DefaultRole, lesser: readonly DefaultRole[] = []) => ({
   metadata: { name },
-  rules,
+  rules: rulesOf([...lesser, name]),
   aggregationRule: {
     clusterRoleSelectors: [...lesser, name].map((role) => ({
       matchLabels: { [`${names.Role.group}/aggregate-to-${role}`]: 'true' },
@@ -252,9 +105,9 @@ const aggregatedRole = (name: string, rules: readonly PolicyRule[], lesser: read
 });
 
 export const defaultRoles = [
-  aggregatedRole('view', viewRules),
-  aggregatedRole('edit', editRules, ['view']),
-  aggregatedRole('admin', adminRules, ['view', 'edit']),
+  aggregatedRole('view'),
+  aggregatedRole('edit', ['view']),
+  aggregatedRole('admin', ['view', 'edit']),
   { metadata: { name: 'cluster-admin' }, rules: everything },
   { metadata: { name: 'system:auth-delegator' }, rules: delegated },
   { metadata: { name: 'system:persistent-volume-provisioner' }, rules: provisionerRules },

@@ -1,0 +1,119 @@
+/**
+ * The names and traits that every built-in kind declares in names.ts. Admission, RBAC, `gantry plan`,
+ * `gantry why`, rollback and the dashboard read the traits instead of keeping lists of kinds (design 0110).
+ *
+ * Invariant: traits are plain data, so the CLI and the browser read them without loading a schema.
+ */
+
+export interface KindNames {
+  /** The API group, or '' for the core group. */
+  group: string;
+  version: string;
+  kind: string;
+  plural: string;
+  singular: string;
+  /** The kind of a list of these objects. Defaults to `<kind>List`. */
+  listKind?: string;
+  shortNames: readonly string[];
+  categories: readonly string[];
+  namespaced: boolean;
+  /**
+   * Set if this kind is only a view of another, stored kind. For example, each Pod is converted from a stored
+   * Task. The value identifies the stored resource.
+   */
+  viewOf?: { group: string; plural: string };
+}
+
+export interface Traits {
+  /** Where an object describes the tasks that it runs. Admission checks whatever it finds there. */
+  template: TemplateTrait | false;
+  workload: WorkloadTrait | false;
+  /** Set if an object starts runs on a cron schedule. The template is then the spec of each run. */
+  schedule: { starts: 'Job' | 'BatchJob' | 'Workflow' } | false;
+  /**
+   * Whether `gantry apply --atomic` restores the previous version after a failure. It must not if that could
+   * delete data, as a volume's reclaim policy can, or affect other namespaces.
+   */
+  restorable: boolean;
+  /** The name of a rule in health/health.ts. `conditions` reads the standard status conditions. */
+  health: string;
+  roles: RolesTrait;
+}
+
+export interface TemplateTrait {
+  /**
+   * What the field at `path` is: the spec of a Gantry `Task`, `Job` or `Workflow`, or a `Kubernetes` spec with
+   * a pod template in its `template` field.
+   */
+  type: 'Task' | 'Job' | 'Workflow' | 'Kubernetes';
+  path: string;
+}
+
+export interface WorkloadTrait {
+  /**
+   * `Job` is the Gantry Job itself, and a `Fleet` workload runs in member clusters. The other types own one
+   * Gantry Job, which runs `spec.replicas` tasks, one task on each node, or batch work.
+   */
+  type: 'Job' | 'Fleet' | 'Replicated' | 'PerNode' | 'Batch';
+  /** Whether a change of the template replaces the running tasks, so that `gantry rollout` applies. */
+  rollout: boolean;
+  /** Set if the objects are usually revisions of another workload, so that lists of workloads omit them. */
+  isRevision?: true;
+}
+
+/** The default ClusterRoles. Each has the permissions of those before it. */
+export type DefaultRole = 'view' | 'edit' | 'admin' | 'cluster-admin';
+
+export interface RolesTrait {
+  /** The least privileged role that may read the objects. */
+  read: DefaultRole;
+  /** The least privileged role that may create, change and delete them. */
+  write: DefaultRole;
+  /** The subresources that these roles may use too. default-roles.ts knows the verbs for each. */
+  subresources?: readonly string[];
+}
+
+export function readOnly(...subresources: string[]): RolesTrait {
+  return { read: 'view', write: 'cluster-admin', subresources };
+}
+
+export function editable(...subresources: string[]): RolesTrait {
+  return { read: 'view', write: 'edit', subresources };
+}
+
+/** The traits of a kind that holds no task template, and that only cluster administrators may access. */
+export const basic = {
+  template: false,
+  workload: false,
+  schedule: false,
+  restorable: false,
+  health: 'conditions',
+  roles: { read: 'cluster-admin', write: 'cluster-admin' },
+} as const satisfies Traits;
+
+/** The traits of a kind that configures an application, and that the application's team manages. */
+export const appConfig = { ...basic, restorable: true, roles: editable() } as const satisfies Traits;
+
+/** The traits of a workload that runs `spec.replicas` pods from `spec.template`, as a Deployment does. */
+export const replicated = {
+  template: { type: 'Kubernetes', path: 'spec' },
+  workload: { type: 'Replicated', rollout: true },
+  schedule: false,
+  restorable: true,
+  health: 'replicated',
+  roles: editable('scale', 'status'),
+} as const satisfies Traits;
+
+type DerivedNames = 'plural' | 'singular' | 'shortNames' | 'categories';
+type GivenNames = Omit<KindNames, 'kind' | DerivedNames> & Partial<Pick<KindNames, DerivedNames>>;
+
+/** Derives the singular and plural resource names from the kind, unless `given` has them. */
+export function declareKind<const K extends string, const N extends GivenNames, const T extends Traits>(
+  kind: K,
+  given: N,
+  traits: T,
+): KindNames & N & { kind: K; traits: T } {
+  const singular = kind.toLowerCase();
+  const plural = singular.endsWith('s') ? `${singular}es` : `${singular.replace(/(?<![aeiou])y$/, 'ie')}s`;
+  return { kind, singular, plural, shortNames: [], categories: [], ...given, traits };
+}
