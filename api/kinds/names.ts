@@ -3,6 +3,8 @@
  * table. traits.ts explains the traits.
  */
 
+import { valueAt } from '../meta/field-path.ts';
+import type { KubeObject } from '../meta/object-meta.ts';
 import { infrastructureNames } from './infrastructure-names.ts';
 import {
   appConfig,
@@ -86,7 +88,7 @@ export const names = {
     {
       template: { type: 'Job', path: 'spec' },
       workload: { type: 'Job', rollout: true },
-      schedule: false,
+      schedule: undefined,
       restorable: true,
       health: 'job',
       roles: editable('demand', 'scale', 'status'),
@@ -279,6 +281,17 @@ const traitsByKind = new Map<string, Traits>(
 export function traitsOf(reference: KindReference): Traits {
   const group = 'apiVersion' in reference ? (reference.apiVersion.split('/').at(-2) ?? '') : reference.group;
   return traitsByKind.get(`${group}/${reference.kind}`) ?? basic;
+}
+
+/** Returns what an object has at the path of its `template` trait. The object need not be valid. */
+export function templateHolderOf(object: KubeObject): unknown {
+  const { template } = traitsOf(object);
+  return template && valueAt(object, template.path);
+}
+
+/** Returns what messages call the runs of a schedule. */
+export function runNoun(reference: KindReference): 'job' | 'workflow' {
+  return traitsOf(reference).schedule?.starts === 'Workflow' ? 'workflow' : 'job';
 }
 
 /** Returns the kinds whose traits pass `test`, in the order of the table. */

@@ -26,10 +26,10 @@ export interface KindNames {
 
 export interface Traits {
   /** Where an object describes the tasks that it runs. Admission checks whatever it finds there. */
-  template: TemplateTrait | false;
-  workload: WorkloadTrait | false;
+  template: TemplateTrait | undefined;
+  workload: WorkloadTrait | undefined;
   /** Set if an object starts runs on a cron schedule. The template is then the spec of each run. */
-  schedule: { starts: 'Job' | 'BatchJob' | 'Workflow' } | false;
+  schedule: { starts: 'Job' | 'BatchJob' | 'Workflow' } | undefined;
   /**
    * Whether `gantry apply --atomic` restores the previous version after a failure. It must not if that could
    * delete data, as a volume's reclaim policy can, or affect other namespaces.
@@ -73,6 +73,11 @@ export interface RolesTrait {
   subresources?: readonly string[];
 }
 
+/** Returns whether the kind is a workload that runs its tasks through a Gantry Job of its own. */
+export function ownsJob({ workload }: Traits): boolean {
+  return workload !== undefined && workload.type !== 'Job' && workload.type !== 'Fleet';
+}
+
 export function readOnly(...subresources: string[]): RolesTrait {
   return { read: 'view', write: 'cluster-admin', subresources };
 }
@@ -83,9 +88,9 @@ export function editable(...subresources: string[]): RolesTrait {
 
 /** The traits of a kind that holds no task template, and that only cluster administrators may access. */
 export const basic = {
-  template: false,
-  workload: false,
-  schedule: false,
+  template: undefined,
+  workload: undefined,
+  schedule: undefined,
   restorable: false,
   health: 'conditions',
   roles: { read: 'cluster-admin', write: 'cluster-admin' },
@@ -98,7 +103,7 @@ export const appConfig = { ...basic, restorable: true, roles: editable() } as co
 export const replicated = {
   template: { type: 'Kubernetes', path: 'spec' },
   workload: { type: 'Replicated', rollout: true },
-  schedule: false,
+  schedule: undefined,
   restorable: true,
   health: 'replicated',
   roles: editable('scale', 'status'),

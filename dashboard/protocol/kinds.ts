@@ -1,4 +1,6 @@
 /** How the dashboard's server and pages refer to kinds and objects. */
+import { kindsWith, names } from '../../api/kinds/names.ts';
+import type { Traits } from '../../api/kinds/traits.ts';
 
 /** A kind that the cluster serves, in its preferred version. */
 export interface Kind {
@@ -36,21 +38,28 @@ export function targetOf({ singular, group }: Pick<Kind, 'singular' | 'group'>, 
   return `${qualified(singular, group)}/${name}`;
 }
 
-function qualified(name: string, group: string): string {
+/** Appends the API group to the name of a type, unless the group is implied. */
+export function qualified(name: string, group: string): string {
   return group === '' || group === 'gantry.dev' ? name : `${name}.${group}`;
 }
 
-export const workloadTypes = [
-  'jobs',
-  'deployments.apps',
-  'statefulsets.apps',
-  'daemonsets.apps',
-  'jobs.batch',
-];
+/** The types that the list of workloads shows. */
+export const workloadTypes = kindsWith(
+  (traits) => isLocalWorkload(traits) && !traits.workload?.isRevision,
+).map(typeOf);
+/** The types whose objects get the page of a workload, which includes revisions such as ReplicaSets. */
+export const workloadPageTypes = kindsWith(isLocalWorkload).map(typeOf);
+
+/** A FleetDeployment has no tasks in this cluster, so it has its own pages. */
+function isLocalWorkload({ workload }: Traits): boolean {
+  return workload !== undefined && workload.type !== 'Fleet';
+}
+
 /** The type of the runs that each type of schedule starts. */
-export const runTypes: ReadonlyMap<string, string> = new Map([
-  ['cronjobs', 'jobs'],
-  ['cronworkflows', 'workflows'],
-  ['cronjobs.batch', 'jobs.batch'],
-]);
+export const runTypes: ReadonlyMap<string, string> = new Map(
+  Object.values(names).flatMap((kind) => {
+    const { schedule } = kind.traits;
+    return schedule ? [[typeOf(kind), typeOf(names[schedule.starts])]] : [];
+  }),
+);
 export const cronTypes = [...runTypes.keys()];

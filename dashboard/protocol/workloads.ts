@@ -1,8 +1,7 @@
 /** Reads Gantry Jobs and the Kubernetes workload kinds in one form, for list rows and for a workload's page. */
-import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { templateHolderOf, traitsOf } from '../../api/kinds/names.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
-import { formatLabelSelector, type LabelSelector } from '../../api/meta/label-selector.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 
 export interface Progress {
@@ -19,9 +18,10 @@ function isGantryJob(object: AnyObject): object is AnyObject & Job {
 }
 
 export function progressOf(workload: AnyObject): Progress {
-  const { kind, spec = {}, status = {} } = workload;
+  const { spec = {}, status = {} } = workload;
+  const { type, rollout } = traitsOf(workload).workload ?? {};
   const count = (field: string): number => Number(status[field] ?? 0);
-  if (kind === 'DaemonSet')
+  if (type === 'PerNode')
     return {
       isBatch: false,
       desired: count('desiredNumberScheduled'),
@@ -31,10 +31,10 @@ export function progressOf(workload: AnyObject): Progress {
   const desired = isGantryJob(workload)
     ? desiredTaskCount(workload)
     : Number(spec['replicas'] ?? spec['completions'] ?? 1);
-  if (kind === 'Job' && (spec['type'] ?? 'Batch') === 'Batch')
+  if (type === 'Batch' || (type === 'Job' && (spec['type'] ?? 'Batch') === 'Batch'))
     return { isBatch: true, desired, done: count('succeeded') };
-  const rollout = kind === 'ReplicaSet' ? {} : { updated: count('updatedReplicas') };
-  return { isBatch: false, desired, done: count('readyReplicas'), ...rollout };
+  const updated = rollout ? { updated: count('updatedReplicas') } : {};
+  return { isBatch: false, desired, done: count('readyReplicas'), ...updated };
 }
 
 export function workloadKindText(workload: AnyObject): string {
@@ -42,17 +42,15 @@ export function workloadKindText(workload: AnyObject): string {
   return workload.kind === 'Job' ? 'Job (batch/v1)' : workload.kind;
 }
 
-export function taskSelectorOf(workload: AnyObject): string {
-  if (isGantryJob(workload)) return `${jobNameLabel}=${workload.metadata.name}`;
-  return formatLabelSelector((workload.spec?.['selector'] ?? {}) as LabelSelector);
-}
-
 export type TemplateSpec = Pick<Task['spec'], 'containers' | 'initContainers' | 'volumes'>;
 
 /** Returns the task template of a workload or cron job, and undefined for other objects. */
-export function templateOf({ spec = {} }: Pick<AnyObject, 'spec'>): TemplateSpec | undefined {
-  if (spec?.['jobTemplate']) return templateOf(spec['jobTemplate']);
-  const template = (spec?.['template'] as { spec?: TemplateSpec } | undefined)?.spec;
+export function templateOf(object: AnyObject): TemplateSpec | undefined {
+  // Custom workloads usually have their template in the same place as a Deployment.
+  const holder = (templateHolderOf(object) ?? object.spec) as
+    | { template?: { spec?: TemplateSpec } }
+    | undefined;
+  const template = holder?.template?.spec;
   return Array.isArray(template?.containers) ? template : undefined;
 }
 

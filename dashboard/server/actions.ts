@@ -3,8 +3,9 @@
  * calls.
  */
 
-import { type KindNames, names } from '../../api/kinds/names.ts';
+import { type KindNames, kindsWith, names } from '../../api/kinds/names.ts';
 import { WorkflowTemplate } from '../../api/kinds/resources.ts';
+import type { Traits } from '../../api/kinds/traits.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -32,6 +33,7 @@ import {
 } from '../../operations/workflows/actions.ts';
 import { submitWorkflow } from '../../operations/workflows/submit.ts';
 import type { ActionRequest } from '../protocol/http.ts';
+import { qualified } from '../protocol/kinds.ts';
 import type { KindCatalog } from './kind-catalog.ts';
 import { invalid } from './request-fields.ts';
 
@@ -94,14 +96,14 @@ const releasable: Actions = {
  */
 export const actions: Readonly<Record<string, Actions>> = {
   '*': ofEveryKind,
+  ...Object.fromEntries(
+    kindsWith(({ workload, schedule }) => workload?.rollout || schedule).map((kind) => [
+      qualified(kind.singular, kind.group),
+      actionsFor(kind.traits),
+    ]),
+  ),
   job: releasable,
   'deployment.apps': releasable,
-  'statefulset.apps': scalable,
-  fleetdeployment: scalable,
-  'daemonset.apps': restartable,
-  cronjob: scheduleActions(names.Job),
-  'cronjob.batch': scheduleActions(names.BatchJob),
-  cronworkflow: scheduleActions(names.Workflow),
   workflow: {
     retry: { verb: 'create', subresource: 'retry', run: retry },
     stop: { verb: 'create', subresource: 'stop', run: stop },
@@ -122,6 +124,12 @@ export const actions: Readonly<Record<string, Actions>> = {
     drain: { verb: 'patch', run: drain },
   },
 };
+
+/** Returns the actions of a schedule, or of a workload that has rollouts. */
+function actionsFor(traits: Traits): Actions {
+  if (traits.schedule) return scheduleActions(names[traits.schedule.starts]);
+  return traits.workload?.type === 'PerNode' ? restartable : scalable;
+}
 
 function scheduleActions(creates: KindNames): Actions {
   const suspension = (suspend: boolean): Action => ({

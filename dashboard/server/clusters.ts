@@ -1,17 +1,10 @@
 /** Reads member clusters and their workloads through the hub, which authorizes each request as the user. */
 import { fleetDeploymentLabel } from '../../api/kinds/fleet/deployment-state.ts';
+import { readableResources } from '../../api/kinds/fleet/member-permissions.ts';
 import { clustersPath } from '../../api/kinds/fleet/member-state.ts';
 import { healthOf, type Related, relatedIn, worstFirst } from '../../api/kinds/health/health.ts';
-import {
-  BatchJob,
-  DaemonSet,
-  Deployment,
-  FleetDeployment,
-  Job,
-  MemberCluster,
-  type Resource,
-  StatefulSet,
-} from '../../api/kinds/resources.ts';
+import { FleetDeployment, Job, MemberCluster, type Resource } from '../../api/kinds/resources.ts';
+import { jobOwnerKinds } from '../../api/kinds/resources-by-trait.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { AnyObject, KubeObject, ObjectList } from '../../api/meta/object-meta.ts';
@@ -19,11 +12,14 @@ import type { Client } from '../../client/client.ts';
 import { collectionPath, withQuery } from '../../client/resource-path.ts';
 import { listMembers } from '../../operations/fleet/member-client.ts';
 import type { ClusterRow, MemberWorkload, MemberWorkloads } from '../protocol/clusters.ts';
-import { typeOf } from '../protocol/kinds.ts';
+import { typeOf, workloadTypes } from '../protocol/kinds.ts';
 import { progressOf, workloadKindText } from '../protocol/workloads.ts';
 import { isBackingJob } from './live/list-page.ts';
 
-const kubernetesKinds: readonly Resource<KubeObject>[] = [Deployment, StatefulSet, DaemonSet, BatchJob];
+/** The workloads that a hub may read in a member cluster of any type. */
+const kubernetesKinds = jobOwnerKinds.filter(
+  (kind) => workloadTypes.includes(typeOf(kind)) && readableResources.get(kind.group)?.includes(kind.plural),
+);
 const maxListed = 500;
 const maxRows = 50;
 

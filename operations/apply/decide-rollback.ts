@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
-import { names } from '../../api/kinds/names.ts';
+import { names, traitsOf } from '../../api/kinds/names.ts';
 import { settingsAnnotation } from '../../api/kinds/tasks/config-pins.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -19,33 +19,6 @@ import type { DesiredObject } from './manifest-objects.ts';
 import { threeWayMergePatch } from './three-way-merge.ts';
 
 export type AppliedObject = Applied & Pick<DesiredObject, 'resource'>;
-
-/** An earlier version of other kinds could delete data, such as a volume's reclaim policy or a backup schedule. */
-const restorableKinds = [
-  names.Job,
-  names.CronJob,
-  names.BatchCronJob,
-  names.Deployment,
-  names.FleetDeployment,
-  names.StatefulSet,
-  names.DaemonSet,
-  names.ReplicaSet,
-  names.ReplicationController,
-  names.WorkflowTemplate,
-  names.ConfigMap,
-  names.Secret,
-  names.Service,
-  names.Ingress,
-  names.HTTPRoute,
-  names.GRPCRoute,
-  names.NetworkPolicy,
-  names.HorizontalPodAutoscaler,
-  names.PodDisruptionBudget,
-  names.Probe,
-  names.ServiceAccount,
-  names.Role,
-  names.RoleBinding,
-];
 
 /** The spec fields of a StatefulSet and of a Job that say when claims are deleted. */
 const retentionFields = ['persistentVolumeClaimRetentionPolicy', 'identity'];
@@ -63,10 +36,7 @@ export function whyKept({ resource, object, verb }: AppliedObject): string | und
     valueAt(object, 'spec.scaleTargetRef.kind') !== names.Deployment.kind
   )
     return 'scaling its target down could delete claims';
-  const isRestorable = restorableKinds.some(
-    ({ kind, group }) => kind === resource.kind && group === resource.group,
-  );
-  return isRestorable ? undefined : `${resource.plural} are not rolled back`;
+  return traitsOf(resource).restorable ? undefined : `${resource.plural} are not rolled back`;
 }
 
 interface Versions<T> {

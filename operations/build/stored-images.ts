@@ -2,24 +2,8 @@
 import { findVersion, platformDigests, withoutReference } from '../../api/kinds/images/image-versions.ts';
 import { imageNameOf, repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
 import type { ImageVersion } from '../../api/kinds/images/stored-image.ts';
-import {
-  BatchCronJob,
-  BatchJob,
-  ControllerRevision,
-  CronJob,
-  CronWorkflow,
-  DaemonSet,
-  Deployment,
-  Job,
-  ReplicaSet,
-  ReplicationController,
-  type Resource,
-  StatefulSet,
-  StoredImage,
-  Task,
-  Workflow,
-  WorkflowTemplate,
-} from '../../api/kinds/resources.ts';
+import { ControllerRevision, Job, type Resource, StoredImage, Task } from '../../api/kinds/resources.ts';
+import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
@@ -40,21 +24,11 @@ export interface ListedVersion extends ImageVersion {
 }
 
 /** The kinds that can name an image by digest, including the revisions that a rollback returns to. */
-const workloadKinds = [
+const workloadKinds = new Set<Resource<KubeObject>>([
   Job,
-  CronJob,
-  BatchJob,
-  BatchCronJob,
-  Deployment,
-  ReplicaSet,
-  ReplicationController,
-  StatefulSet,
-  DaemonSet,
+  ...resourcesWith(({ template }) => template && template.type !== 'Task'),
   ControllerRevision,
-  Workflow,
-  WorkflowTemplate,
-  CronWorkflow,
-] as readonly Resource<KubeObject>[];
+]);
 
 /** Lists all namespaces if `namespace` is unset. A multi-platform image is one entry. */
 export async function listStoredImages(

@@ -8,7 +8,8 @@ import {
   promotionToken,
   releaseId,
 } from '../../api/kinds/jobs/release-state.ts';
-import { DaemonSet, Deployment, FleetDeployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
+import { traitsOf } from '../../api/kinds/names.ts';
+import { Deployment, Job } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf, timestamp } from '../../api/meta/object-meta.ts';
@@ -133,9 +134,9 @@ function awaitsPromotion({ metadata, status }: Job): boolean {
   return !isPromoted && !isSettled;
 }
 
-const rolling = [Job, Deployment, StatefulSet, DaemonSet, FleetDeployment];
-
-export const hasRollout = ({ resource }: Located): boolean => rolling.some((kind) => isOf(resource, kind));
+export function hasRollout({ resource }: Located): boolean {
+  return traitsOf(resource).workload?.rollout === true;
+}
 
 export const isJob = ({ resource }: Located): boolean => isOf(resource, Job);
 

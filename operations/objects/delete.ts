@@ -1,6 +1,6 @@
 /** Deletes one object, without waiting for the deletion to finish. */
-import type { KindNames } from '../../api/kinds/names.ts';
-import { CronJob, CronWorkflow, Job, Workflow } from '../../api/kinds/resources.ts';
+import { Job, Workflow } from '../../api/kinds/resources.ts';
+import { jobOwnerKinds, scheduleKinds } from '../../api/kinds/resources-by-trait.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client, DeleteParameters } from '../../client/client.ts';
 import type { Located } from './object-source.ts';
@@ -19,7 +19,10 @@ export interface DeleteRequest extends Pick<DeleteParameters, 'propagationPolicy
   ignoreNotFound?: boolean;
 }
 
-const ownersOfTasks: readonly Pick<KindNames, 'group' | 'kind'>[] = [Job, CronJob, CronWorkflow, Workflow];
+/** The kinds of Kubernetes are left out, because kubectl deletes them in the background. */
+const ownersOfTasks = [Job, Workflow, ...jobOwnerKinds, ...scheduleKinds].filter(
+  ({ group }) => group === Job.group,
+);
 
 /** Returns the UID of the deleted object, or undefined if there was none and `ignoreNotFound` is set. */
 export async function deleteObject(

@@ -2,21 +2,12 @@
 
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { names } from '../../api/kinds/names.ts';
-import {
-  DaemonSet,
-  Deployment,
-  Framework,
-  Job,
-  ReplicaSet,
-  ReplicationController,
-  type Resource,
-  Service,
-  StatefulSet,
-  Task,
-} from '../../api/kinds/resources.ts';
+import { Framework, Job, Service, Task } from '../../api/kinds/resources.ts';
+import { jobOwnerKinds } from '../../api/kinds/resources-by-trait.ts';
 import { isServing, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
+import { taskSelectorOf } from '../../api/kinds/workloads/task-selector.ts';
 import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
-import { formatLabelSelector } from '../../api/meta/label-selector.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { Discovery } from './discovery.ts';
@@ -48,9 +39,6 @@ export function isTaskKind(kind: string): boolean {
   return kind === Task.kind || kind === names.Pod.kind;
 }
 
-type Selecting = Deployment | ReplicaSet | StatefulSet | DaemonSet;
-const selectingKinds: readonly Resource<Selecting>[] = [Deployment, ReplicaSet, StatefulSet, DaemonSet];
-
 /**
  * Returns the label selector for the tasks of a job, Mesos framework, Kubernetes workload or Service, or
  * undefined for other kinds. Throws ApiError NotFound for a Service without a selector.
@@ -62,15 +50,8 @@ export async function tasksSelector(
 ): Promise<string | undefined> {
   if (kind === Job.kind) return `${jobNameLabel}=${name}`;
   if (kind === Framework.kind) return `${frameworkLabel}=${name}`;
-  if (kind === ReplicationController.kind) {
-    const { spec } = await client.get(ReplicationController, { namespace, name });
-    return formatLabelSelector({ matchLabels: spec.selector ?? {} });
-  }
-  const selecting = selectingKinds.find((each) => each.kind === kind);
-  if (selecting) {
-    const { spec } = await client.get(selecting, { namespace, name });
-    return formatLabelSelector(spec.selector);
-  }
+  const workload = jobOwnerKinds.find((each) => each.kind === kind);
+  if (workload) return taskSelectorOf((await client.get(workload, { namespace, name })) as AnyObject);
   if (kind !== Service.kind) return undefined;
   const { spec } = await client.get(Service, { namespace, name });
   const selector = Object.entries(spec.selector ?? {});

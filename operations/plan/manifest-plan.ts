@@ -3,23 +3,20 @@
  * apply defaults to the objects and validate them. Then the scheduler's code places the tasks on a copy of
  * the cluster.
  *
- * For a cron job, the plan covers one run. For a workflow, it covers the steps that have no dependencies. For
- * a Kubernetes workload such as a Deployment, it covers the Gantry Job that runs the pods.
+ * For a schedule, the plan covers the next run. For a workflow, it covers the steps that have no dependencies.
+ * For a workload such as a Deployment, it covers the Gantry Job that runs the pods. omissions.ts warns about
+ * the rest.
  *
  * Predicting placement requires permission to read the whole cluster. Other users get only validation and
  * task counts.
  */
 
 import { isKind } from '../../api/kinds/health/related.ts';
-import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { nextTime, runNameAt } from '../../api/kinds/jobs/cron-schedule.ts';
-import { names } from '../../api/kinds/names.ts';
+import { names, traitsOf } from '../../api/kinds/names.ts';
 import { podView } from '../../api/kinds/pods/pod-view.ts';
 import {
-  BatchJob,
-  CronJob,
-  DaemonSet,
-  Deployment,
+  type CronJob,
   Job,
   Namespace,
   PersistentVolume,
@@ -27,20 +24,18 @@ import {
   PodDisruptionBudget,
   PriorityClass,
   Queue,
-  ReplicaSet,
-  ReplicationController,
   type Resource,
   resource,
-  StatefulSet,
   StorageClass,
   Task,
   Workflow,
   WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
+import { jobOwnerKinds, runKindOf, scheduleKinds } from '../../api/kinds/resources-by-trait.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { undefinedIf } from '../../api/meta/api-error.ts';
-import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
@@ -54,8 +49,10 @@ import {
   readNamespaces,
   waitingTasks,
 } from '../cluster-snapshot.ts';
+import { runDraft } from '../jobs/run-draft.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { DryRuns } from './dry-runs.ts';
+import { firstSteps, omissionWarnings } from './omissions.ts';
 import { plannedClaims } from './planned-claims.ts';
 import {
   afterQueues,
@@ -117,22 +114,14 @@ const plannedKinds: readonly Resource<KubeObject>[] = [
   Task,
   Pod,
   Job,
-  CronJob,
   WorkflowTemplate,
   Workflow,
-];
-
-const workloadKinds: readonly Resource<KubeObject>[] = [
-  Deployment,
-  ReplicaSet,
-  ReplicationController,
-  StatefulSet,
-  DaemonSet,
-  BatchJob,
+  ...jobOwnerKinds,
+  ...scheduleKinds,
 ];
 
 export function affectsPlan(object: KubeObject): boolean {
-  return [...plannedKinds, ...workloadKinds].some((resource) => isKind<KubeObject>(object, resource));
+  return plannedKinds.some((resource) => isKind<KubeObject>(object, resource));
 }
 
 export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
@@ -142,16 +131,21 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
   const live = whole ?? (await readNamespaces(client, [...namespaces]));
   const dryRuns = new DryRuns(client, wanted, live);
   const manifest = new Planned();
-  for (const one of wanted)
-    if (affectsPlan(one.object)) manifest.add(await (options.dryRun?.(one) ?? dryRuns.apply(one)));
+  const runs: DesiredObject[] = [];
+  for (const one of wanted.filter(({ object }) => affectsPlan(object))) {
+    const applied = await (options.dryRun?.(one) ?? dryRuns.apply(one));
+    manifest.add(applied);
+    runs.push(...nextRunOf({ ...one, object: applied.object }, clock.now()));
+  }
+  // The runs come last, because a WorkflowTemplate may follow the schedule that uses it.
+  for (const run of runs) manifest.add(await dryRuns.apply(run));
+  const workflows = manifest.of(Workflow);
+  for (const warning of omissionWarnings(wanted, workflows)) onWarning(warning);
+  const workloads = jobOwnerKinds.flatMap((kind) => manifest.of(kind));
   const jobs = [
     ...manifest.of(Job),
-    ...(await jobsToCome(dryRuns, manifest, { live, now: clock.now() })),
-    ...(await jobsOfWorkloads(
-      dryRuns,
-      workloadKinds.flatMap((kind) => manifest.of(kind)),
-      live,
-    )),
+    ...(await firstJobsOf(dryRuns, workflows, live)),
+    ...(await jobsOfWorkloads(dryRuns, workloads, live)),
   ];
   if (!whole) {
     const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
@@ -223,37 +217,47 @@ function withOwnUid(task: Task): Task {
   return { ...task, metadata: { ...task.metadata, uid: `plan/${keyOf(task)}` } };
 }
 
-/**
- * Returns the first job that each CronJob in the manifest would create, and the jobs for the first steps of
- * each Workflow. Jobs that already exist are left out.
- */
-async function jobsToCome(
+/** Returns the next run of a schedule as if the manifest contained it, and nothing for other objects. */
+function nextRunOf({ manifest, resource, object }: DesiredObject, nowMs: number): DesiredObject[] {
+  const [runKind, { template }] = [runKindOf(object), traitsOf(object)];
+  if (!runKind || !template) return [];
+  const dueMs = nextTime({ ...(object as CronJob).spec, sinceMs: nowMs }, nowMs) ?? nowMs;
+  // The schedule may not exist yet, so it cannot own the run.
+  const {
+    metadata: { ownerReferences: _schedule, ...metadata },
+    spec,
+  } = runDraft(object, dueMs);
+  const { apiVersion, kind } = runKind;
+  return [
+    {
+      manifest: { ...manifest, place: (field) => manifest.place(field.replace(/^spec/, template.path)) },
+      resource: { ...resource, ...runKind },
+      object: {
+        apiVersion,
+        kind,
+        metadata: { ...metadata, name: runNameAt(object, dueMs) },
+        spec,
+      } as AnyObject,
+    },
+  ];
+}
+
+/** Returns the jobs for the first steps of each workflow. Jobs that already exist are left out. */
+async function firstJobsOf(
   dryRuns: DryRuns,
-  manifest: Planned,
-  { live, now }: { live: ClusterSnapshot; now: number },
+  workflows: readonly Workflow[],
+  live: ClusterSnapshot,
 ): Promise<Job[]> {
   const there = new Set(live.jobs.map(keyOf));
-  const runs = manifest.of(CronJob).map((cronJob) => {
-    const { metadata, spec } = cronJobDraft(cronJob, now);
-    return {
-      metadata: {
-        ...metadata,
-        name: runNameAt(cronJob, nextTime({ ...cronJob.spec, sinceMs: now }, now) ?? now),
-      },
-      spec,
-    };
-  });
-  const steps = manifest.of(Workflow).flatMap((workflow) => {
+  const steps = workflows.flatMap((workflow) => {
     const definition = definitionOf(workflow);
-    return definition.steps.flatMap((step) => {
-      const spec = jobSpecOf(definition, step);
-      const metadata = { namespace: workflow.metadata.namespace, name: childNameOf(workflow, step) };
-      return spec && !step.after?.length ? [{ metadata, spec }] : [];
-    });
+    return firstSteps(definition).map((step) => ({
+      metadata: { namespace: workflow.metadata.namespace, name: childNameOf(workflow, step) },
+      spec: jobSpecOf(definition, step)!,
+    }));
   });
   const jobs: Job[] = [];
-  for (const draft of [...runs, ...steps])
-    if (!there.has(keyOf(draft))) jobs.push(await dryRuns.create(Job, draft));
+  for (const draft of steps) if (!there.has(keyOf(draft))) jobs.push(await dryRuns.create(Job, draft));
   return jobs;
 }
 

@@ -1,7 +1,7 @@
-/** Predicts the Gantry Jobs that the controllers would create for a manifest's Kubernetes workloads. */
+/** Predicts the Gantry Jobs that the controllers would create for a manifest's workloads. */
 import { isDeepStrictEqual } from 'node:util';
-import { podAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
-import { BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources.ts';
+import { podAnnotation, templateHolderOf, traitsOf, workloadAnnotation } from '../../api/kinds/names.ts';
+import { type BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
@@ -16,14 +16,15 @@ import { supportsNetworks } from '../../controllers/workloads/kubernetes/related
 import { identityOf } from '../../controllers/workloads/stateful-set/decide-job.ts';
 import type { DryRuns } from './dry-runs.ts';
 
-/** A workload with a pod template. A DaemonSet has no `replicas`. */
-interface Replicated extends KubeObject {
-  spec: { replicas?: number; template: PodTemplate };
+/** The part of a workload that holds its pod template. A DaemonSet has no `replicas`. */
+interface Replicated {
+  replicas?: number;
+  template: PodTemplate;
 }
 
 /**
- * Returns the Gantry Job that would run each Kubernetes workload. Skips a Kubernetes batch/v1 Job that
- * already exists, because applying it again does not change its tasks.
+ * Returns the Gantry Job that would run each workload. Skips a batch workload that already exists, because
+ * applying it again does not change its tasks.
  */
 export async function jobsOfWorkloads(
   dryRuns: DryRuns,
@@ -34,7 +35,7 @@ export async function jobsOfWorkloads(
   const planned: Job[] = [];
   for (const workload of workloads) {
     const known = jobs.find((job) => controllerOf(job)?.uid === workload.metadata.uid);
-    if (known && workload.kind === BatchJob.kind) continue;
+    if (known && traitsOf(workload).workload?.type === 'Batch') continue;
     const { namespace, name } = workload.metadata;
     const [jobName] = jobNamesOf({ kind: workload.kind, name });
     const metadata = { namespace, ...(known ? { generateName: 'plan-' } : { name: jobName }) };
@@ -48,9 +49,13 @@ export async function jobsOfWorkloads(
 }
 
 function specOf(workload: KubeObject, haveNetworks: boolean): Draft<Job>['spec'] {
-  if (workload.kind === BatchJob.kind) return newJobSpec(workload as BatchJob, haveNetworks);
-  const { replicas, template } = (workload as Replicated).spec;
-  const size = replicas === undefined ? {} : { replicas };
+  const traits = traitsOf(workload);
+  const holder = templateHolderOf(workload);
+  if (traits.template?.type === 'Job') return holder as Job['spec'];
+  const type = traits.workload?.type;
+  if (type === 'Batch') return newJobSpec({ ...workload, spec: holder } as BatchJob, haveNetworks);
+  const { replicas = 1, template } = holder as Replicated;
+  const size = type === 'PerNode' ? {} : { replicas };
   const spec = jobSpecOf({ workload, ...size, update: {}, template, haveNetworks });
   return workload.kind === StatefulSet.kind
     ? { ...spec, identity: identityOf(workload as StatefulSet) }

@@ -18,13 +18,13 @@ import {
   Workflow,
   WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
+import { jobOwnerKinds } from '../../api/kinds/resources-by-trait.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
-import { workloadKinds } from './causes/remedies.ts';
 import type { Trace } from './causes/trace.ts';
 import { taskToExamine } from './causes/workloads.ts';
 import { restartLines } from './distributed-why.ts';
@@ -130,7 +130,7 @@ export async function readDetails(
   if (own) return [own];
   const ofTask = async (): Promise<Details[]> =>
     task && (isAboutPlacement || request.withPlacement) ? [await explainTask(task, request)] : [];
-  const kind = [Job, ...workloadKinds].find((each) => typeOf(each) === typeOf(object));
+  const kind = [Job, ...jobOwnerKinds].find((each) => typeOf(each) === typeOf(object));
   if (!kind) return ofTask();
   const { client, clock, namespace } = request;
   const autoscalers = await autoscalersOf(client, { ...kind, namespace, name: object.metadata.name });

@@ -4,11 +4,7 @@ import { names } from '../../api/kinds/names.ts';
 import {
   Backfill,
   BackupTarget,
-  BatchCronJob,
-  CronJob,
-  CronWorkflow,
   Deployment,
-  FleetDeployment,
   Gateway,
   GRPCRoute,
   HorizontalPodAutoscaler,
@@ -36,6 +32,7 @@ import {
   VolumeRestore,
   Workflow,
 } from '../../api/kinds/resources.ts';
+import { resourcesWith, scheduleKinds } from '../../api/kinds/resources-by-trait.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -44,7 +41,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { type ApiResource, Discovery } from '../objects/discovery.ts';
-import { Remedies, workloadKinds, workloadOf } from './causes/remedies.ts';
+import { Remedies, workloadOf } from './causes/remedies.ts';
 import { tracerOf } from './causes/trace.ts';
 import { idOf, type Problem } from './diagnosis.ts';
 import { type Kind, ObjectGraph, typeOf } from './object-graph.ts';
@@ -55,14 +52,10 @@ export type { Problem };
 
 /** The kinds that `findProblems` needs, in the order in which a bare name is looked up. */
 export const problemKinds: readonly Kind[] = [
-  ...workloadKinds,
-  FleetDeployment,
-  Job,
+  ...resourcesWith(({ workload }) => workload),
   Task,
-  CronJob,
-  BatchCronJob,
+  ...scheduleKinds,
   Workflow,
-  CronWorkflow,
   Backfill,
   Ingress,
   HTTPRoute,
@@ -89,8 +82,8 @@ export const problemKinds: readonly Kind[] = [
   VolumeRestore,
 ];
 
-/** These stand for their finished children, and a later run may have made up for a failed one. */
-const runOwners: readonly Kind[] = [CronJob, BatchCronJob, CronWorkflow, Workflow, Backfill];
+/** A failed run of these kinds is not listed. Its owner reports the failure, unless a later run has succeeded. */
+const runOwners: readonly Kind[] = [...scheduleKinds, Workflow, Backfill];
 const forgetFailuresMs = 24 * 3600_000;
 
 /** Returns the problems, worst first. `unreadable` names the kinds of `problemKinds` that `objects` lacks. Pure. */
@@ -194,7 +187,7 @@ export function listFailure({ plural, group }: Kind, error: unknown): string {
 
 /** Returns each custom kind in its preferred version. Kinds without watch, such as metrics, have no health. */
 export function customKinds(served: readonly ApiResource[], namespace: string | undefined): ApiResource[] {
-  const builtinGroups = new Set(Object.values(names).map(({ group }) => group));
+  const builtinGroups = new Set<string>(Object.values(names).map(({ group }) => group));
   const custom = served.filter(
     ({ group, verbs, namespaced }) =>
       !builtinGroups.has(group) && verbs.includes('watch') && (namespaced || namespace === undefined),

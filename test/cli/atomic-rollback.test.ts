@@ -1,7 +1,21 @@
 // @module-tag ci
 /** Tests `gantry apply --atomic --wait` with the real workload controllers. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ConfigMap, Deployment, Job, Secret, StatefulSet } from '../../api/kinds/resources.ts';
+import {
+  BatchCronJob,
+  ConfigMap,
+  CronJob,
+  CronWorkflow,
+  Deployment,
+  Gateway,
+  Job,
+  LimitRange,
+  type Resource,
+  Secret,
+  StatefulSet,
+  TCPRoute,
+} from '../../api/kinds/resources.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { sleep } from '../../lib/clock.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
@@ -125,6 +139,34 @@ it('a Secret gets its earlier values back', async () => {
   await apply(release('v1') + secret('old'));
   await apply(release('broken') + secret('new'));
   expect((await plane.client.get(Secret, key('login'))).data).toEqual({ password: btoa('old') });
+});
+
+it('schedules of every kind, routes and limits are reverted', async () => {
+  const job = '{template: {spec: {restartPolicy: Never, containers: [{name: main, image: v1}]}}}';
+  const objects = (n: number): [Resource<KubeObject>, string][] => [
+    [CronJob, `{schedule: '0 ${n} * * *', jobTemplate: {spec: ${job}}}`],
+    [BatchCronJob, `{schedule: '0 ${n} * * *', jobTemplate: {spec: ${job}}}`],
+    [CronWorkflow, `{schedule: '0 ${n} * * *', workflowSpec: {steps: [{name: fit, job: ${job}}]}}`],
+    [Gateway, `{gatewayClassName: other, listeners: [{name: db, protocol: TCP, port: ${n}}]}`],
+    [TCPRoute, `{rules: [{backendRefs: [{name: db, port: ${n}}]}]}`],
+    [LimitRange, `{limits: [{type: Container, defaultRequest: {cpu: ${n}m}}]}`],
+  ];
+  const manifest = (n: number): string =>
+    objects(n)
+      .map(
+        ([{ apiVersion, kind }, spec]) =>
+          `---\n{apiVersion: ${apiVersion}, kind: ${kind}, metadata: {name: one}, spec: ${spec}}\n`,
+      )
+      .join('');
+  const specs = () =>
+    Promise.all(
+      objects(0).map(async ([kind]) => ((await plane.client.get(kind, key('one'))) as AnyObject).spec),
+    );
+  expect(await apply(release('v1') + manifest(1))).toMatchObject({ code: 0 });
+  const before = await specs();
+  const { out } = await apply(release('v2', { web: 'broken' }) + manifest(2));
+  expect(out.match(/\/one rolled back\n/g)).toHaveLength(before.length);
+  expect(await specs()).toEqual(before);
 });
 
 it('later changes are never overwritten', async () => {

@@ -29,7 +29,7 @@ const orders: Record<string, readonly string[]> = {
     'schema',
   ],
   'api/kinds': [
-    'health registry',
+    'health registry resources-by-trait',
     'resources',
     'backups disruptions maintenance mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',

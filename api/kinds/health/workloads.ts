@@ -3,6 +3,7 @@ import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health, isProblem, withSince } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobHealth } from '../jobs/job-health.ts';
+import { runNoun } from '../names.ts';
 import {
   type Backfill,
   type BatchCronJob,
@@ -86,10 +87,7 @@ export const missReason = 'MissSchedule';
 
 export function cronHealth(cron: CronJob | CronWorkflow): Health {
   if (cron.spec.suspend) return health('Suspended', 'Suspended');
-  return (
-    lastRunFailure(cron.status, cron.kind === 'CronWorkflow' ? 'workflow' : 'job') ??
-    health('Healthy', 'Scheduled')
-  );
+  return lastRunFailure(cron.status, runNoun(cron)) ?? health('Healthy', 'Scheduled');
 }
 
 /** Returns the failure of a scheduled run, unless a later run has succeeded. */

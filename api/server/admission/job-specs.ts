@@ -27,7 +27,7 @@ const templates = new Map(Object.values(names).map((kind) => [kindId(kind), kind
 /** Returns the object's template if it has the given type. */
 function locate<T>(type: TemplateTrait['type'], kind: string, object: AnyObject): Location<T>[] {
   const template = templates.get(kind);
-  if (!template || template.type !== type) return [];
+  if (template?.type !== type) return [];
   const { path } = template;
   // Every write of a task comes here several times, so the usual path is not parsed.
   return [{ spec: ((path === 'spec' ? object.spec : valueAt(object, path)) ?? {}) as T, path }];

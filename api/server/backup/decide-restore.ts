@@ -12,7 +12,7 @@
 import type { AddressRange } from '../../../lib/ip-address.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { loweredRunLimitNote } from '../../kinds/jobs/run-retention.ts';
-import { names } from '../../kinds/names.ts';
+import { kindsWith, names } from '../../kinds/names.ts';
 import type { PersistentVolume, VolumeMove, VolumeSnapshotContent } from '../../kinds/resources.ts';
 import { isMoveFinished } from '../../kinds/storage/move-rules.ts';
 import { holdsSnapshot, isDataTask } from '../../kinds/storage/volume-names.ts';
@@ -182,9 +182,7 @@ function isVolumeWork(item: Item, saved: RegistryState, isNewCluster: boolean): 
 
 /** Says what the controllers do to the tasks of the workloads whose spec is reset. */
 function describeWorkloadChanges(plan: RestorePlan): void {
-  const kinds = [names.Job, names.Deployment, names.StatefulSet, names.DaemonSet, names.ReplicaSet].map(
-    kindId,
-  );
+  const kinds = kindsWith(({ workload }) => workload).map(kindId);
   for (const { key, kindId: kind, object, effect } of [...plan.writes.values()]) {
     const [present = {}, next = {}] = [plan.now.objects.get(key)?.object.spec, object.spec];
     const expiry = effect === 'change' && loweredRunLimitNote(plan.now.objects.get(key)?.object, object);

@@ -7,6 +7,7 @@
  */
 import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
+import { resourcesWith } from '../../kinds/resources-by-trait.ts';
 import { unusedUploadMs } from '../../kinds/tasks/upload-volume.ts';
 import { undefinedIfNotFound } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
@@ -15,8 +16,8 @@ import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 
 const intervalMs = 60_000;
-/** The groups whose kinds can hold a task template. Pods are stored as Tasks. */
-const templateGroups = [names.Job.group, names.Deployment.group, names.BatchJob.group];
+/** The kinds that hold a task template. Pods are stored as Tasks. */
+const templateKinds = [...resourcesWith(({ template }) => template), names.ControllerRevision];
 const finishedPhases: readonly unknown[] = ['Complete', 'Succeeded', 'Failed'];
 
 export class UnusedUploads {
@@ -64,13 +65,11 @@ export class UnusedUploads {
   }
 
   #usedNames(namespace: string): Set<string> {
-    const { cache, kinds } = this.#backend;
+    const { cache } = this.#backend;
     const used = new Set<string>();
-    for (const { kind } of kinds.all()) {
-      if (!templateGroups.some((group) => group === kind.group) || kind.kind === names.Upload.kind) continue;
+    for (const kind of templateKinds)
       for (const object of cache.kind(kind).list({ namespace }))
         if (object.bytes.includes('"upload":')) for (const name of object.fact(uploadsOf)) used.add(name);
-    }
     for (const name of [...used])
       for (const part of cache.kind(names.Upload).get(`${namespace}/${name}`)?.fact(partsOfUpload) ?? [])
         used.add(part);

@@ -4,13 +4,13 @@
  * workload that created the Pod, such as a Deployment.
  */
 import { jobAsTaskController, type TaskController } from '../../kinds/disruptions/pod-budget-counts.ts';
-import { names } from '../../kinds/names.ts';
+import { kindsWith, names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 /** Workload kinds with a replica count. A Deployment owns its Pods through ReplicaSets. */
-const workloads = [names.ReplicaSet, names.StatefulSet, names.ReplicationController, names.Deployment];
+const workloads = kindsWith(({ workload }) => workload?.type === 'Replicated');
 
 export function owningWorkloadOf(cache: WatchCache, task: Task): TaskController | undefined {
   const { namespace = '' } = task.metadata;

@@ -5,20 +5,16 @@
 import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
 import { sizingCauses } from '../../../api/kinds/autoscaling/sizing-rules.ts';
 import { resourcesAnnotation } from '../../../api/kinds/names.ts';
-import {
-  DaemonSet,
-  Deployment,
-  type Job,
-  ReplicaSet,
-  type Resource,
-  StatefulSet,
-} from '../../../api/kinds/resources.ts';
-import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Job } from '../../../api/kinds/resources.ts';
+import { resourcesWith } from '../../../api/kinds/resources-by-trait.ts';
+import { ownsJob } from '../../../api/kinds/traits.ts';
+import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { isQuantity } from '../../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 
-export const workloads: readonly Resource<KubeObject>[] = [Deployment, ReplicaSet, StatefulSet, DaemonSet];
+/** The long-running workloads that own a job. */
+export const workloads = resourcesWith((traits) => ownsJob(traits) && traits.workload?.type !== 'Batch');
 
 const modes: readonly unknown[] = ['Off', 'Recommend', 'Auto'];
 

@@ -4,9 +4,10 @@ import { lastRunFailure, missReason } from '../../../api/kinds/health/workloads.
 import { nextTime, scheduleOf } from '../../../api/kinds/jobs/cron-schedule.ts';
 import { scheduledAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
+import { runNoun } from '../../../api/kinds/names.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
-import { type AnyCronJob, runNoun, type ScheduledJob } from '../../workloads/cron-job/decide.ts';
+import type { AnyCronJob, ScheduledJob } from '../../workloads/cron-job/decide.ts';
 import type { ActiveAlert, AlertState } from './alert-state.ts';
 
 export interface CronJobAlertInput {

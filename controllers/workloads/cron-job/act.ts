@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { runNameAt } from '../../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
+import { runNoun } from '../../../api/kinds/names.ts';
 import type { Resource } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { type KubeObject, timestamp } from '../../../api/meta/object-meta.ts';
@@ -12,7 +13,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { isWritten } from '../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
 import { deleteJob } from '../job/act.ts';
-import { type CronDecision, runNoun, type ScheduledJob } from './decide.ts';
+import type { CronDecision, ScheduledJob } from './decide.ts';
 
 /**
  * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long

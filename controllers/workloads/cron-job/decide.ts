@@ -9,7 +9,7 @@
 import { missReason } from '../../../api/kinds/health/workloads.ts';
 import { lastTime, nextTime, runNameAt, scheduleOf } from '../../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
-import { names } from '../../../api/kinds/names.ts';
+import { runNoun } from '../../../api/kinds/names.ts';
 import type { BatchCronJob } from '../../../api/kinds/resources.ts';
 import { type Condition, conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
 import { type KubeObject, timestamp } from '../../../api/meta/object-meta.ts';
@@ -81,11 +81,6 @@ export function decideCron<J extends ScheduledJob>(
     ...(failure ? { failure } : {}),
     ...(nextMs === undefined ? {} : { nextMs }),
   };
-}
-
-/** Returns the word that messages use for one run. */
-export function runNoun({ kind }: KubeObject): 'job' | 'workflow' {
-  return kind === names.CronWorkflow.kind ? 'workflow' : 'job';
 }
 
 function whatIsDue<J extends ScheduledJob>(

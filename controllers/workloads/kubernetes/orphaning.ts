@@ -3,19 +3,13 @@
  * which would go on replacing them, so the garbage collector marks the job before it lets the workload go.
  */
 import { withOrphaned } from '../../../api/kinds/jobs/orphaned-pods.ts';
-import {
-  BatchJob,
-  DaemonSet,
-  Job,
-  ReplicaSet,
-  ReplicationController,
-  StatefulSet,
-} from '../../../api/kinds/resources.ts';
+import { Deployment, Job } from '../../../api/kinds/resources.ts';
+import { jobOwnerKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 
-/** A Deployment is not listed, because its ReplicaSets go on managing the pods without it. */
-const podOwners = [ReplicaSet, ReplicationController, StatefulSet, DaemonSet, BatchJob];
+/** A Deployment is left out, because its ReplicaSets go on managing the pods without it. */
+const podOwners = jobOwnerKinds.filter((kind) => kind !== Deployment);
 
 /** Marks the pods of `owner` as orphaned, if it is a workload. Throws ApiError Conflict if a job changes. */
 export async function markPodsOrphaned(owner: KubeObject, client: Client): Promise<void> {

@@ -1,7 +1,9 @@
 /** Filters, sorts and pages the objects of a list, so that the browser receives only the rows it shows. Pure. */
 
+import { traitsOf } from '../../../api/kinds/names.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
+import { ownsJob } from '../../../api/kinds/traits.ts';
 import { type Health, healthStates } from '../../../api/meta/health.ts';
 import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import { isQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
@@ -69,10 +71,8 @@ function isSelected(object: AnyObject, { owner, claim, template, withoutBackingJ
 }
 
 export function isBackingJob(object: AnyObject): boolean {
-  return (
-    object.apiVersion.startsWith('gantry.dev/') &&
-    /^(apps|batch)\//.test(controllerOf(object)?.apiVersion ?? '')
-  );
+  const owner = controllerOf(object);
+  return object.apiVersion.startsWith('gantry.dev/') && owner !== undefined && ownsJob(traitsOf(owner));
 }
 
 function rowOf({ type, item, columns, health }: Entry, surroundings: Surroundings): Row {

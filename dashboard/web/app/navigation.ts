@@ -1,5 +1,5 @@
 /** The entries of the sidebar, and the lists that belong to each. */
-import { cronTypes, workloadTypes } from '../../protocol/kinds.ts';
+import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
 
 export interface Section {
   title: string;
@@ -22,7 +22,7 @@ export const sectionGroups: Readonly<Record<string, readonly Section[]>> = {
     {
       title: 'Workloads',
       pages: { workloads: 'Workloads', frameworks: 'Mesos frameworks' },
-      types: [...workloadTypes, 'replicasets.apps'],
+      types: workloadPageTypes,
     },
     single('Tasks', 'tasks', ['pods']),
     single('Cron jobs', 'schedules', cronTypes),

@@ -1,6 +1,6 @@
 /** Chooses the page for an address. Kinds without an entry here get the generic list and object pages. */
 import type { FunctionComponent } from 'preact';
-import { cronTypes, workloadTypes } from '../../protocol/kinds.ts';
+import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
 import { ClustersPage } from '../clusters/clusters-page.tsx';
 import { fleetDeploymentView } from '../clusters/fleet-deployment-view.tsx';
 import { configMapView, secretView } from '../configuration/data-views.tsx';
@@ -56,7 +56,7 @@ const listPages = new Map<string, FunctionComponent>(
 );
 
 const kindViews = new Map<string, KindView<never>>([
-  ...[...workloadTypes, 'replicasets.apps'].map((type) => [type, workloadView] as const),
+  ...workloadPageTypes.map((type) => [type, workloadView] as const),
   ...cronTypes.map((type) => [type, cronView] as const),
   ...Object.entries({
     tasks: taskView,

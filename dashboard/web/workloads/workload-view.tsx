@@ -1,9 +1,10 @@
 /** The pages of Gantry Jobs and of the Kubernetes workload kinds. */
 import { releasingCondition } from '../../../api/kinds/jobs/release-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
+import { taskSelectorOf } from '../../../api/kinds/workloads/task-selector.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { workloadTypes } from '../../protocol/kinds.ts';
-import { progressOf, taskSelectorOf, templateOf, workloadKindText } from '../../protocol/workloads.ts';
+import { progressOf, templateOf, workloadKindText } from '../../protocol/workloads.ts';
 import { ActionButton } from '../actions/actions.tsx';
 import { useLive } from '../data/live.ts';
 import { type ListProps, PageList } from '../lists/object-list.tsx';

@@ -1,34 +1,17 @@
 /** Builds the commands that a diagnosis suggests. No command deletes data. Pure functions. */
 import { isKind } from '../../../api/kinds/health/related.ts';
-import {
-  BatchJob,
-  DaemonSet,
-  Deployment,
-  Job,
-  ReplicaSet,
-  ReplicationController,
-  StatefulSet,
-  Task,
-} from '../../../api/kinds/resources.ts';
+import { traitsOf } from '../../../api/kinds/names.ts';
+import { Job, Task } from '../../../api/kinds/resources.ts';
+import { jobOwnerKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import { shellWord } from '../../../lib/shell-quote.ts';
 import { idOf, type Remedy, referenceTo } from '../diagnosis.ts';
 import type { Kind, ObjectGraph } from '../object-graph.ts';
 
-/** The Kubernetes kinds whose pods a Gantry Job runs. */
-export const workloadKinds: readonly Kind[] = [
-  Deployment,
-  StatefulSet,
-  DaemonSet,
-  BatchJob,
-  ReplicaSet,
-  ReplicationController,
-];
-
 /** Returns the workload that the user created for a task or a job, or else the object itself. */
 export function workloadOf(object: KubeObject, graph: ObjectGraph): KubeObject {
   const job = (isKind(object, Task) && graph.ownerOf(object, [Job])) || object;
-  return (isKind(job, Job) && graph.ownerOf(job, workloadKinds)) || job;
+  return (isKind(job, Job) && graph.ownerOf(job, jobOwnerKinds)) || job;
 }
 
 /** Returns the commands for the workload of a task or job, unless its template is immutable or has an owner. */
@@ -36,7 +19,7 @@ export function templateRemedies(object: KubeObject, graph: ObjectGraph): Remedi
   const workload = workloadOf(object, graph);
   const isImmutable = isKind(workload, Job)
     ? workload.spec.type === 'Batch'
-    : [Task.kind, BatchJob.kind].includes(workload.kind);
+    : workload.kind === Task.kind || traitsOf(workload).workload?.type === 'Batch';
   return isImmutable || controllerOf(workload) ? undefined : new Remedies(workload, graph);
 }
 

@@ -5,9 +5,6 @@
 
 import { cordonOwnerOf } from '../../../api/kinds/nodes/cordon-owner.ts';
 import {
-  BatchCronJob,
-  CronJob,
-  CronWorkflow,
   Framework,
   Gateway,
   GRPCRoute,
@@ -22,12 +19,13 @@ import {
   TLSRoute,
   Workflow,
 } from '../../../api/kinds/resources.ts';
+import { jobOwnerKinds, scheduleKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { type Kind, type ObjectGraph, typeOf } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
-import { Remedies, workloadKinds } from './remedies.ts';
+import { Remedies } from './remedies.ts';
 import { examineGateway, examineIngress, examineRoute } from './routes.ts';
 import { examineService } from './services.ts';
 import { examineClaim } from './storage.ts';
@@ -47,9 +45,9 @@ const kindsByRule: [Rule, ...Kind[]][] = [
   [examineRoute, HTTPRoute, GRPCRoute, TLSRoute, TCPRoute],
   [examineGateway, Gateway],
   [examineService, Service],
-  [examineSchedule, CronJob, BatchCronJob, CronWorkflow],
+  [examineSchedule, ...scheduleKinds],
   [examineWorkflow, Workflow],
-  [examineWorkload, ...workloadKinds],
+  [examineWorkload, ...jobOwnerKinds],
   [examineFramework, Framework],
   [examineJob, Job],
   [examineTask, Task],
@@ -134,7 +132,7 @@ function reportedCause(object: KubeObject, graph: ObjectGraph): Cause | undefine
 /** The rule for all other kinds, including custom ones, which often fail because a workload of theirs does. */
 function examineOwner(owner: KubeObject, graph: ObjectGraph): Finding {
   if (owner.metadata.namespace === undefined || !isProblem(graph.health(owner))) return {};
-  const owned = [...workloadKinds, Job, Task].flatMap((kind: Kind) => graph.ownedBy(kind, owner));
+  const owned = [...jobOwnerKinds, Job, Task].flatMap((kind: Kind) => graph.ownedBy(kind, owner));
   return { next: owned.find((each) => isProblem(graph.health(each))) };
 }
 

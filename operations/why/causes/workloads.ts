@@ -7,10 +7,9 @@ import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-l
 import { dependencyWait, waitingForDependency } from '../../../api/kinds/jobs/job-state.ts';
 import { releasingCondition } from '../../../api/kinds/jobs/release-state.ts';
 import {
-  BatchCronJob,
-  BatchJob,
+  type BatchCronJob,
   type CronJob,
-  CronWorkflow,
+  type CronWorkflow,
   Deployment,
   type Framework,
   Job,
@@ -19,13 +18,14 @@ import {
   Task,
   Workflow,
 } from '../../../api/kinds/resources.ts';
+import { runKindOf } from '../../../api/kinds/resources-by-trait.ts';
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { replicaFailureOf } from '../../jobs/replica-failure.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
-import type { Kind, ObjectGraph } from '../object-graph.ts';
+import type { ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, leastHealthy, newestFirst } from './finding.ts';
 import { brokenReference, missingObject } from './references.ts';
 import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
@@ -167,7 +167,7 @@ function suspension(object: KubeObject, graph: ObjectGraph): Cause {
   return { reason: 'Suspended', message: `${referenceTo(idOf(object))} is suspended`, fix };
 }
 
-/** Also for the other Kubernetes workloads. */
+/** Examines any workload that owns a job. The parameter's type names those whose fields matter here. */
 export function examineWorkload(workload: Deployment | ReplicaSet, graph: ObjectGraph): Finding {
   const name = referenceTo(idOf(workload));
   const [job] = graph.ownedBy(Job, workload);
@@ -191,8 +191,7 @@ export function examineWorkload(workload: Deployment | ReplicaSet, graph: Object
 
 export function examineSchedule(cron: CronJob | BatchCronJob | CronWorkflow, graph: ObjectGraph): Finding {
   if (cron.spec.suspend) return { cause: suspension(cron, graph) };
-  const kind: Kind = isKind(cron, CronWorkflow) ? Workflow : isKind(cron, BatchCronJob) ? BatchJob : Job;
-  const runs = graph.ownedBy(kind, cron).toSorted(newestFirst);
+  const runs = graph.ownedBy(runKindOf(cron)!, cron).toSorted(newestFirst);
   const health = graph.health(cron);
   const hasFailed = isProblem(health) && health?.reason !== missReason;
   return { next: (hasFailed ? runs : runs.slice(0, 1)).find((run) => isProblem(graph.health(run))) };

@@ -284,3 +284,52 @@ test('the claims of ephemeral volumes are planned with their tasks', async () =>
   expect(tasks.map(({ node }) => node)).toEqual(['n1', null]);
   expect(tasks[1]?.explanation?.message).toContain('insufficient ephemeral-storage for volumes');
 });
+
+const stepJob = (cpu: string): string =>
+  `{template: {spec: {restartPolicy: Never, containers: [{name: main, image: busybox, resources: {requests: {cpu: '${cpu}'}}}]}}}`;
+const schedule = (apiVersion: string, kind: string, spec: string): string =>
+  `---\n{apiVersion: ${apiVersion}, kind: ${kind}, metadata: {name: nightly}, spec: {schedule: '0 3 * * *', ${spec}}}\n`;
+const steps = (cpu: string): string => `{steps: [{name: fit, job: ${stepJob(cpu)}}]}`;
+const withTemplate = schedule('gantry.dev/v1', 'CronWorkflow', 'workflowSpec: {template: train}');
+
+test.each<[string, (cpu: string) => string]>([
+  ['a Gantry CronJob', (cpu) => schedule('gantry.dev/v1', 'CronJob', `jobTemplate: {spec: ${stepJob(cpu)}}`)],
+  ['a batch/v1 CronJob', (cpu) => schedule('batch/v1', 'CronJob', `jobTemplate: {spec: ${stepJob(cpu)}}`)],
+  ['a CronWorkflow', (cpu) => schedule('gantry.dev/v1', 'CronWorkflow', `workflowSpec: ${steps(cpu)}`)],
+  [
+    'a CronWorkflow with a new template',
+    (cpu) =>
+      `{apiVersion: gantry.dev/v1, kind: WorkflowTemplate, metadata: {name: train}, spec: ${steps(cpu)}}\n${withTemplate}`,
+  ],
+])('the next run of %s is planned, and one that can never run exits with 2', async (_name, manifest) => {
+  const task = expect.stringMatching(/^default\/nightly-\d+-/);
+  expect((await planned(manifest('1'))).tasks).toMatchObject([{ task, node: 'n1' }]);
+  expect((await planned(manifest('500'))).tasks).toMatchObject([{ task, node: null }]);
+  const inNewNamespace = `{apiVersion: v1, kind: Namespace, metadata: {name: new}}\n---\n${manifest('500')}`;
+  expect((await line.gantry('plan -n new -f -', { stdin: inNewNamespace })).code).toBe(2);
+  await line.gantry('apply -f -', { stdin: manifest('1') });
+  expect((await planned(manifest('500'))).tasks).toMatchObject([{ task, node: null }]);
+});
+
+test('a CronWorkflow whose template does not exist fails the plan', async () => {
+  const { code, err } = await line.gantry('plan -f -', { stdin: withTemplate });
+  expect([code, err]).toEqual([1, expect.stringMatching(/:2\b.*nightly.*"train" not found/)]);
+});
+
+test('the plan names the objects and workflow steps that it does not simulate', async () => {
+  const job = stepJob('1');
+  const { code, err } = await line.gantry('plan -f -', {
+    stdin: `
+{apiVersion: gantry.dev/v1, kind: Workflow, metadata: {name: run}, spec: {steps: [{name: a, job: ${job}}, {name: b, after: [a], job: ${job}}], onExit: [{name: c, job: ${job}}]}}
+---
+{apiVersion: gantry.dev/v1, kind: FleetDeployment, metadata: {name: shop}, spec: {}}
+---
+{apiVersion: gantry.dev/v1, kind: Backfill, metadata: {name: march}, spec: {}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}}
+`,
+  });
+  expect(code).toBe(0);
+  expect(err).toContain('the plan does not simulate the effect of fleetdeployment/shop, backfill/march\n');
+  expect(err).toContain('that workflow/run starts at once, and omits these steps: b, c\n');
+});

@@ -1,0 +1,62 @@
+/** Names the parts of a manifest that `gantry plan` does not simulate, so that a plan never looks complete when it is not. */
+import { names, traitsOf } from '../../api/kinds/names.ts';
+import type { Workflow } from '../../api/kinds/resources.ts';
+import type { WorkflowDefinition, WorkflowStep } from '../../api/kinds/workflows/definition.ts';
+import { definitionOf, jobSpecOf, stepsOf } from '../../api/kinds/workflows/workflow-state.ts';
+import type { DesiredObject } from '../apply/manifest-objects.ts';
+import { shownName } from '../objects/resource-names.ts';
+
+/** The kinds that add tasks, change what tasks request, or change where they fit, and that the plan ignores. */
+const unplannedKinds = [
+  names.Backfill,
+  names.Reservation,
+  names.HorizontalPodAutoscaler,
+  names.LimitRange,
+  names.ResourceQuota,
+  names.RuntimeClass,
+  names.NodePool,
+  names.Node,
+];
+const maxListed = 10;
+
+/** `workflows` are those that the plan simulates, including the next run of each schedule. */
+export function omissionWarnings(wanted: readonly DesiredObject[], workflows: readonly Workflow[]): string[] {
+  const objects = wanted
+    .filter(({ resource }) => isUnplanned(resource))
+    .map(({ resource, object: { metadata } }) => shownName(resource, metadata.name ?? metadata.generateName));
+  return [
+    ...warningFor('the plan does not simulate the effect of', objects),
+    ...workflows.flatMap((workflow) =>
+      warningFor(
+        `the plan covers only the jobs that ${shownName(names.Workflow, workflow.metadata.name)} starts at once, and omits these steps:`,
+        unplannedSteps(workflow),
+      ),
+    ),
+  ];
+}
+
+function isUnplanned(resource: DesiredObject['resource']): boolean {
+  return (
+    traitsOf(resource).workload?.type === 'Fleet' ||
+    unplannedKinds.some(({ group, kind }) => group === resource.group && kind === resource.kind)
+  );
+}
+
+/** Returns the steps that run tasks, but only later or in a sub-workflow. */
+function unplannedSteps(workflow: Workflow): string[] {
+  const definition = definitionOf(workflow);
+  const planned = new Set(firstSteps(definition));
+  return stepsOf(definition)
+    .filter((step) => !planned.has(step) && (step.workflow ?? jobSpecOf(definition, step)))
+    .map(({ name }) => name);
+}
+
+/** Returns the steps that start a job as soon as the workflow starts. The plan covers only these. */
+export function firstSteps(definition: WorkflowDefinition): WorkflowStep[] {
+  return definition.steps.filter((step) => !step.after?.length && jobSpecOf(definition, step));
+}
+
+function warningFor(text: string, omitted: readonly string[]): string[] {
+  const more = omitted.length > maxListed ? ` and ${omitted.length - maxListed} more` : '';
+  return omitted.length > 0 ? [`${text} ${omitted.slice(0, maxListed).join(', ')}${more}`] : [];
+}
