@@ -1,6 +1,6 @@
 /**
- * The list of built-in kinds. To add a kind, define it in its own file, and add it here and to `names.ts`.
- * Also add it to `resources.ts`, unless it is served by converting another kind, as Pod is from Task.
+ * The list of built-in kinds. To add a kind, define it in its own file, declare its names and traits in
+ * `names.ts`, and add it here. Also add it to `resources.ts`, unless it is a view of another kind, as Pod is of Task.
  */
 
 import { namespaceKind } from './access/namespace.ts';

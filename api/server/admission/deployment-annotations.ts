@@ -2,7 +2,7 @@
 
 import { surplusShape } from '../../kinds/jobs/job-surplus.ts';
 import { type ReleasePlan, releaseCauses, releaseShape } from '../../kinds/jobs/staged-release.ts';
-import { names } from '../../kinds/names.ts';
+import { names, traitsOf } from '../../kinds/names.ts';
 import type { Deployment } from '../../kinds/resources.ts';
 import { closedObject } from '../../kinds/shapes.ts';
 import {
@@ -15,7 +15,6 @@ import { suggestionText } from '../../meta/field-path.ts';
 import { jsonAnnotation } from '../../meta/json-annotation.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { type CompiledSchema, compileSchema } from '../schema/schema.ts';
 
@@ -24,13 +23,6 @@ const validators = Object.entries({
   [resizeAnnotation]: resizeCauses,
   [surplusAnnotation]: surplusCauses,
 });
-const otherWorkloads = [
-  names.StatefulSet,
-  names.DaemonSet,
-  names.BatchJob,
-  names.Job,
-  names.FleetDeployment,
-].map(kindId);
 const releaseSchema = compileSchema(closedObject({ value: releaseShape }));
 const surplusSchema = compileSchema(closedObject({ value: surplusShape }));
 
@@ -43,8 +35,9 @@ export function admitDeploymentAnnotations(
   old?: AnyObject,
 ): void {
   const { name, annotations } = object.metadata;
-  if (!annotations || (kindId(kind) !== kindId(names.Deployment) && !otherWorkloads.includes(kindId(kind))))
-    return;
+  const { workload } = traitsOf(kind);
+  // A Deployment copies its annotations to its ReplicaSets.
+  if (!annotations || !workload || workload.isRevision) return;
   // A status update can change annotations too, but must not fail because of one that is already stored.
   const isChecked = (key: string): boolean =>
     key in annotations &&

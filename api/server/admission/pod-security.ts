@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { someNames } from '../../../lib/name-list.ts';
-import { names } from '../../kinds/names.ts';
+import { names, traitsOf } from '../../kinds/names.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
 import type { Task, TaskSpec } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
@@ -57,7 +57,7 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   // pods are rejected later. The pods of a FleetDeployment are created in other clusters.
   if (
     broken.length > 0 &&
-    (workloadSpecsOf(kind, object).length === 0 || kind === kindId(names.FleetDeployment))
+    (workloadSpecsOf(kind, object).length === 0 || traitsOf(call.served.kind).workload?.type === 'Fleet')
   )
     throw forbiddenError(call, object, broken);
   if (isTask && !old && forbidsHostNetwork(labels)) {

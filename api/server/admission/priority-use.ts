@@ -6,7 +6,7 @@
  */
 import { sortedJson } from '../../../lib/json.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
-import { names } from '../../kinds/names.ts';
+import { names, traitsOf } from '../../kinds/names.ts';
 import type { Job, Reservation } from '../../kinds/resources.ts';
 import {
   defaultPriorityClassName,
@@ -72,7 +72,7 @@ function implicitClassOf(
   old: AnyObject | undefined,
 ): string | undefined {
   // Kubernetes' pods get no class, and a stored task already names the class that it got.
-  const isGantryTemplate = kind.group === names.Job.group && kind.kind !== names.FleetDeployment.kind;
+  const isGantryTemplate = kind.group === names.Job.group && traitsOf(kind).template?.type !== 'Kubernetes';
   if (!isGantryTemplate || (old && kind.kind === names.Task.kind)) return undefined;
   const hasGlobalDefault = backend.cache.kind(names.PriorityClass).fact(globalDefault) !== undefined;
   return hasGlobalDefault ? undefined : defaultPriorityClassName;

@@ -8,7 +8,7 @@
  */
 import type { NotifyRule } from '../../kinds/alerts/notify.ts';
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
-import { names, systemNamespace } from '../../kinds/names.ts';
+import { kindsWith, names, systemNamespace } from '../../kinds/names.ts';
 import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
 import { nginxPrefix } from '../../kinds/networking/nginx/annotation-reader.ts';
 import type {
@@ -134,11 +134,9 @@ const finders = new Map<string, Finder>([
   [kindId(names.VolumeBackupSchedule), ofSpec],
   [kindId(names.BackupTarget), ofBackupTarget],
   [kindId(names.MemberCluster), ofMemberCluster],
-  [kindId(names.Job), ofJobs],
-  [kindId(names.CronJob), ofSchedule],
-  [kindId(names.CronWorkflow), ofSchedule],
-  [kindId(names.Workflow), ofJobs],
-  [kindId(names.WorkflowTemplate), ofJobs],
+  ...kindsWith(({ template }) => template?.type === 'Job' || template?.type === 'Workflow').map(
+    (kind) => [kindId(kind), kind.traits.schedule ? ofSchedule : ofJobs] as const,
+  ),
   [kindId(names.Ingress), ofIngress],
   [kindId(names.Gateway), ofGateway],
   [kindId(names.NodePool), ofNodePool],

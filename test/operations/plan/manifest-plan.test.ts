@@ -24,9 +24,9 @@ interface Answer {
   ended: number;
 }
 
-async function planned(manifest: string): Promise<Answer> {
+async function planned(manifest: string, warnings: unknown = ''): Promise<Answer> {
   const { code, out, err } = await line.gantry('plan -o json -f -', { stdin: manifest });
-  expect(err).toBe('');
+  expect(err).toEqual(warnings);
   const answer = JSON.parse(out) as Answer;
   expect(code).toBe(answer.tasks.some(({ node }) => node === null) ? 2 : 0);
   return answer;
@@ -161,11 +161,14 @@ spec:
 
 test('the plan covers one run of a cron job, and the workflow steps that have no dependencies', async () => {
   const job = `{type: Batch, completions: 2, template: {spec: {containers: ${containers}}}}`;
-  const { tasks } = await planned(`
+  const { tasks } = await planned(
+    `
 {apiVersion: gantry.dev/v1, kind: CronJob, metadata: {name: nightly}, spec: {schedule: '0 3 * * *', jobTemplate: {spec: ${job}}}}
 ---
 {apiVersion: gantry.dev/v1, kind: Workflow, metadata: {name: etl}, spec: {steps: [{name: load, job: ${job}}, {name: sum, after: [load], job: ${job}}]}}
-`);
+`,
+    expect.stringContaining('omits these steps: sum\n'),
+  );
   expect(tasks.map(({ task }) => task.replace(/nightly-\d+/, 'nightly-N')).sort()).toEqual([
     'default/etl-load-0-0',
     'default/etl-load-1-0',

@@ -7,7 +7,7 @@
 
 import { messageOf } from '../../../../lib/errors.ts';
 import { canonicalName, isCatchAll, matchesImage } from '../../../kinds/images/image-patterns.ts';
-import { names, systemNamespace } from '../../../kinds/names.ts';
+import { names, systemNamespace, traitsOf } from '../../../kinds/names.ts';
 import type { ImagePolicy } from '../../../kinds/resources.ts';
 import { type ImageName, parseReference } from '../../../kinds/tasks/image-reference.ts';
 import type { TaskSpec } from '../../../kinds/tasks/task.ts';
@@ -27,23 +27,6 @@ import { pullSecretsOf } from './pull-secrets.ts';
 type SpecImage = ImageUse & { spec: TaskSpec };
 
 const maxReferenceLength = 1024;
-const templateKinds = new Set(
-  [
-    names.Job,
-    names.CronJob,
-    names.Workflow,
-    names.WorkflowTemplate,
-    names.CronWorkflow,
-    names.Deployment,
-    names.FleetDeployment,
-    names.ReplicaSet,
-    names.ReplicationController,
-    names.StatefulSet,
-    names.DaemonSet,
-    names.BatchJob,
-    names.BatchCronJob,
-  ].map(kindId),
-);
 
 export const writesTask = ({ served }: Call): boolean => kindId(served.kind) === kindId(names.Task);
 const isController = ({ user }: Call): boolean => user.name === componentNames.controllers;
@@ -53,7 +36,7 @@ export function needsImageCheck(call: Call): boolean {
   if (backend.cache.kind(names.ImagePolicy).size === 0) return false;
   if (path.subresource !== undefined) return path.subresource === 'ephemeralcontainers';
   // Controllers only copy templates. They report a refused task on its workload, and retry.
-  return writesTask(call) || (templateKinds.has(kindId(served.kind)) && !isController(call));
+  return writesTask(call) || (traitsOf(served.kind).template !== undefined && !isController(call));
 }
 
 /** Verifies the images that the write adds, and pins those of a task. Throws ApiError Forbidden. */
