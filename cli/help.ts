@@ -1,5 +1,6 @@
 /** The two overviews of the commands: the everyday ones for `gantry --help`, and all for `gantry help --all`. */
 import { Help } from 'commander';
+import { addToGroup } from '../lib/group-by.ts';
 import type { CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
 
@@ -54,8 +55,7 @@ All commands and global flags:           gantry help --all
 
 export function fullHelp(rows: readonly CommandRow[], flags: readonly CommandFlag[]): string {
   const sections = new Map<string, Entry[]>();
-  for (const { section = '', name, summary } of rows)
-    sections.set(section, [...(sections.get(section) ?? []), [name, summary]]);
+  for (const { section = '', name, summary } of rows) addToGroup(sections, section, [name, summary]);
   sections.set(
     'Global flags',
     flags.map(({ flags, description }) => [flags, description]),

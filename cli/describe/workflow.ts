@@ -3,14 +3,10 @@ import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { CronWorkflow, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import type { WorkflowDefinition } from '../../api/kinds/workflows/definition.ts';
 import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
-import {
-  notableSteps,
-  phaseCounts,
-  someNames,
-  stepSummaries,
-} from '../../api/kinds/workflows/step-summaries.ts';
+import { notableSteps, phaseCounts, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { definitionOf, stepsOf } from '../../api/kinds/workflows/workflow-state.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { stopMessage } from '../../operations/why/workflow-why.ts';
 import { durationText, oneLine } from '../workflows/step-text.ts';
 import { notificationEntries } from './notifications.ts';

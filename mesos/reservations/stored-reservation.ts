@@ -3,7 +3,6 @@
  * Reservation has a single placeholder task, whose only purpose is to hold capacity on the node. An
  * annotation on the Reservation lists the reserved resources, and its spec has their total size.
  */
-import { createHash } from 'node:crypto';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { partlyReservedAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
@@ -12,6 +11,7 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
 import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { covers } from '../allocator/offered-resources.ts';
 import { sanitizeName } from '../object-names.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
@@ -37,10 +37,7 @@ export interface StoredReservation {
 export const mesosReservedAnnotation = 'gantry.dev/mesos-reserved';
 
 export function storedReservationName({ agent, role }: Pick<StoredReservation, 'agent' | 'role'>): string {
-  const digest = createHash('sha256')
-    .update(JSON.stringify([agent, role]))
-    .digest('hex')
-    .slice(0, 8);
+  const digest = sha256Hex(JSON.stringify([agent, role]), 8);
   return ['mesos', sanitizeName(role).slice(0, 16), sanitizeName(agent).slice(0, 20), digest].join('-');
 }
 

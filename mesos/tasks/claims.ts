@@ -2,10 +2,10 @@
  * Maps Mesos persistent volumes to PersistentVolumeClaims. A claim's name is derived from the volume's agent,
  * role and persistence ID.
  */
-import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
+import { sha256Hex } from '../../lib/sha256.ts';
 import { LaunchError } from './launch.ts';
 
 /**
@@ -21,10 +21,7 @@ interface VolumeIdentity {
 const digits = 16;
 
 export function claimName({ agent, role, id }: VolumeIdentity): string {
-  return `mesos-${createHash('sha256')
-    .update(JSON.stringify([agent, role, id]))
-    .digest('hex')
-    .slice(0, digits)}`;
+  return `mesos-${sha256Hex(JSON.stringify([agent, role, id]), digits)}`;
 }
 
 /** Annotation on PersistentVolumeClaim, set by the Mesos master. The Mesos volume's identity, as JSON. */

@@ -11,6 +11,7 @@ import { irreplaceableBackups, isOfClaim } from '../../api/kinds/backups/claim-h
 import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../api/kinds/resources.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { addToGroup } from '../../lib/group-by.ts';
 import { untilEnded, type Waiting } from './backup-waits.ts';
 
 export interface BackupSettings {
@@ -97,7 +98,7 @@ export async function expireSeries(client: Client, series: string, keep: number)
     const claim = claims.get(key);
     if (!claim || !isOfClaim(backup, claim)) continue;
     const group = `${key}/${status.phase}`;
-    groups.set(group, [...(groups.get(group) ?? []), backup]);
+    addToGroup(groups, group, backup);
   }
   for (const backups of groups.values()) {
     const kept = isRestorable(backups[0]!)

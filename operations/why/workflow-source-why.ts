@@ -8,13 +8,13 @@ import {
   type Workflow,
   type WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
-import { someNames } from '../../api/kinds/workflows/step-summaries.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { backfillCounts } from '../../controllers/workflows/backfill/decide.ts';
 import { decideCronWorkflow } from '../../controllers/workflows/cron-workflow/decide.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { humanDuration } from '../../lib/duration.ts';
+import { someNames } from '../../lib/name-list.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import { listRuns } from '../workflows/runs.ts';
 import { parameterFlag } from '../workflows/submit.ts';

@@ -6,7 +6,6 @@ import {
   elapsedMs,
   notableSteps,
   type StepSummary,
-  someNames,
   stepSummaries,
 } from '../../api/kinds/workflows/step-summaries.ts';
 import { definitionOf, isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
@@ -14,6 +13,7 @@ import { undefinedIf } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { counted } from '../../lib/plural.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';

@@ -1,9 +1,10 @@
 /** Retries, stops, approves or rejects a workflow. The API server checks each action and records its user. */
 import { Workflow } from '../../api/kinds/resources.ts';
-import { awaitsApproval, someNames, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
+import { awaitsApproval, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { actionPath } from '../../api/kinds/workflows/workflow-state.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 

@@ -66,7 +66,7 @@ const outcomes: Record<string, string[][]> = {
     ['wait', 'job/guest', '--for=condition=Complete'],
     ['wait', 'nodepool/extra', '--for=jsonpath={.status.nodes}=0'],
   ],
-  '29-alarms.yaml': [
+  '29-alerts.yaml': [
     ['wait', 'job/inbox', '--for=condition=Available'],
     ['wait', 'job/sinks', '--for=jsonpath={.status.notifications[0].state}=Sent'],
   ],

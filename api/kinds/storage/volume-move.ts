@@ -26,7 +26,7 @@ import {
 } from '../shapes.ts';
 
 const description =
-  'A VolumeMove moves the local volume of a claim to another node. It copies the files while the tasks run, stops the tasks, copies the remainder, and lets them start on the new node. Delete it to cancel the move.';
+  'A VolumeMove moves the local volume of a claim to another node. It copies the files while the tasks run, stops the tasks, copies what has changed since, and lets them start on the new node. Delete it to cancel the move.';
 
 const bytes = (meaning: string) => optional(count(meaning, { maximum: Number.MAX_SAFE_INTEGER }));
 
@@ -49,7 +49,7 @@ const statusShape = closedObject(
     phase: withDefault(
       oneOf(
         ['Pending', 'Copying', 'Stopping', 'Starting', 'Succeeded', 'Failed'],
-        'The step of the move. The tasks are down during Stopping, which includes copying the remainder. From Starting on, the claims use the new volumes.',
+        'The phase of the move. During Stopping, the tasks are stopped and the files that changed since the first copy are copied. From Starting on, the claims use the new volumes.',
       ),
       'Pending',
     ),

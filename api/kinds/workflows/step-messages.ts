@@ -1,6 +1,7 @@
 /** Says in one line what each step of a workflow does, waits for, or ended with. Pure functions. */
 
-import { awaitsApproval, type StepSummary, someNames } from './step-summaries.ts';
+import { someNames } from '../../../lib/name-list.ts';
+import { awaitsApproval, type StepSummary } from './step-summaries.ts';
 import type { Workflow } from './workflow.ts';
 import { definitionOf, isOver } from './workflow-state.ts';
 

@@ -65,9 +65,3 @@ export function phaseCounts(steps: readonly { phase: string }[]): string {
     .flatMap(({ phase, count }) => (count === 0 ? [] : `${count} ${phase.toLowerCase()}`))
     .join(', ');
 }
-
-/** Lists a few names: `a, b, c and 97 more`. */
-export function someNames(names: readonly string[], limit = 5): string {
-  const rest = names.length > limit ? ` and ${names.length - limit} more` : '';
-  return `${names.slice(0, limit).join(', ')}${rest}`;
-}

@@ -1,18 +1,18 @@
 /** Builds the Deployment and the Service that a FleetDeployment has in each member. Pure functions. */
-import { createHash } from 'node:crypto';
 import { fleetDeploymentLabel } from '../../../api/kinds/fleet/deployment-state.ts';
 import type { Deployment, FleetDeployment, Service } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
-import { withSortedKeys } from '../../toolkit/sort-keys.ts';
+import { sortedJson } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { Member } from '../members/member.ts';
 
 /** Annotation on objects in a member cluster, set by the hub. The hash of the FleetDeployment's template. */
 const hashAnnotation = 'gantry.dev/fleet-template-hash';
 
-/** Covers everything that is rolled out region by region. */
+/** Returns a hash of the fields whose changes are rolled out region by region. */
 export function templateHashOf(fleet: FleetDeployment): string {
-  const text = JSON.stringify(withSortedKeys([deploymentSpecOf(fleet), fleet.spec.service]));
-  return createHash('sha256').update(text).digest('hex').slice(0, 10);
+  const text = sortedJson([deploymentSpecOf(fleet), fleet.spec.service]);
+  return sha256Hex(text, 10);
 }
 
 export function appliedHashOf(object: KubeObject | undefined): string | undefined {

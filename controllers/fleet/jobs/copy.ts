@@ -49,7 +49,10 @@ export function isStartedCopyOf(copy: Copy, { metadata: { uid } }: Job): boolean
   return copy.metadata.annotations?.[hubJobAnnotation] === uid && !preparedFor(copy) && !controllerOf(copy);
 }
 
-/** Returns whether the hub can never start this copy. Once true for the current job, it stays true. */
+/**
+ * Returns whether the hub will never start this copy of the job. A true result never changes back for the
+ * same job.
+ */
 export function isAbandoned(copy: Copy, job: Job | undefined): boolean {
   if (preparedFor(copy) === undefined) return false;
   const { cluster, uid = copy.metadata.uid } = job?.status.dispatch ?? {};
@@ -149,7 +152,10 @@ function forwardedValues(job: Job): JsonObject {
     : { ...values, parallelism: spec.parallelism ?? spec.completions };
 }
 
-/** Returns the patch that starts or updates a copy, if it needs one. It cannot apply to another object of that name. */
+/**
+ * Returns the patch that starts or updates a copy, if it needs one. The patch fails if another object has
+ * taken the copy's name.
+ */
 export function copyPatch(job: Job, copy: Copy): Patch | undefined {
   const current: JsonObject = { suspend: false, ...copy.spec };
   const changes = Object.entries(forwardedValues(job))

@@ -6,10 +6,10 @@
  * The state is written before the ACME server is contacted. The controller therefore stays within the
  * server's rate limits even if it crashes or restarts.
  */
-import { createHash } from 'node:crypto';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../../client/client.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 
 /** The type of the Secrets that hold the state of pending certificate orders. */
 export const attemptType = 'gantry.dev/certificate-order';
@@ -39,7 +39,7 @@ const longestName = 253;
 
 export function attemptKey(secret: string): Required<ObjectKey> {
   const { namespace = '', name } = splitKey(secret);
-  const digest = createHash('sha256').update(name).digest('hex').slice(0, 16);
+  const digest = sha256Hex(name, 16);
   const fits = name.length + attemptSuffix.length <= longestName;
   return { namespace, name: `${fits ? name : `${name.slice(0, 220)}-${digest}`}${attemptSuffix}` };
 }

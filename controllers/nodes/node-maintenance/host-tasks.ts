@@ -1,9 +1,9 @@
 /** Builds the privileged tasks that run an operator's commands in a node's file system. Pure functions. */
-import { createHash } from 'node:crypto';
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import type { Node, NodeMaintenance, Task } from '../../../api/kinds/resources.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { escapeVariables } from '../../toolkit/escape-variables.ts';
 
 type SpecDraft = NonNullable<Draft<Task>['spec']>;
@@ -19,8 +19,8 @@ export const stepLabel = 'gantry.dev/maintenance-step';
 export const rebootNotRequired = 'no reboot is required';
 
 /**
- * A power loss can erase the agent's record that a container has started. The boot ID keeps the command from
- * running again then.
+ * The script that runs a maintenance command. It checks the boot ID so that the command does not run a second
+ * time after a power loss, which can erase the agent's record that the container has started.
  */
 const script = `boot=$1 required=$2; shift 2
 if [ -n "$boot" ] && [ "$boot" != "$(cat /proc/sys/kernel/random/boot_id)" ]; then
@@ -59,7 +59,7 @@ export function hostTaskSpec(container: ContainerDraft): SpecDraft {
 }
 
 export function shortHash(...values: unknown[]): string {
-  return createHash('sha256').update(JSON.stringify(values)).digest('hex').slice(0, 10);
+  return sha256Hex(JSON.stringify(values), 10);
 }
 
 /** Returns the task for a step that has a command. Each version of the NodeMaintenance gives it a new name. */

@@ -125,7 +125,7 @@ export async function startSubWorkflow(
   );
 }
 
-/** Throws StepError if the sub-workflows of a run, which are `others`, leave no room for one more. */
+/** Throws StepError if one more sub-workflow would exceed the run's limits. `others` are the existing ones. */
 async function requireRoom(others: readonly Workflow[]): Promise<void> {
   if (others.length >= maxSubWorkflows)
     throw new StepError('RecursionLimit', `one run may have at most ${maxSubWorkflows} sub-workflows`);

@@ -38,7 +38,8 @@ export function skipReason({ when }: WorkflowStep, predecessors: readonly StepSt
       ? undefined
       : 'ConditionNotMet';
   if (isBlocked) return 'DependencyFailed';
-  // A service only supports a step. It does not put the step on a branch that was taken.
+  // The step is skipped if all steps before it were skipped. Ignore service steps here if there are others,
+  // because a service runs whichever branch is taken.
   const branches = predecessors.filter(({ isService }) => !isService);
   const deciding = branches.length > 0 ? branches : predecessors;
   return deciding.some(({ status }) => status.phase !== 'Skipped') ? undefined : 'ConditionNotMet';
@@ -127,7 +128,7 @@ export function decideSubWorkflow(
   isStopping: boolean,
 ): StepChange | undefined {
   const { retries: workflowRetries = 0, phase, conditions } = child.status;
-  // A cache can still show the failure that a retry has since resumed.
+  // After a retry, the cached sub-workflow may still show the failure from before the retry.
   if (!isWorkflowFinished(child) || workflowRetries < (status.workflowRetries ?? 0)) return undefined;
   if (phase === 'Complete') return { phase, workflowRetries };
   if (isStopping && child.status.stop) return { ...stopped, workflowRetries };

@@ -50,7 +50,7 @@ export async function prepareJob(
     ...metadata,
     annotations: { ...metadata.annotations, [inputsAnnotation]: digest, ...more },
   });
-  // A user who retries a step wants it to run.
+  // Ignore the step cache on a retry, because the user wants the step to run again.
   const cached = status.attempt ? undefined : await readCache(digest, context);
   if (!cached) return { job: { metadata: annotated(), spec: await specWith(inputs, spec, context) } };
   if (cached.directory === undefined) return { status: await reuse(cached, context) };
@@ -102,7 +102,10 @@ async function reuse({ results }: CachedResult, context: StepContext): Promise<S
   return { cached: true, ...(await storeResults(results, context)) };
 }
 
-/** Only a task can look into the store, so a job takes the step's place and checks that the files still exist. */
+/**
+ * Returns a job that checks that the artifacts of a cached result still exist. The controller cannot read the
+ * artifact store itself, so this job runs in place of the step.
+ */
 async function checkJobSpec(
   { results }: CachedResult,
   like: StepJobSpec,
@@ -118,7 +121,10 @@ async function checkJobSpec(
   return { ...scriptJob(run, { store: definition.artifactStore!, lists }, like), backoffLimit: 0 };
 }
 
-/** On a miss, deletes the job. The controller then starts the step again, as it does for any job that is gone. */
+/**
+ * Handles the end of a job that checked cached artifacts. If any are missing, deletes the job, so that the
+ * controller starts the step again.
+ */
 async function finishCheck(job: Job, context: StepContext): Promise<StepChange | undefined> {
   const { client, events, workflow, step } = context;
   const { annotations = {}, uid, deletionTimestamp } = job.metadata;
@@ -158,7 +164,7 @@ async function specWith(
   return { ...spec, ...(await fanOutFields(inputs, context)) };
 }
 
-/** The status of a step that is resumed still has the results of the items that succeeded. */
+/** Returns the job fields of a fan-out. A resumed step skips the items whose results are already in its status. */
 async function fanOutFields({ variables }: StepInputs, context: StepContext): Promise<Partial<StepJobSpec>> {
   const done = await loadEntries(context.status.results ?? [], context);
   return {
@@ -195,7 +201,10 @@ async function storeResults(results: Entries, context: StepContext): Promise<Ste
   return results.length === 0 ? {} : { results: await storeEntries(results, 'result', context) };
 }
 
-/** A job only counts its failed tasks. Among many items and added containers, the user needs to know which failed. */
+/**
+ * Describes the failed task, because the job's status has only a count, which does not identify the item or
+ * container that failed.
+ */
 async function failureDetails({ metadata, status }: Job, { step, client }: StepContext): Promise<StepChange> {
   const failed = conditionOf(status.conditions, 'Failed');
   if (!failed || (step.forEach === undefined && !step.artifacts)) return {};

@@ -7,9 +7,9 @@ import { ControllerRevision, type Resource } from '../../../api/kinds/resources.
 import type { PodTemplate } from '../../../api/kinds/workloads/pod-template.ts';
 import { type KubeObject, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
+import { withSortedKeys } from '../../../lib/json.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
-import { withSortedKeys } from '../../toolkit/sort-keys.ts';
 import { createOwned } from './owned.ts';
 
 export interface Versioned extends KubeObject {

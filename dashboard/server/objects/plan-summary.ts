@@ -1,6 +1,6 @@
 /** Condenses the scheduler's plan for an edit into what the review shows. Pure. */
-import { someNames } from '../../../api/kinds/workflows/step-summaries.ts';
 import { groupBy } from '../../../lib/group-by.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import type { ManifestPlan, PlannedTask } from '../../../operations/plan/manifest-plan.ts';
 import type { PlanSummary } from '../../protocol/http.ts';
 

@@ -7,10 +7,10 @@ import {
   notableSteps,
   phaseCounts,
   type StepSummary,
-  someNames,
   stepSummaries,
 } from '../../../api/kinds/workflows/step-summaries.ts';
 import { isWorkflowFinished } from '../../../api/kinds/workflows/workflow-state.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { maxPageSize } from '../../protocol/live.ts';
 import { ActionButton } from '../actions/actions.tsx';
 import { useLive } from '../data/live.ts';

@@ -1,8 +1,8 @@
 /** The objects that a Compose project becomes, and their names and labels. */
-import { createHash } from 'node:crypto';
 import { composeObjectName } from '../../../api/kinds/tasks/compose-annotations.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../../lib/json.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import type { Value } from '../file/value.ts';
@@ -27,9 +27,7 @@ export type Json = Record<string, unknown>;
 export function objectName(written: string): string {
   const name = composeObjectName(written);
   if (name !== '' && name.length <= 63) return name;
-  return composeObjectName(
-    `${name.slice(0, 54)}-${createHash('sha256').update(written).digest('hex').slice(0, 8)}`,
-  );
+  return composeObjectName(`${name.slice(0, 54)}-${sha256Hex(written, 8)}`);
 }
 
 export function labelsOf(project: Project, { name }: ComposeService): Record<string, string> {

@@ -6,7 +6,7 @@
  * nodes. A controller (controllers/networking/network-policy) therefore publishes each group's addresses in
  * EndpointSlices. All node agents watch those EndpointSlices.
  */
-import { createHash } from 'node:crypto';
+import { sha256Hex } from '../../../../lib/sha256.ts';
 import {
   formatLabelSelector,
   type LabelSelector,
@@ -63,7 +63,7 @@ export function peerGroup(
     formatLabelSelector(podSelector),
     ...(port ? [port.name, port.protocol] : []),
   ];
-  const id = createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 16);
+  const id = sha256Hex(JSON.stringify(identity), 16);
   return { id, ...place, podSelector, ...(port ? { port } : {}) };
 }
 

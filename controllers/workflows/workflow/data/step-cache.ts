@@ -34,7 +34,7 @@ export interface CachedResult {
   directory: string | undefined;
 }
 
-/** More than the largest result needs. Users can write entries too. */
+/** Limits the parts of a cache entry, because users can write entries too. The largest real result needs fewer. */
 const maxParts = 1000;
 
 const entryName = (inputs: string): string => `step-cache-${inputs.slice(0, 40)}`;
@@ -51,7 +51,7 @@ function expiryMs({ metadata }: ConfigMap): number {
 export async function readCache(inputs: string, context: StepContext): Promise<CachedResult | undefined> {
   const { workflow, step, clock, client } = context;
   if (!step.cache) return undefined;
-  // A user may have just deleted the entry to force a new run, so the informer's copy will not do.
+  // Bypass the informer's cache, because a user may have just deleted the entry to force a new run.
   const key = { namespace: workflow.metadata.namespace, name: entryName(inputs) };
   const entry = await client.get(ConfigMap, key).catch(undefinedIfNotFound);
   if (!entry) return undefined;
@@ -101,7 +101,7 @@ export async function writeCache(inputs: string, results: Entries, context: Step
   } catch (error) {
     // Another workflow has just stored its result for the same inputs.
     if (hasReason(error, 'AlreadyExists')) return;
-    // A full quota must not hold up a step that has succeeded.
+    // A step that has succeeded must finish even if the namespace's quota has no room for the cache entry.
     if (!hasReason(error, 'Forbidden')) throw error;
     const message = `cannot cache the result of step ${step.name}: ${messageOf(error)}`;
     context.events.record(workflow, { type: 'Warning', reason: 'FailedCache', message });
