@@ -23,6 +23,23 @@ export interface Column<T> {
   cell: (object: T, nowMs: number) => string | number | boolean | null | undefined;
 }
 
+export function textColumn<T>(name: string, description: string, cell: Column<T>['cell']): Column<T> {
+  return { name, type: 'string', description, cell };
+}
+
+export function integerColumn<T>(name: string, description: string, cell: Column<T>['cell']): Column<T> {
+  return { name, type: 'integer', description, cell };
+}
+
+export function dateColumn<T>(name: string, description: string, cell: Column<T>['cell']): Column<T> {
+  return { name, type: 'date', description, cell };
+}
+
+/** Shows the column only with `-o wide`. */
+export function wideOnly<T>(column: Column<T>): Column<T> {
+  return { ...column, priority: 1 };
+}
+
 /** The Name column, which comes first in an object's `kubectl get` table. */
 export const nameColumn: Column<{ metadata: ObjectMeta }> = {
   name: 'Name',

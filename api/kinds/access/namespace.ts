@@ -8,7 +8,7 @@ import { causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { isQuantity, wholeUnits } from '../../meta/quantity.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names, namespaceFinalizer } from '../names.ts';
 import { closedObject, conditionsShape, objectShape, oneOf, optional, withDefault } from '../shapes.ts';
 
@@ -47,12 +47,9 @@ export const namespaceKind = defineKind<Namespace>({
   selectableFields: { 'status.phase': ({ status }) => status.phase },
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'Active or Terminating.',
-      cell: ({ metadata }) => (metadata.deletionTimestamp ? 'Terminating' : 'Active'),
-    },
+    textColumn('Status', 'Active or Terminating.', ({ metadata }) =>
+      metadata.deletionTimestamp ? 'Terminating' : 'Active',
+    ),
     ageColumn,
   ],
   strategy: {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { pathSegmentError } from '../../meta/names.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
 
@@ -56,21 +56,13 @@ type Binding = Pick<RoleBinding, 'subjects' | 'roleRef'>;
 
 const columns: Column<RoleBinding | ClusterRoleBinding>[] = [
   nameColumn,
-  {
-    name: 'Role',
-    type: 'string',
-    description: 'The role that the binding grants.',
-    cell: ({ roleRef }) => `${roleRef.kind}/${roleRef.name}`,
-  },
+  textColumn('Role', 'The role that the binding grants.', ({ roleRef }) => `${roleRef.kind}/${roleRef.name}`),
   ageColumn,
-  {
-    name: 'Subjects',
-    type: 'string',
-    priority: 1,
-    description: 'The subjects that are granted the role.',
-    cell: ({ subjects }) =>
+  wideOnly(
+    textColumn('Subjects', 'The subjects that are granted the role.', ({ subjects }) =>
       subjects.map(({ namespace, name }) => (namespace ? `${namespace}/${name}` : name)).join(','),
-  },
+    ),
+  ),
 ];
 
 export const roleBindingKind = defineKind<RoleBinding>({

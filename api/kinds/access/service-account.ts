@@ -3,7 +3,7 @@
  * token`).
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { choice, closedObject, list, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
 
@@ -34,12 +34,11 @@ export const serviceAccountKind = defineKind<ServiceAccount>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Secrets',
-      type: 'integer',
-      description: 'The number of entries in the `secrets` list of the ServiceAccount.',
-      cell: ({ secrets = [] }) => secrets.length,
-    },
+    integerColumn(
+      'Secrets',
+      'The number of entries in the `secrets` list of the ServiceAccount.',
+      ({ secrets = [] }) => secrets.length,
+    ),
     ageColumn,
   ],
   strategy: {},

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { forbidden, requiredValue } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
 import {
@@ -70,19 +70,10 @@ export const validatingAdmissionPolicyBindingKind = defineKind<ValidatingAdmissi
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'PolicyName',
-      type: 'string',
-      description: 'The name of the bound policy.',
-      cell: ({ spec }) => spec.policyName,
-    },
-    {
-      name: 'ParamRef',
-      type: 'string',
-      description: 'The parameter object passed to the policy.',
-      cell: ({ spec: { paramRef } }) =>
-        paramRef ? [paramRef.namespace ?? '*', paramRef.name ?? '*'].join('/') : '<unset>',
-    },
+    textColumn('PolicyName', 'The name of the bound policy.', ({ spec }) => spec.policyName),
+    textColumn('ParamRef', 'The parameter object passed to the policy.', ({ spec: { paramRef } }) =>
+      paramRef ? [paramRef.namespace ?? '*', paramRef.name ?? '*'].join('/') : '<unset>',
+    ),
     ageColumn,
   ],
   strategy: {

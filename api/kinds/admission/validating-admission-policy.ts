@@ -7,7 +7,7 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
 import type { CelCompileOptions } from '../custom/cel-program.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -121,19 +121,14 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Validations',
-      type: 'integer',
-      description: 'The number of validations in the policy.',
-      cell: ({ spec }) => spec.validations?.length ?? 0,
-    },
-    {
-      name: 'ParamKind',
-      type: 'string',
-      description: 'The kind of the parameter objects of the policy.',
-      cell: ({ spec: { paramKind } }) =>
-        paramKind ? `${paramKind.apiVersion}/${paramKind.kind}` : '<unset>',
-    },
+    integerColumn(
+      'Validations',
+      'The number of validations in the policy.',
+      ({ spec }) => spec.validations?.length ?? 0,
+    ),
+    textColumn('ParamKind', 'The kind of the parameter objects of the policy.', ({ spec: { paramKind } }) =>
+      paramKind ? `${paramKind.apiVersion}/${paramKind.kind}` : '<unset>',
+    ),
     ageColumn,
   ],
   strategy: { validate: ({ metadata, spec }) => policyCauses(metadata.name, spec) },

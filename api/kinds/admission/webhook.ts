@@ -7,7 +7,7 @@ import Type from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { clientConfigCauses, clientConfigShape } from '../custom/client-config.ts';
-import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, integerColumn, nameColumn } from '../define-kind.ts';
 import { validateSelector } from '../selector-rules.ts';
 import { closedObject, list, oneOf, optional, text, withDefault } from '../shapes.ts';
 import {
@@ -111,11 +111,10 @@ function callSettingsCauses(
 
 export const webhookColumns: readonly Column<KubeObject & { webhooks: readonly unknown[] }>[] = [
   nameColumn,
-  {
-    name: 'Webhooks',
-    type: 'integer',
-    description: 'The number of webhooks in the configuration.',
-    cell: ({ webhooks }) => webhooks.length,
-  },
+  integerColumn(
+    'Webhooks',
+    'The number of webhooks in the configuration.',
+    ({ webhooks }) => webhooks.length,
+  ),
   ageColumn,
 ];

@@ -7,7 +7,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
 import {
@@ -49,36 +49,21 @@ export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Reference',
-      type: 'string',
-      description: 'The kind and name of the workload being scaled.',
-      cell: ({ spec }) => `${spec.scaleTargetRef?.kind}/${spec.scaleTargetRef?.name}`,
-    },
-    {
-      name: 'Targets',
-      type: 'string',
-      description: 'The current and target value of each metric.',
-      cell: ({ spec, status }) => metricsCell(spec.metrics, status.currentMetrics),
-    },
-    {
-      name: 'MinPods',
-      type: 'string',
-      description: 'The minimum number of replicas.',
-      cell: ({ spec }) => String(spec.minReplicas ?? '<unset>'),
-    },
-    {
-      name: 'MaxPods',
-      type: 'string',
-      description: 'The maximum number of replicas.',
-      cell: ({ spec }) => String(spec.maxReplicas),
-    },
-    {
-      name: 'Replicas',
-      type: 'string',
-      description: 'The current number of replicas.',
-      cell: ({ status }) => String(status.currentReplicas ?? 0),
-    },
+    textColumn(
+      'Reference',
+      'The kind and name of the workload being scaled.',
+      ({ spec }) => `${spec.scaleTargetRef?.kind}/${spec.scaleTargetRef?.name}`,
+    ),
+    textColumn('Targets', 'The current and target value of each metric.', ({ spec, status }) =>
+      metricsCell(spec.metrics, status.currentMetrics),
+    ),
+    textColumn('MinPods', 'The minimum number of replicas.', ({ spec }) =>
+      String(spec.minReplicas ?? '<unset>'),
+    ),
+    textColumn('MaxPods', 'The maximum number of replicas.', ({ spec }) => String(spec.maxReplicas)),
+    textColumn('Replicas', 'The current number of replicas.', ({ status }) =>
+      String(status.currentReplicas ?? 0),
+    ),
     ageColumn,
   ],
   strategy: {

@@ -9,7 +9,7 @@
  */
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, poolFinalizer } from '../names.ts';
 import { poolLabel } from '../nodes/node-labels.ts';
 import { maxPoolNameLength, nodePoolCauses } from './node-pool-rules.ts';
@@ -31,63 +31,40 @@ export const nodePoolKind = defineKind<NodePool>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Nodes',
-      type: 'integer',
-      description: 'The current number of nodes.',
-      cell: ({ status }) => status.nodes,
-    },
-    {
-      name: 'Ready',
-      type: 'integer',
-      description: 'The number of nodes that are ready to accept tasks.',
-      cell: ({ status }) => status.ready,
-    },
-    {
-      name: 'Arriving',
-      type: 'integer',
-      description: 'The number of machines that were requested but have not joined yet.',
-      cell: ({ status }) => status.arriving,
-    },
-    {
-      name: 'Wanted',
-      type: 'integer',
-      description: 'The desired number of nodes.',
-      cell: desiredNodeCount,
-    },
-    {
-      name: 'Min',
-      type: 'integer',
-      description: 'The minimum number of machines.',
-      cell: ({ spec }) => spec.min,
-    },
-    {
-      name: 'Max',
-      type: 'integer',
-      description: 'The maximum number of machines.',
-      cell: ({ spec }) => spec.max,
-    },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The status of the pool: Ready, or the reason why it is not in its desired state.',
-      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : poolStatusCell(status)),
-    },
+    integerColumn('Nodes', 'The current number of nodes.', ({ status }) => status.nodes),
+    integerColumn(
+      'Ready',
+      'The number of nodes that are ready to accept tasks.',
+      ({ status }) => status.ready,
+    ),
+    integerColumn(
+      'Arriving',
+      'The number of machines that were requested but have not joined yet.',
+      ({ status }) => status.arriving,
+    ),
+    integerColumn('Wanted', 'The desired number of nodes.', desiredNodeCount),
+    integerColumn('Min', 'The minimum number of machines.', ({ spec }) => spec.min),
+    integerColumn('Max', 'The maximum number of machines.', ({ spec }) => spec.max),
+    textColumn(
+      'Status',
+      'The status of the pool: Ready, or the reason why it is not in its desired state.',
+      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : poolStatusCell(status)),
+    ),
     ageColumn,
-    {
-      name: 'Machine',
-      type: 'string',
-      priority: 1,
-      description: 'The CPU and memory of each machine.',
-      cell: ({ spec: { template } }) => `cpu ${template.cpu}, memory ${template.memory}`,
-    },
-    {
-      name: 'Reason',
-      type: 'string',
-      priority: 1,
-      description: 'Why the autoscaler chose the current desired number of nodes.',
-      cell: ({ status }) => status.reason ?? '',
-    },
+    wideOnly(
+      textColumn(
+        'Machine',
+        'The CPU and memory of each machine.',
+        ({ spec: { template } }) => `cpu ${template.cpu}, memory ${template.memory}`,
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Reason',
+        'Why the autoscaler chose the current desired number of nodes.',
+        ({ status }) => status.reason ?? '',
+      ),
+    ),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name, maxPoolNameLength),

@@ -5,7 +5,7 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath } from '../../meta/names.ts';
 import { bucketFields, bucketUrlProblem } from '../bucket.ts';
 import { forbidden } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -77,12 +77,11 @@ export const backupTargetKind = defineKind<BackupTarget>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Location',
-      type: 'string',
-      description: 'The path of the directory, or the URL of the bucket.',
-      cell: ({ spec }) => spec.directory?.path ?? spec.s3?.url,
-    },
+    textColumn(
+      'Location',
+      'The path of the directory, or the URL of the bucket.',
+      ({ spec }) => spec.directory?.path ?? spec.s3?.url,
+    ),
     conditionColumn('Ready', 'Ready', 'status'),
     conditionColumn('Reason', 'Ready', 'reason'),
     ageColumn,

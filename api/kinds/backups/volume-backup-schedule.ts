@@ -4,7 +4,7 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, dateColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { scheduleProblem, timeZoneProblem } from '../jobs/cron-schedule.ts';
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
@@ -81,15 +81,14 @@ export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    { name: 'Schedule', type: 'string', description: 'When to back up.', cell: ({ spec }) => spec.schedule },
+    textColumn('Schedule', 'When to back up.', ({ spec }) => spec.schedule),
     conditionColumn('Healthy', 'Healthy', 'status'),
     conditionColumn('Reason', 'Healthy', 'reason'),
-    {
-      name: 'Last Schedule',
-      type: 'date',
-      description: 'The time since backups were last created.',
-      cell: ({ status }) => status.lastScheduleTime,
-    },
+    dateColumn(
+      'Last Schedule',
+      'The time since backups were last created.',
+      ({ status }) => status.lastScheduleTime,
+    ),
     ageColumn,
     conditionColumn('Message', 'Healthy', 'message'),
   ],

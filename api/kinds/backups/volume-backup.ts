@@ -8,7 +8,7 @@ import type { Static } from 'typebox';
 import { causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { formatMebibytes } from '../../meta/quantity.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -121,12 +121,10 @@ const backupShape = objectShape(
 
 export type VolumeBackup = Static<typeof backupShape>;
 
-const sizeColumn = (name: string, field: 'sizeBytes' | 'addedBytes'): Column<VolumeBackup> => ({
-  name,
-  type: 'string',
-  description: `The value of status.${field}.`,
-  cell: ({ status: { [field]: size } }) => (size === undefined ? '' : formatMebibytes(size)),
-});
+const sizeColumn = (name: string, field: 'sizeBytes' | 'addedBytes'): Column<VolumeBackup> =>
+  textColumn(name, `The value of status.${field}.`, ({ status: { [field]: size } }) =>
+    size === undefined ? '' : formatMebibytes(size),
+  );
 
 export const volumeBackupKind = defineKind<VolumeBackup>({
   ...names.VolumeBackup,
@@ -136,13 +134,12 @@ export const volumeBackupKind = defineKind<VolumeBackup>({
   selectableFields: { 'spec.claimName': ({ spec }) => spec.claimName },
   columns: [
     nameColumn,
-    { name: 'Claim', type: 'string', description: 'The claim.', cell: ({ spec }) => spec.claimName },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The phase of the backup, or Terminating if it is being deleted.',
-      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    },
+    textColumn('Claim', 'The claim.', ({ spec }) => spec.claimName),
+    textColumn(
+      'Status',
+      'The phase of the backup, or Terminating if it is being deleted.',
+      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
+    ),
     conditionColumn('Reason', 'Ready', 'reason'),
     sizeColumn('Size', 'sizeBytes'),
     sizeColumn('Added', 'addedBytes'),

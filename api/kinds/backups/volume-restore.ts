@@ -4,7 +4,7 @@
  *   Pending ──▶ Restoring (into a new volume) ──▶ Switching (tasks stop) ──▶ Completed; or Failed
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -70,9 +70,9 @@ export const volumeRestoreKind = defineKind<VolumeRestore>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    { name: 'Claim', type: 'string', description: 'The claim.', cell: ({ spec }) => spec.claimName },
-    { name: 'Backup', type: 'string', description: 'The backup.', cell: ({ spec }) => spec.backupName },
-    { name: 'Status', type: 'string', description: 'The phase.', cell: ({ status }) => status.phase },
+    textColumn('Claim', 'The claim.', ({ spec }) => spec.claimName),
+    textColumn('Backup', 'The backup.', ({ spec }) => spec.backupName),
+    textColumn('Status', 'The phase.', ({ status }) => status.phase),
     conditionColumn('Reason', 'Complete', 'reason'),
     ageColumn,
     conditionColumn('Message', 'Complete', 'message'),

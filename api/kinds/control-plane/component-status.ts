@@ -2,7 +2,7 @@
  * ComponentStatus (core/v1): the health of a control plane component. Computed on request and never stored.
  */
 import Type, { type Static } from 'typebox';
-import { anyKind, defineKind, nameColumn } from '../define-kind.ts';
+import { anyKind, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { closedObject, list, objectShape, optional } from '../shapes.ts';
 
 const names = {
@@ -41,24 +41,19 @@ export const componentStatusKind = anyKind(
     statusSubresource: false,
     columns: [
       nameColumn,
-      {
-        name: 'Status',
-        type: 'string',
-        description: 'Whether the component is healthy.',
-        cell: (component) => (healthOf(component)?.status === 'True' ? 'Healthy' : 'Unhealthy'),
-      },
-      {
-        name: 'Message',
-        type: 'string',
-        description: 'The result of the health check.',
-        cell: (component) => healthOf(component)?.message ?? '',
-      },
-      {
-        name: 'Error',
-        type: 'string',
-        description: 'The error from the health check, if it failed.',
-        cell: (component) => healthOf(component)?.error ?? '',
-      },
+      textColumn('Status', 'Whether the component is healthy.', (component) =>
+        healthOf(component)?.status === 'True' ? 'Healthy' : 'Unhealthy',
+      ),
+      textColumn(
+        'Message',
+        'The result of the health check.',
+        (component) => healthOf(component)?.message ?? '',
+      ),
+      textColumn(
+        'Error',
+        'The error from the health check, if it failed.',
+        (component) => healthOf(component)?.error ?? '',
+      ),
     ],
     strategy: {},
   }),

@@ -3,7 +3,7 @@
  * leader election.
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -53,12 +53,7 @@ export const leaseKind = defineKind<Lease>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Holder',
-      type: 'string',
-      description: 'The current holder of the lease.',
-      cell: ({ spec }) => spec.holderIdentity ?? '',
-    },
+    textColumn('Holder', 'The current holder of the lease.', ({ spec }) => spec.holderIdentity ?? ''),
     ageColumn,
   ],
   strategy: {},

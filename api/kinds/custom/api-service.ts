@@ -7,7 +7,7 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { pathSegmentError } from '../../meta/names.ts';
 import { caBundleCauses } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, conditionsShape, flag, objectShape, optional, text, withDefault } from '../shapes.ts';
 import { servicePort } from './client-config.ts';
@@ -72,23 +72,16 @@ export const apiServiceKind = defineKind<APIService>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Service',
-      type: 'string',
-      description:
-        'The Service of the extension API server, or "Local" if the main API server serves this API itself.',
-      cell: ({ spec: { service } }) => (service ? `${service.namespace}/${service.name}` : 'Local'),
-    },
-    {
-      name: 'Available',
-      type: 'string',
-      description: 'Whether the API is available.',
-      cell: ({ status }) => {
-        const condition = conditionOf(status.conditions, available);
-        if (!condition) return 'Unknown';
-        return condition.status === 'True' ? 'True' : `${condition.status} (${condition.reason})`;
-      },
-    },
+    textColumn(
+      'Service',
+      'The Service of the extension API server, or "Local" if the main API server serves this API itself.',
+      ({ spec: { service } }) => (service ? `${service.namespace}/${service.name}` : 'Local'),
+    ),
+    textColumn('Available', 'Whether the API is available.', ({ status }) => {
+      const condition = conditionOf(status.conditions, available);
+      if (!condition) return 'Unknown';
+      return condition.status === 'True' ? 'True' : `${condition.status} (${condition.reason})`;
+    }),
     ageColumn,
   ],
   // Validate the name only as a URL path segment. It need not be a DNS name: the APIService of the core group

@@ -4,7 +4,7 @@
  * CRD into the kinds that the API server serves.
  */
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { defineKind, nameColumn } from '../define-kind.ts';
+import { defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { customResourceFinalizer, names } from '../names.ts';
 import { definitionCauses, storedVersionsCauses } from './custom-definition-rules.ts';
 import { type CustomResourceDefinition, definitionShape } from './custom-definition-schema.ts';
@@ -19,12 +19,7 @@ export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Created At',
-      type: 'string',
-      description: 'Time of creation.',
-      cell: ({ metadata }) => metadata.creationTimestamp,
-    },
+    textColumn('Created At', 'Time of creation.', ({ metadata }) => metadata.creationTimestamp),
   ],
   strategy: {
     applyDefaults: (definition, old) => {

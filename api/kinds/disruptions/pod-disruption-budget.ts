@@ -5,7 +5,7 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
 import {
@@ -74,24 +74,17 @@ export const podDisruptionBudgetKind = defineKind<PodDisruptionBudget>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Min Available',
-      type: 'string',
-      description: 'The number or percentage of tasks that must remain healthy.',
-      cell: ({ spec }) => shown(spec.minAvailable),
-    },
-    {
-      name: 'Max Unavailable',
-      type: 'string',
-      description: 'The number or percentage of tasks that may be unavailable.',
-      cell: ({ spec }) => shown(spec.maxUnavailable),
-    },
-    {
-      name: 'Allowed Disruptions',
-      type: 'integer',
-      description: 'The number of tasks that may currently be evicted.',
-      cell: ({ status }) => status.disruptionsAllowed,
-    },
+    textColumn('Min Available', 'The number or percentage of tasks that must remain healthy.', ({ spec }) =>
+      shown(spec.minAvailable),
+    ),
+    textColumn('Max Unavailable', 'The number or percentage of tasks that may be unavailable.', ({ spec }) =>
+      shown(spec.maxUnavailable),
+    ),
+    integerColumn(
+      'Allowed Disruptions',
+      'The number of tasks that may currently be evicted.',
+      ({ status }) => status.disruptionsAllowed,
+    ),
     ageColumn,
   ],
   strategy: {

@@ -4,7 +4,7 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { dnsLabelError, labelValueError } from '../../meta/names.ts';
 import { objectNameCauses } from '../causes.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -73,10 +73,6 @@ const memberShape = objectShape(
 
 export type MemberCluster = Static<typeof memberShape>;
 
-function column(name: string, about: string, cell: Column<MemberCluster>['cell']): Column<MemberCluster> {
-  return { name, type: 'string', description: about, cell };
-}
-
 export const memberClusterKind = defineKind<MemberCluster>({
   ...names.MemberCluster,
   description,
@@ -84,23 +80,22 @@ export const memberClusterKind = defineKind<MemberCluster>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    column('Status', 'Ready, or the reason why the hub cannot use the member.', statusCell),
-    column('Type', 'Gantry or Kubernetes.', ({ status }) => status.type),
-    column('Region', 'The region of the member.', ({ spec }) => spec.region),
-    column('Cost', 'The relative price of the member.', ({ spec }) => String(spec.cost)),
-    column('Nodes', 'The number of ready, schedulable nodes.', ({ status }) => String(status.nodes ?? 0)),
-    column(
+    textColumn('Status', 'Ready, or the reason why the hub cannot use the member.', statusCell),
+    textColumn('Type', 'Gantry or Kubernetes.', ({ status }) => status.type),
+    textColumn('Region', 'The region of the member.', ({ spec }) => spec.region),
+    textColumn('Cost', 'The relative price of the member.', ({ spec }) => String(spec.cost)),
+    textColumn('Nodes', 'The number of ready, schedulable nodes.', ({ status }) => String(status.nodes ?? 0)),
+    textColumn(
       'CPU',
       'The requested CPU, out of the allocatable CPU.',
       ({ status }) => `${status.requested?.['cpu'] ?? 0}/${status.allocatable?.['cpu'] ?? 0}`,
     ),
     ageColumn,
-    {
-      ...column('Namespaces', 'The namespaces that may use the member.', ({ spec }) =>
+    wideOnly(
+      textColumn('Namespaces', 'The namespaces that may use the member.', ({ spec }) =>
         spec.namespaces.join(','),
       ),
-      priority: 1,
-    },
+    ),
   ],
   strategy: { nameError: dnsLabelError, validate: memberCauses },
 });

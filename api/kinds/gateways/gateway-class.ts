@@ -4,7 +4,7 @@
  */
 import type { Static } from 'typebox';
 import { conditionOf } from '../../meta/conditions.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, list, objectShape, optional, text, withDefault } from '../shapes.ts';
 import {
@@ -74,26 +74,18 @@ export const gatewayClassKind = defineKind<GatewayClass>({
   earlierVersions: ['v1beta1'],
   columns: [
     nameColumn,
-    {
-      name: 'Controller',
-      type: 'string',
-      description: 'The controller that manages Gateways of this class.',
-      cell: ({ spec }) => spec.controllerName,
-    },
-    {
-      name: 'Accepted',
-      type: 'string',
-      description: 'Whether the controller has accepted the class.',
-      cell: ({ status }) => conditionOf(status.conditions, 'Accepted')?.status ?? '',
-    },
+    textColumn(
+      'Controller',
+      'The controller that manages Gateways of this class.',
+      ({ spec }) => spec.controllerName,
+    ),
+    textColumn(
+      'Accepted',
+      'Whether the controller has accepted the class.',
+      ({ status }) => conditionOf(status.conditions, 'Accepted')?.status ?? '',
+    ),
     ageColumn,
-    {
-      name: 'Description',
-      type: 'string',
-      priority: 1,
-      description: 'A description of the class.',
-      cell: ({ spec }) => spec.description ?? '',
-    },
+    wideOnly(textColumn('Description', 'A description of the class.', ({ spec }) => spec.description ?? '')),
   ],
   strategy: {
     validate: ({ spec }, old) =>

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { backendsCell, certificateCell } from '../services/ingress-columns.ts';
 import {
@@ -205,36 +205,17 @@ export const gatewayKind = defineKind<Gateway>({
   earlierVersions: ['v1beta1'],
   columns: [
     nameColumn,
-    {
-      name: 'Class',
-      type: 'string',
-      description: 'The GatewayClass of the Gateway.',
-      cell: ({ spec }) => spec.gatewayClassName,
-    },
-    {
-      name: 'Address',
-      type: 'string',
-      description: 'The addresses assigned to the Gateway.',
-      cell: ({ status }) => (status.addresses ?? []).map(({ value }) => value).join(','),
-    },
-    {
-      name: 'Programmed',
-      type: 'string',
-      description: 'Whether the Gateway is serving its configuration.',
-      cell: ({ status }) => conditionOf(status.conditions, 'Programmed')?.status ?? '',
-    },
-    {
-      name: 'Certificate',
-      type: 'string',
-      description: 'The earliest expiry of the TLS certificates.',
-      cell: certificateCell,
-    },
-    {
-      name: 'Backends',
-      type: 'string',
-      description: 'The number of backend Services that have a ready task.',
-      cell: backendsCell,
-    },
+    textColumn('Class', 'The GatewayClass of the Gateway.', ({ spec }) => spec.gatewayClassName),
+    textColumn('Address', 'The addresses assigned to the Gateway.', ({ status }) =>
+      (status.addresses ?? []).map(({ value }) => value).join(','),
+    ),
+    textColumn(
+      'Programmed',
+      'Whether the Gateway is serving its configuration.',
+      ({ status }) => conditionOf(status.conditions, 'Programmed')?.status ?? '',
+    ),
+    textColumn('Certificate', 'The earliest expiry of the TLS certificates.', certificateCell),
+    textColumn('Backends', 'The number of backend Services that have a ready task.', backendsCell),
     ageColumn,
   ],
   strategy: { validate: ({ spec }) => listenersCauses(spec.listeners) },

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import { sumDurationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -151,13 +151,11 @@ export type HttpRoute = Static<typeof httpRouteShape>;
 export type HttpRule = Static<typeof ruleShape>;
 export type HttpMatch = Static<typeof matchShape>;
 
-export const hostnamesColumn = {
-  name: 'Hostnames',
-  type: 'string' as const,
-  description: 'The host names that the route matches.',
-  cell: ({ spec }: { spec: { hostnames?: string[] } }) =>
-    spec.hostnames ? JSON.stringify(spec.hostnames) : '',
-};
+export const hostnamesColumn = textColumn(
+  'Hostnames',
+  'The host names that the route matches.',
+  ({ spec }: { spec: { hostnames?: string[] } }) => (spec.hostnames ? JSON.stringify(spec.hostnames) : ''),
+);
 
 export const httpRouteKind = defineKind<HttpRoute>({
   ...names.HTTPRoute,

@@ -4,7 +4,7 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import type { FieldRequirement } from '../../meta/field-selector.ts';
-import { defineKind, nameColumn } from '../define-kind.ts';
+import { dateColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, nodeComponent, storedReference } from '../names.ts';
 import {
   closedObject,
@@ -75,52 +75,30 @@ export const eventKind = defineKind<Event>({
     reportingComponent: ({ reportingComponent }) => reportingComponent,
   },
   columns: [
-    {
-      name: 'Last Seen',
-      type: 'date',
-      description: 'When the event last occurred.',
-      cell: ({ lastTimestamp, metadata }) => lastTimestamp ?? metadata.creationTimestamp,
-    },
-    { name: 'Type', type: 'string', description: 'Normal or Warning.', cell: ({ type }) => type },
-    {
-      name: 'Reason',
-      type: 'string',
-      description: 'The reason for the event.',
-      cell: ({ reason }) => reason,
-    },
-    {
-      name: 'Object',
-      type: 'string',
-      description: 'The object that the event is about.',
-      cell: ({ involvedObject: { kind = '', name = '' } }) => `${kind.toLowerCase()}/${name}`,
-    },
-    {
-      name: 'Message',
-      type: 'string',
-      description: 'What happened.',
-      cell: ({ message }) => message?.trim(),
-    },
-    {
-      name: 'Source',
-      type: 'string',
-      priority: 1,
-      description: 'The component that reported the event.',
-      cell: ({ source }) => [source?.component, source?.host].filter(Boolean).join(', '),
-    },
-    {
-      name: 'First Seen',
-      type: 'date',
-      priority: 1,
-      description: 'When the event first occurred.',
-      cell: ({ firstTimestamp }) => firstTimestamp,
-    },
-    {
-      name: 'Count',
-      type: 'integer',
-      priority: 1,
-      description: 'The number of times that the event has occurred.',
-      cell: (event) => event.count ?? 1,
-    },
+    dateColumn(
+      'Last Seen',
+      'When the event last occurred.',
+      ({ lastTimestamp, metadata }) => lastTimestamp ?? metadata.creationTimestamp,
+    ),
+    textColumn('Type', 'Normal or Warning.', ({ type }) => type),
+    textColumn('Reason', 'The reason for the event.', ({ reason }) => reason),
+    textColumn(
+      'Object',
+      'The object that the event is about.',
+      ({ involvedObject: { kind = '', name = '' } }) => `${kind.toLowerCase()}/${name}`,
+    ),
+    textColumn('Message', 'What happened.', ({ message }) => message?.trim()),
+    wideOnly(
+      textColumn('Source', 'The component that reported the event.', ({ source }) =>
+        [source?.component, source?.host].filter(Boolean).join(', '),
+      ),
+    ),
+    wideOnly(
+      dateColumn('First Seen', 'When the event first occurred.', ({ firstTimestamp }) => firstTimestamp),
+    ),
+    wideOnly(
+      integerColumn('Count', 'The number of times that the event has occurred.', (event) => event.count ?? 1),
+    ),
     { ...nameColumn, priority: 1 },
   ],
   readSelector: (requirements) => translateEventSelector(requirements, 'involvedObject'),

@@ -2,7 +2,7 @@
 import { createPublicKey, X509Certificate } from 'node:crypto';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { validateSelector } from '../selector-rules.ts';
 import {
@@ -69,13 +69,8 @@ export const imagePolicyKind = defineKind<ImagePolicy>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    { name: 'Mode', type: 'string', description: 'Enforce or Warn.', cell: ({ spec }) => spec.mode },
-    {
-      name: 'Images',
-      type: 'string',
-      description: 'The image patterns.',
-      cell: ({ spec }) => spec.images.join(','),
-    },
+    textColumn('Mode', 'Enforce or Warn.', ({ spec }) => spec.mode),
+    textColumn('Images', 'The image patterns.', ({ spec }) => spec.images.join(',')),
     ageColumn,
   ],
   strategy: {

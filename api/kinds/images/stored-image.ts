@@ -3,7 +3,7 @@
  * it when a client pushes or deletes a manifest (api/server/images).
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -79,28 +79,21 @@ export const storedImageKind = defineKind<StoredImage>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Repository',
-      type: 'string',
-      description: 'The image name.',
-      cell: ({ repository }) => repository,
-    },
-    {
-      name: 'Tags',
-      type: 'string',
-      description: 'The five newest tags.',
-      cell: ({ versions = [] }) =>
+    textColumn('Repository', 'The image name.', ({ repository }) => repository),
+    textColumn(
+      'Tags',
+      'The five newest tags.',
+      ({ versions = [] }) =>
         versions
           .flatMap(({ tags = [] }) => tags)
           .slice(0, 5)
           .join(',') || '<none>',
-    },
-    {
-      name: 'Versions',
-      type: 'integer',
-      description: 'The number of versions, with or without tags.',
-      cell: ({ versions = [] }) => versions.length,
-    },
+    ),
+    integerColumn(
+      'Versions',
+      'The number of versions, with or without tags.',
+      ({ versions = [] }) => versions.length,
+    ),
     ageColumn,
   ],
   strategy: {},

@@ -7,7 +7,7 @@ import { humanDuration } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { count, flag, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import { scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
 
@@ -97,37 +97,21 @@ export function cronColumns<T extends Scheduled>({
 }: CronColumnTexts): Column<T>[] {
   return [
     nameColumn,
-    {
-      name: 'Schedule',
-      type: 'string',
-      description: 'The schedule in cron format.',
-      cell: ({ spec }) => spec.schedule,
-    },
-    {
-      name: 'Timezone',
-      type: 'string',
-      description: 'The time zone of the schedule.',
-      cell: ({ spec }) => spec.timeZone ?? noTimeZone,
-    },
+    textColumn('Schedule', 'The schedule in cron format.', ({ spec }) => spec.schedule),
+    textColumn('Timezone', 'The time zone of the schedule.', ({ spec }) => spec.timeZone ?? noTimeZone),
     {
       name: 'Suspend',
       type: 'boolean',
       description: 'Whether new runs are suspended.',
       cell: ({ spec }) => suspended(spec.suspend ?? false),
     },
-    {
-      name: 'Active',
-      type: 'integer',
-      description: 'The number of running jobs.',
-      cell: ({ status }) => status.active?.length ?? 0,
-    },
-    {
-      name: 'Last Schedule',
-      type: 'string',
-      description: 'The time since the scheduled time of the most recent run that created a job.',
-      cell: ({ status: { lastScheduleTime: last } }, nowMs) =>
+    integerColumn('Active', 'The number of running jobs.', ({ status }) => status.active?.length ?? 0),
+    textColumn(
+      'Last Schedule',
+      'The time since the scheduled time of the most recent run that created a job.',
+      ({ status: { lastScheduleTime: last } }, nowMs) =>
         last === undefined ? never : humanDuration(nowMs - Date.parse(last)),
-    },
+    ),
     ageColumn,
   ];
 }

@@ -6,7 +6,7 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
-import { defineKind } from '../define-kind.ts';
+import { defineKind, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -91,13 +91,13 @@ export const cronJobKind = defineKind<CronJob>({
   statusSubresource: true,
   columns: [
     ...cronColumns<CronJob>({ noTimeZone: 'UTC', suspended: (isSuspended) => isSuspended }),
-    {
-      name: 'Next Schedule',
-      type: 'string',
-      priority: 1,
-      description: 'The time at which the next job is due.',
-      cell: ({ status }) => status.nextScheduleTime,
-    },
+    wideOnly(
+      textColumn(
+        'Next Schedule',
+        'The time at which the next job is due.',
+        ({ status }) => status.nextScheduleTime,
+      ),
+    ),
   ],
   strategy: {
     nameError: cronNameError,

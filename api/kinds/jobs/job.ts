@@ -19,7 +19,7 @@ import { notifyCauses } from '../alerts/notify-rules.ts';
 import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
 import { withBehaviorDefaults } from '../autoscaling/scaling-defaults.ts';
 import { sizingCauses } from '../autoscaling/sizing-rules.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { dispatchShape, jobPlacementCauses } from '../fleet/dispatch.ts';
 import { dispatchFinalizer } from '../fleet/dispatch-names.ts';
 import { placementShape } from '../fleet/placement.ts';
@@ -330,75 +330,63 @@ export const jobKind = defineKind<Job>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Type',
-      type: 'string',
-      description: 'The job type: Service, PerNode or Batch.',
-      cell: ({ spec }) => spec.type,
-    },
-    {
-      name: 'Ready',
-      type: 'string',
-      description:
-        'The number of ready tasks (or succeeded indexes, for a Batch job) out of the desired number.',
-      cell: readiness,
-    },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The phase of the job, or the cause of its problem, such as CrashLoopBackOff.',
-      cell: jobStatusCell,
-    },
+    textColumn('Type', 'The job type: Service, PerNode or Batch.', ({ spec }) => spec.type),
+    textColumn(
+      'Ready',
+      'The number of ready tasks (or succeeded indexes, for a Batch job) out of the desired number.',
+      readiness,
+    ),
+    textColumn(
+      'Status',
+      'The phase of the job, or the cause of its problem, such as CrashLoopBackOff.',
+      jobStatusCell,
+    ),
     ageColumn,
-    {
-      name: 'Up-to-date',
-      type: 'integer',
-      priority: 1,
-      description: 'The number of tasks created from the current template.',
-      cell: ({ status }) => status.updatedReplicas ?? 0,
-    },
-    {
-      name: 'Failed',
-      type: 'integer',
-      priority: 1,
-      description: "The number of failed attempts to run the job's tasks.",
-      cell: ({ status }) => status.failed ?? 0,
-    },
-    {
-      name: 'Position',
-      type: 'string',
-      priority: 1,
-      description: 'For a queued job, its position among the waiting jobs of its queue.',
-      cell: ({ status: { waiting } }) => waiting && positionText(waiting),
-    },
-    {
-      name: 'Starts',
-      type: 'string',
-      priority: 1,
-      description: 'For a queued job, when its queue is expected to admit it.',
-      cell: ({ status: { waiting } }, nowMs) => waiting && (startText(waiting, nowMs) ?? 'unknown'),
-    },
-    {
-      name: 'Images',
-      type: 'string',
-      priority: 1,
-      description: 'The container images in the template.',
-      cell: ({ spec }) => spec.template.spec.containers.map(({ image }) => image ?? '<host>').join(','),
-    },
-    {
-      name: 'Selector',
-      type: 'string',
-      priority: 1,
-      description: "The label selector that matches the job's tasks.",
-      cell: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
-    },
-    {
-      name: 'Why',
-      type: 'string',
-      priority: 1,
-      description: 'What is wrong with the job, or what it waits for.',
-      cell: (job) => whyCell(jobHealth(job)),
-    },
+    wideOnly(
+      integerColumn(
+        'Up-to-date',
+        'The number of tasks created from the current template.',
+        ({ status }) => status.updatedReplicas ?? 0,
+      ),
+    ),
+    wideOnly(
+      integerColumn(
+        'Failed',
+        "The number of failed attempts to run the job's tasks.",
+        ({ status }) => status.failed ?? 0,
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Position',
+        'For a queued job, its position among the waiting jobs of its queue.',
+        ({ status: { waiting } }) => waiting && positionText(waiting),
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Starts',
+        'For a queued job, when its queue is expected to admit it.',
+        ({ status: { waiting } }, nowMs) => waiting && (startText(waiting, nowMs) ?? 'unknown'),
+      ),
+    ),
+    wideOnly(
+      textColumn('Images', 'The container images in the template.', ({ spec }) =>
+        spec.template.spec.containers.map(({ image }) => image ?? '<host>').join(','),
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Selector',
+        "The label selector that matches the job's tasks.",
+        ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
+      ),
+    ),
+    wideOnly(
+      textColumn('Why', 'What is wrong with the job, or what it waits for.', (job) =>
+        whyCell(jobHealth(job)),
+      ),
+    ),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name, maxJobNameLength),

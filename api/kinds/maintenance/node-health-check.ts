@@ -4,7 +4,7 @@ import { durationMs } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { cordonFinalizer } from '../nodes/cordon-owner.ts';
 import { validateSelector } from '../selector-rules.ts';
@@ -86,24 +86,13 @@ export const nodeHealthCheckKind = defineKind<NodeHealthCheck>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Nodes',
-      type: 'integer',
-      description: 'The number of selected nodes.',
-      cell: ({ status }) => status.total ?? 0,
-    },
-    {
-      name: 'Unhealthy',
-      type: 'integer',
-      description: 'The number of unhealthy nodes.',
-      cell: ({ status }) => status.unhealthy ?? 0,
-    },
-    {
-      name: 'Cordoned',
-      type: 'integer',
-      description: 'The number of nodes that this check has cordoned.',
-      cell: ({ status }) => status.cordoned?.length ?? 0,
-    },
+    integerColumn('Nodes', 'The number of selected nodes.', ({ status }) => status.total ?? 0),
+    integerColumn('Unhealthy', 'The number of unhealthy nodes.', ({ status }) => status.unhealthy ?? 0),
+    integerColumn(
+      'Cordoned',
+      'The number of nodes that this check has cordoned.',
+      ({ status }) => status.cordoned?.length ?? 0,
+    ),
     ageColumn,
   ],
   strategy: {

@@ -3,7 +3,7 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { scheduleProblem, timeZoneProblem } from '../jobs/cron-schedule.ts';
 import { names } from '../names.ts';
 import { cordonFinalizer } from '../nodes/cordon-owner.ts';
@@ -170,25 +170,14 @@ export const nodeMaintenanceKind = defineKind<NodeMaintenance>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Round',
-      type: 'integer',
-      description: 'The current round.',
-      cell: ({ spec, status }) => status.round ?? spec.round,
-    },
-    {
-      name: 'Updated',
-      type: 'string',
-      description: 'How many of the nodes have finished.',
-      cell: ({ status }) => `${status.updated?.length ?? 0}/${status.total ?? 0}`,
-    },
-    { name: 'Active', type: 'string', description: 'The nodes in progress.', cell: activeCell },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The state of the round.',
-      cell: ({ status }) => status.phase ?? 'Pending',
-    },
+    integerColumn('Round', 'The current round.', ({ spec, status }) => status.round ?? spec.round),
+    textColumn(
+      'Updated',
+      'How many of the nodes have finished.',
+      ({ status }) => `${status.updated?.length ?? 0}/${status.total ?? 0}`,
+    ),
+    textColumn('Active', 'The nodes in progress.', activeCell),
+    textColumn('Status', 'The state of the round.', ({ status }) => status.phase ?? 'Pending'),
     ageColumn,
   ],
   strategy: {

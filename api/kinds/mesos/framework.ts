@@ -6,7 +6,7 @@
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { defaultMesosRole } from '../jobs/job-labels.ts';
 import { names } from '../names.ts';
 import {
@@ -79,32 +79,21 @@ export const frameworkKind = defineKind<Framework>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description: "Whether the framework's scheduler is connected.",
-      cell: ({ status }) => (status.connected ? 'Connected' : 'Disconnected'),
-    },
-    {
-      name: 'Roles',
-      type: 'string',
-      description: 'The roles for which the framework receives offers.',
-      cell: ({ spec }) => spec.roles.join(','),
-    },
-    {
-      name: 'Tasks',
-      type: 'integer',
-      description: 'The number of tasks that have not terminated.',
-      cell: ({ status }) => status.tasks,
-    },
+    textColumn('Status', "Whether the framework's scheduler is connected.", ({ status }) =>
+      status.connected ? 'Connected' : 'Disconnected',
+    ),
+    textColumn('Roles', 'The roles for which the framework receives offers.', ({ spec }) =>
+      spec.roles.join(','),
+    ),
+    integerColumn('Tasks', 'The number of tasks that have not terminated.', ({ status }) => status.tasks),
     ageColumn,
-    {
-      name: 'Host',
-      type: 'string',
-      priority: 1,
-      description: "The host on which the framework's scheduler runs.",
-      cell: ({ spec }) => spec.hostname ?? '<none>',
-    },
+    wideOnly(
+      textColumn(
+        'Host',
+        "The host on which the framework's scheduler runs.",
+        ({ spec }) => spec.hostname ?? '<none>',
+      ),
+    ),
   ],
   strategy: {},
 });

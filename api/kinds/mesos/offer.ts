@@ -4,7 +4,7 @@
  * (docs/design/0014).
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, objectShape, optional, quantities, text } from '../shapes.ts';
 
@@ -32,33 +32,14 @@ export const offerKind = defineKind<Offer>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Framework',
-      type: 'string',
-      description: 'The framework that the offer was made to.',
-      cell: ({ spec }) => spec.framework,
-    },
-    {
-      name: 'Node',
-      type: 'string',
-      description: 'The node that has the offered resources.',
-      cell: ({ spec }) => spec.node,
-    },
-    {
-      name: 'Role',
-      type: 'string',
-      description: 'The role under which the resources are offered.',
-      cell: ({ spec }) => spec.role,
-    },
-    {
-      name: 'Resources',
-      type: 'string',
-      description: 'The offered resources.',
-      cell: ({ spec }) =>
-        Object.entries(spec.resources)
-          .map(([name, amount]) => `${name} ${amount}`)
-          .join(', '),
-    },
+    textColumn('Framework', 'The framework that the offer was made to.', ({ spec }) => spec.framework),
+    textColumn('Node', 'The node that has the offered resources.', ({ spec }) => spec.node),
+    textColumn('Role', 'The role under which the resources are offered.', ({ spec }) => spec.role),
+    textColumn('Resources', 'The offered resources.', ({ spec }) =>
+      Object.entries(spec.resources)
+        .map(([name, amount]) => `${name} ${amount}`)
+        .join(', '),
+    ),
     ageColumn,
   ],
   strategy: {},

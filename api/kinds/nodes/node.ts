@@ -7,7 +7,7 @@ import Type from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
-import { defineKind, nameColumn } from '../define-kind.ts';
+import { dateColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -171,85 +171,50 @@ export const nodeKind = defineKind<Node>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'Whether the node is ready, and whether it is cordoned.',
-      cell: nodeStatusCell,
-    },
-    {
-      name: 'Roles',
-      type: 'string',
-      description: 'The roles of the node, from its node-role.kubernetes.io labels.',
-      cell: rolesCell,
-    },
-    {
-      name: 'Age',
-      type: 'date',
-      description: 'The time since the node joined the cluster.',
-      cell: ({ metadata }) => metadata.creationTimestamp,
-    },
-    {
-      name: 'Version',
-      type: 'string',
-      description: 'The version of the node agent.',
-      cell: ({ status }) => status.nodeInfo?.kubeletVersion ?? '',
-    },
-    {
-      name: 'Internal-IP',
-      type: 'string',
-      priority: 1,
-      description: 'The internal IP address of the node.',
-      cell: ({ status }) => addressOf(status, 'InternalIP'),
-    },
-    {
-      name: 'External-IP',
-      type: 'string',
-      priority: 1,
-      description: 'The external IP address of the node, if any.',
-      cell: ({ status }) => addressOf(status, 'ExternalIP'),
-    },
-    {
-      name: 'OS-Image',
-      type: 'string',
-      priority: 1,
-      description: 'Operating system.',
-      cell: ({ status }) => status.nodeInfo?.osImage ?? '<unknown>',
-    },
-    {
-      name: 'Kernel-Version',
-      type: 'string',
-      priority: 1,
-      description: 'Kernel.',
-      cell: ({ status }) => status.nodeInfo?.kernelVersion ?? '<unknown>',
-    },
-    {
-      name: 'Container-Runtime',
-      type: 'string',
-      priority: 1,
-      description: 'The container runtime of the node, and its version.',
-      cell: ({ status }) => status.nodeInfo?.containerRuntimeVersion ?? '<unknown>',
-    },
-    {
-      name: 'Certificate',
-      type: 'string',
-      priority: 1,
-      description:
+    textColumn('Status', 'Whether the node is ready, and whether it is cordoned.', nodeStatusCell),
+    textColumn('Roles', 'The roles of the node, from its node-role.kubernetes.io labels.', rolesCell),
+    dateColumn(
+      'Age',
+      'The time since the node joined the cluster.',
+      ({ metadata }) => metadata.creationTimestamp,
+    ),
+    textColumn(
+      'Version',
+      'The version of the node agent.',
+      ({ status }) => status.nodeInfo?.kubeletVersion ?? '',
+    ),
+    wideOnly(
+      textColumn('Internal-IP', 'The internal IP address of the node.', ({ status }) =>
+        addressOf(status, 'InternalIP'),
+      ),
+    ),
+    wideOnly(
+      textColumn('External-IP', 'The external IP address of the node, if any.', ({ status }) =>
+        addressOf(status, 'ExternalIP'),
+      ),
+    ),
+    wideOnly(
+      textColumn('OS-Image', 'Operating system.', ({ status }) => status.nodeInfo?.osImage ?? '<unknown>'),
+    ),
+    wideOnly(
+      textColumn('Kernel-Version', 'Kernel.', ({ status }) => status.nodeInfo?.kernelVersion ?? '<unknown>'),
+    ),
+    wideOnly(
+      textColumn(
+        'Container-Runtime',
+        'The container runtime of the node, and its version.',
+        ({ status }) => status.nodeInfo?.containerRuntimeVersion ?? '<unknown>',
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Certificate',
         "The expiry time of the node's certificate, or a description of a problem with the certificate.",
-      cell: ({ status }) => conditionOf(status.conditions, 'Certificate')?.message ?? '<unknown>',
-    },
-    {
-      name: 'CPU',
-      type: 'string',
-      description: 'Allocatable cores.',
-      cell: ({ status }) => status.allocatable?.['cpu'] ?? '',
-    },
-    {
-      name: 'Memory',
-      type: 'string',
-      description: 'Allocatable memory.',
-      cell: ({ status }) => status.allocatable?.['memory'] ?? '',
-    },
+        ({ status }) => conditionOf(status.conditions, 'Certificate')?.message ?? '<unknown>',
+      ),
+    ),
+    textColumn('CPU', 'Allocatable cores.', ({ status }) => status.allocatable?.['cpu'] ?? ''),
+    textColumn('Memory', 'Allocatable memory.', ({ status }) => status.allocatable?.['memory'] ?? ''),
   ],
   strategy: { validate: validateNode },
 });

@@ -3,7 +3,7 @@
  * column.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
-import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import type { ContainerStatus } from '../tasks/task.ts';
 import type { Pod } from './pod-schema.ts';
 
@@ -11,53 +11,30 @@ const none = '<none>';
 
 export const podColumns: readonly Column<Pod>[] = [
   nameColumn,
-  {
-    name: 'Ready',
-    type: 'string',
-    description: 'The number of ready containers out of the total.',
-    cell: readyCell,
-  },
-  {
-    name: 'Status',
-    type: 'string',
-    description: 'The phase of the pod, or a more specific reason such as CrashLoopBackOff.',
-    cell: podStatusCell,
-  },
-  {
-    name: 'Restarts',
-    type: 'integer',
-    description: 'The total number of container restarts.',
-    cell: ({ status }) => restarts(status.containerStatuses) + restarts(status.initContainerStatuses),
-  },
+  textColumn('Ready', 'The number of ready containers out of the total.', readyCell),
+  textColumn(
+    'Status',
+    'The phase of the pod, or a more specific reason such as CrashLoopBackOff.',
+    podStatusCell,
+  ),
+  integerColumn(
+    'Restarts',
+    'The total number of container restarts.',
+    ({ status }) => restarts(status.containerStatuses) + restarts(status.initContainerStatuses),
+  ),
   ageColumn,
-  {
-    name: 'IP',
-    type: 'string',
-    priority: 1,
-    description: 'The IP address of the pod.',
-    cell: ({ status }) => status.podIP ?? none,
-  },
-  {
-    name: 'Node',
-    type: 'string',
-    priority: 1,
-    description: 'The node that the pod is bound to.',
-    cell: ({ spec }) => spec.nodeName ?? none,
-  },
-  {
-    name: 'Nominated Node',
-    type: 'string',
-    priority: 1,
-    description: 'The node on which preemption is freeing capacity for the pod.',
-    cell: ({ status }) => status.nominatedNodeName ?? none,
-  },
-  {
-    name: 'Readiness Gates',
-    type: 'string',
-    priority: 1,
-    description: 'The number of satisfied readiness gates out of the total.',
-    cell: gatesCell,
-  },
+  wideOnly(textColumn('IP', 'The IP address of the pod.', ({ status }) => status.podIP ?? none)),
+  wideOnly(textColumn('Node', 'The node that the pod is bound to.', ({ spec }) => spec.nodeName ?? none)),
+  wideOnly(
+    textColumn(
+      'Nominated Node',
+      'The node on which preemption is freeing capacity for the pod.',
+      ({ status }) => status.nominatedNodeName ?? none,
+    ),
+  ),
+  wideOnly(
+    textColumn('Readiness Gates', 'The number of satisfied readiness gates out of the total.', gatesCell),
+  ),
 ];
 
 function readyCell({ spec, status }: Pod): string {

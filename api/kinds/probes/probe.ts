@@ -8,7 +8,7 @@ import { humanDuration } from '../../../lib/duration.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses, urlProblem } from '../alerts/notify-rules.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -206,13 +206,13 @@ const probeShape = objectShape(
 
 export type Probe = Static<typeof probeShape>;
 
-const shareColumn = (name: string, windowMs: number) => ({
-  name,
-  type: 'string' as const,
-  description: `The percentage of successful checks in the last ${humanDuration(windowMs)}.`,
-  cell: ({ status }: Probe, nowMs: number) =>
-    percent(availabilityIn(status.history ?? {}, windowMs, nowMs)) ?? '',
-});
+const shareColumn = (name: string, windowMs: number) =>
+  textColumn(
+    name,
+    `The percentage of successful checks in the last ${humanDuration(windowMs)}.`,
+    ({ status }: Probe, nowMs: number) =>
+      percent(availabilityIn(status.history ?? {}, windowMs, nowMs)) ?? '',
+  );
 
 export const probeKind = defineKind<Probe>({
   ...names.Probe,
@@ -221,46 +221,34 @@ export const probeKind = defineKind<Probe>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'State',
-      type: 'string',
-      description: 'The state of the probed target: Up or Down, or Unknown if no check has run recently.',
-      cell: currentProbeState,
-    },
-    {
-      name: 'Since',
-      type: 'string',
-      description: 'The time since the probe last changed state.',
-      cell: ({ status: { since } }, nowMs) =>
-        since === undefined ? '' : humanDuration(nowMs - Date.parse(since)),
-    },
-    {
-      name: 'Latency',
-      type: 'string',
-      description: 'The duration of the last successful check.',
-      cell: ({ status: { latencyMilliseconds: ms } }) => (ms === undefined ? '' : `${ms}ms`),
-    },
+    textColumn(
+      'State',
+      'The state of the probed target: Up or Down, or Unknown if no check has run recently.',
+      currentProbeState,
+    ),
+    textColumn('Since', 'The time since the probe last changed state.', ({ status: { since } }, nowMs) =>
+      since === undefined ? '' : humanDuration(nowMs - Date.parse(since)),
+    ),
+    textColumn(
+      'Latency',
+      'The duration of the last successful check.',
+      ({ status: { latencyMilliseconds: ms } }) => (ms === undefined ? '' : `${ms}ms`),
+    ),
     shareColumn('1h', hourMs),
     shareColumn('1d', dayMs),
     shareColumn('30d', 30 * dayMs),
-    {
-      name: 'Budget',
-      type: 'string',
-      description:
-        'The percentage of the error budget (the failed checks that spec.objective allows) that remains.',
-      cell: ({ spec, status }, nowMs) => {
+    textColumn(
+      'Budget',
+      'The percentage of the error budget (the failed checks that spec.objective allows) that remains.',
+      ({ spec, status }, nowMs) => {
         const left = budgetLeft(status.history ?? {}, spec, nowMs);
         return left === undefined ? '' : `${Math.floor(left * 100)}%`;
       },
-    },
+    ),
     ageColumn,
-    {
-      name: 'Why',
-      type: 'string',
-      priority: 1,
-      description: 'The reason why the last check failed.',
-      cell: ({ status }) => status.message ?? '',
-    },
+    wideOnly(
+      textColumn('Why', 'The reason why the last check failed.', ({ status }) => status.message ?? ''),
+    ),
   ],
   strategy: { validate: probeCauses },
 });

@@ -5,7 +5,7 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 import type { ResourceList } from '../../meta/quantity.ts';
 import { unsupported } from '../causes.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
 
@@ -66,5 +66,5 @@ function usedColumn(name: string, about: string, isShown: (name: string) => bool
       .sort()
       .map((resource) => `${resource}: ${used[resource] ?? '0'}/${hard[resource]}`)
       .join(', ');
-  return { name, type: 'string', description: about, cell };
+  return textColumn(name, about, cell);
 }

@@ -10,7 +10,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -121,56 +121,35 @@ export const reservationKind = defineKind<Reservation>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description:
-        'The state of the reservation: New (not evaluated yet), Planned (accepted, starts later), Waiting (capacity is not held yet), Kept (all capacity is held), Over (ended), or rejected as TooLarge, NoRoom or NotAllowed. The Accepted condition has the details.',
-      cell: statusCell,
-    },
-    {
-      name: 'Units',
-      type: 'string',
-      description:
-        'The number of placeholder tasks that are bound to a node, out of spec.count. A placeholder task runs nothing; it only holds capacity for the Reservation.',
-      cell: ({ spec, status }) => `${status.placed}/${spec.count}`,
-    },
-    {
-      name: 'Each',
-      type: 'string',
-      description:
-        'The resources in one unit of the Reservation. The Reservation holds spec.count units, and each unit must fit on a single node.',
-      cell: ({ spec }) =>
+    textColumn(
+      'Status',
+      'The state of the reservation: New (not evaluated yet), Planned (accepted, starts later), Waiting (capacity is not held yet), Kept (all capacity is held), Over (ended), or rejected as TooLarge, NoRoom or NotAllowed. The Accepted condition has the details.',
+      statusCell,
+    ),
+    textColumn(
+      'Units',
+      'The number of placeholder tasks that are bound to a node, out of spec.count. A placeholder task runs nothing; it only holds capacity for the Reservation.',
+      ({ spec, status }) => `${status.placed}/${spec.count}`,
+    ),
+    textColumn(
+      'Each',
+      'The resources in one unit of the Reservation. The Reservation holds spec.count units, and each unit must fit on a single node.',
+      ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)
           .join(', '),
-    },
-    {
-      name: 'Tasks',
-      type: 'integer',
-      description: 'The number of tasks that use the reservation.',
-      cell: ({ status }) => status.tasks,
-    },
-    {
-      name: 'From',
-      type: 'string',
-      description: 'The start time of the reservation.',
-      cell: ({ spec }) => spec.from ?? '',
-    },
-    {
-      name: 'Until',
-      type: 'string',
-      description: 'The end time of the reservation.',
-      cell: ({ spec }) => spec.until ?? '',
-    },
+    ),
+    integerColumn('Tasks', 'The number of tasks that use the reservation.', ({ status }) => status.tasks),
+    textColumn('From', 'The start time of the reservation.', ({ spec }) => spec.from ?? ''),
+    textColumn('Until', 'The end time of the reservation.', ({ spec }) => spec.until ?? ''),
     ageColumn,
-    {
-      name: 'Why',
-      type: 'string',
-      priority: 1,
-      description: 'A human-readable explanation of the status of the reservation.',
-      cell: ({ status }) => conditionOf(status.conditions, acceptedCondition)?.message ?? '',
-    },
+    wideOnly(
+      textColumn(
+        'Why',
+        'A human-readable explanation of the status of the reservation.',
+        ({ status }) => conditionOf(status.conditions, acceptedCondition)?.message ?? '',
+      ),
+    ),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name),

@@ -6,7 +6,7 @@ import type { Static } from 'typebox';
 import Type from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden, unsupported } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { flag, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
 import { bandOf, effectivePriority } from './priority-bands.ts';
@@ -81,7 +81,7 @@ export const priorityClassKind = defineKind<PriorityClass>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    { name: 'Value', type: 'integer', description: 'The priority value.', cell: ({ value }) => value },
+    integerColumn('Value', 'The priority value.', ({ value }) => value),
     {
       name: 'Global-Default',
       type: 'boolean',
@@ -89,15 +89,14 @@ export const priorityClassKind = defineKind<PriorityClass>({
       cell: ({ globalDefault }) => globalDefault ?? false,
     },
     ageColumn,
-    {
-      name: 'Band',
-      type: 'string',
-      priority: 1,
-      description:
+    wideOnly(
+      textColumn(
+        'Band',
         'The priority band (a named range of priorities, such as production or batch) that contains the value.',
-      cell: ({ metadata, value }) =>
-        bandOf(effectivePriority({ priority: value, priorityClassName: metadata.name })),
-    },
+        ({ metadata, value }) =>
+          bandOf(effectivePriority({ priority: value, priorityClassName: metadata.name })),
+      ),
+    ),
   ],
   strategy: {
     validate: (priorityClass, old): Cause[] => [

@@ -14,7 +14,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, queueFinalizer } from '../names.ts';
 import {
   closedObject,
@@ -136,53 +136,36 @@ export const queueKind = defineKind<Queue>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Used',
-      type: 'string',
-      description:
-        'The total resource requests of the tasks that the queue and the queues below it have admitted.',
-      cell: (queue) => resourcesCell(totalUsage(queue.status).used),
-    },
-    {
-      name: 'Guaranteed',
-      type: 'string',
-      description: 'The resources that are guaranteed to the queue.',
-      cell: ({ spec }) => resourcesCell(spec.guaranteed),
-    },
-    {
-      name: 'Limit',
-      type: 'string',
-      description: 'The maximum resources that the queue may use.',
-      cell: ({ spec }) => resourcesCell(spec.limit),
-    },
-    {
-      name: 'Tasks',
-      type: 'integer',
-      description:
-        'The number of tasks that the queue has allowed to run. They are not necessarily running yet.',
-      cell: ({ status }) => totalUsage(status).admitted,
-    },
-    {
-      name: 'Waiting',
-      type: 'integer',
-      description: 'The number of tasks that are waiting for admission.',
-      cell: ({ status }) => totalUsage(status).waiting,
-    },
+    textColumn(
+      'Used',
+      'The total resource requests of the tasks that the queue and the queues below it have admitted.',
+      (queue) => resourcesCell(totalUsage(queue.status).used),
+    ),
+    textColumn('Guaranteed', 'The resources that are guaranteed to the queue.', ({ spec }) =>
+      resourcesCell(spec.guaranteed),
+    ),
+    textColumn('Limit', 'The maximum resources that the queue may use.', ({ spec }) =>
+      resourcesCell(spec.limit),
+    ),
+    integerColumn(
+      'Tasks',
+      'The number of tasks that the queue has allowed to run. They are not necessarily running yet.',
+      ({ status }) => totalUsage(status).admitted,
+    ),
+    integerColumn(
+      'Waiting',
+      'The number of tasks that are waiting for admission.',
+      ({ status }) => totalUsage(status).waiting,
+    ),
     ageColumn,
-    {
-      name: 'Weight',
-      type: 'integer',
-      priority: 1,
-      description: "The weight that determines the queue's share when several queues borrow idle resources.",
-      cell: ({ spec }) => spec.weight,
-    },
-    {
-      name: 'Parent',
-      type: 'string',
-      priority: 1,
-      description: 'The parent of the queue in the hierarchy.',
-      cell: ({ spec }) => spec.parent,
-    },
+    wideOnly(
+      integerColumn(
+        'Weight',
+        "The weight that determines the queue's share when several queues borrow idle resources.",
+        ({ spec }) => spec.weight,
+      ),
+    ),
+    wideOnly(textColumn('Parent', 'The parent of the queue in the hierarchy.', ({ spec }) => spec.parent)),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name),

@@ -7,7 +7,7 @@ import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   choice,
@@ -84,24 +84,19 @@ export const endpointSliceKind = defineKind<EndpointSlice>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'AddressType',
-      type: 'string',
-      description: 'The type of the addresses in the slice.',
-      cell: ({ addressType = '' }) => addressType,
-    },
-    {
-      name: 'Ports',
-      type: 'string',
-      description: 'The ports exposed by every endpoint in the slice.',
-      cell: ({ ports = [] }) => ports.map(({ port }) => port ?? '*').join(',') || '<unset>',
-    },
-    {
-      name: 'Endpoints',
-      type: 'string',
-      description: 'The addresses of the endpoints.',
-      cell: ({ endpoints = [] }) => shownAddresses(endpoints),
-    },
+    textColumn(
+      'AddressType',
+      'The type of the addresses in the slice.',
+      ({ addressType = '' }) => addressType,
+    ),
+    textColumn(
+      'Ports',
+      'The ports exposed by every endpoint in the slice.',
+      ({ ports = [] }) => ports.map(({ port }) => port ?? '*').join(',') || '<unset>',
+    ),
+    textColumn('Endpoints', 'The addresses of the endpoints.', ({ endpoints = [] }) =>
+      shownAddresses(endpoints),
+    ),
     ageColumn,
   ],
   strategy: { validate: validateSlice },

@@ -7,7 +7,7 @@
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
 
@@ -37,12 +37,11 @@ export const endpointsKind = defineKind<Endpoints>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Endpoints',
-      type: 'string',
-      description: 'The addresses and ports that are ready to accept connections.',
-      cell: ({ subsets = [] }) => shownEndpoints(subsets),
-    },
+    textColumn(
+      'Endpoints',
+      'The addresses and ports that are ready to accept connections.',
+      ({ subsets = [] }) => shownEndpoints(subsets),
+    ),
     ageColumn,
   ],
   strategy: {

@@ -12,7 +12,7 @@
 import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { duplicates } from '../tasks/task-container.ts';
 import { externalAddresses, externalClaims, validateExternalAddresses } from './external-addresses.ts';
@@ -34,44 +34,36 @@ export const serviceKind = defineKind<Service>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Type',
-      type: 'string',
-      description: 'How the Service is exposed.',
-      cell: ({ spec }) => spec.type,
-    },
-    {
-      name: 'Cluster-IP',
-      type: 'string',
-      description: 'The virtual IP address of the Service.',
-      cell: ({ spec }) => spec.clusterIP ?? '<none>',
-    },
-    {
-      name: 'External-IP',
-      type: 'string',
-      description: 'The external addresses of the Service, or its external DNS name.',
-      cell: externalAddress,
-    },
-    {
-      name: 'Port(s)',
-      type: 'string',
-      description: 'The ports that the Service exposes.',
-      cell: ({ spec }) =>
+    textColumn('Type', 'How the Service is exposed.', ({ spec }) => spec.type),
+    textColumn(
+      'Cluster-IP',
+      'The virtual IP address of the Service.',
+      ({ spec }) => spec.clusterIP ?? '<none>',
+    ),
+    textColumn(
+      'External-IP',
+      'The external addresses of the Service, or its external DNS name.',
+      externalAddress,
+    ),
+    textColumn(
+      'Port(s)',
+      'The ports that the Service exposes.',
+      ({ spec }) =>
         (spec.ports ?? [])
           .map(({ port, nodePort, protocol }) => `${port}${nodePort ? `:${nodePort}` : ''}/${protocol}`)
           .join(',') || '<none>',
-    },
+    ),
     ageColumn,
-    {
-      name: 'Selector',
-      type: 'string',
-      priority: 1,
-      description: "The Service's spec.selector, as comma-separated key=value pairs.",
-      cell: ({ spec }) =>
-        Object.entries(spec.selector ?? {})
-          .map((label) => label.join('='))
-          .join(',') || '<none>',
-    },
+    wideOnly(
+      textColumn(
+        'Selector',
+        "The Service's spec.selector, as comma-separated key=value pairs.",
+        ({ spec }) =>
+          Object.entries(spec.selector ?? {})
+            .map((label) => label.join('='))
+            .join(',') || '<none>',
+      ),
+    ),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name),

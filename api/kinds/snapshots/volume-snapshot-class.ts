@@ -1,6 +1,6 @@
 /** VolumeSnapshotClass (snapshot.storage.k8s.io/v1): the driver and the deletion policy of snapshots. */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { objectShape, optional, stringMap, text } from '../shapes.ts';
 import { localProvisioner } from '../storage/volume-names.ts';
@@ -32,18 +32,12 @@ export const volumeSnapshotClassKind = defineKind<VolumeSnapshotClass>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Driver',
-      type: 'string',
-      description: 'The driver that takes the snapshots.',
-      cell: ({ driver }) => driver,
-    },
-    {
-      name: 'DeletionPolicy',
-      type: 'string',
-      description: 'Whether the data is deleted with a VolumeSnapshot.',
-      cell: ({ deletionPolicy }) => deletionPolicy,
-    },
+    textColumn('Driver', 'The driver that takes the snapshots.', ({ driver }) => driver),
+    textColumn(
+      'DeletionPolicy',
+      'Whether the data is deleted with a VolumeSnapshot.',
+      ({ deletionPolicy }) => deletionPolicy,
+    ),
     ageColumn,
   ],
   strategy: {

@@ -2,7 +2,7 @@
 import { type Static, Type } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { formatBytes } from '../../meta/quantity.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { choice, closedObject, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
 import { deletionPolicyShape, formerlyCustom, snapshotErrorShape, sourceCauses } from './snapshot-shapes.ts';
@@ -68,36 +68,25 @@ export const volumeSnapshotContentKind = defineKind<VolumeSnapshotContent>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'ReadyToUse',
-      type: 'string',
-      description: 'Whether the snapshot can be restored to a new claim.',
-      cell: ({ status }) => `${status?.readyToUse ?? false}`,
-    },
-    {
-      name: 'RestoreSize',
-      type: 'string',
-      description: 'The size of the snapshot.',
-      cell: ({ status }) => (status?.restoreSize === undefined ? '' : formatBytes(status.restoreSize)),
-    },
-    {
-      name: 'DeletionPolicy',
-      type: 'string',
-      description: 'Whether it is deleted with its VolumeSnapshot.',
-      cell: ({ spec }) => spec.deletionPolicy,
-    },
-    {
-      name: 'Driver',
-      type: 'string',
-      description: 'The driver that holds the data.',
-      cell: ({ spec }) => spec.driver,
-    },
-    {
-      name: 'VolumeSnapshot',
-      type: 'string',
-      description: 'The VolumeSnapshot that it belongs to.',
-      cell: ({ spec: { volumeSnapshotRef: ref } }) => `${ref.namespace}/${ref.name}`,
-    },
+    textColumn(
+      'ReadyToUse',
+      'Whether the snapshot can be restored to a new claim.',
+      ({ status }) => `${status?.readyToUse ?? false}`,
+    ),
+    textColumn('RestoreSize', 'The size of the snapshot.', ({ status }) =>
+      status?.restoreSize === undefined ? '' : formatBytes(status.restoreSize),
+    ),
+    textColumn(
+      'DeletionPolicy',
+      'Whether it is deleted with its VolumeSnapshot.',
+      ({ spec }) => spec.deletionPolicy,
+    ),
+    textColumn('Driver', 'The driver that holds the data.', ({ spec }) => spec.driver),
+    textColumn(
+      'VolumeSnapshot',
+      'The VolumeSnapshot that it belongs to.',
+      ({ spec: { volumeSnapshotRef: ref } }) => `${ref.namespace}/${ref.name}`,
+    ),
     ageColumn,
   ],
   strategy: {

@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { choice, closedObject, objectShape, optional, quantities, quantity, text, time } from '../shapes.ts';
 import { formerlyCustom, snapshotErrorShape, sourceCauses } from './snapshot-shapes.ts';
@@ -60,12 +60,8 @@ const snapshotShape = objectShape(
 
 export type VolumeSnapshot = Static<typeof snapshotShape>;
 
-const column = (name: string, about: string, cell: (snapshot: VolumeSnapshot) => string | undefined) => ({
-  name,
-  type: 'string' as const,
-  description: about,
-  cell: (snapshot: VolumeSnapshot) => cell(snapshot) ?? '',
-});
+const column = (name: string, about: string, cell: (snapshot: VolumeSnapshot) => string | undefined) =>
+  textColumn(name, about, (snapshot: VolumeSnapshot) => cell(snapshot) ?? '');
 
 export const volumeSnapshotKind = defineKind<VolumeSnapshot>({
   ...names.VolumeSnapshot,

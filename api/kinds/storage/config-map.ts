@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { configKeyError } from '../../meta/names.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { flag, objectShape, optional, stringMap } from '../shapes.ts';
 
@@ -26,12 +26,11 @@ export const configMapKind = defineKind<ConfigMap>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Data',
-      type: 'integer',
-      description: 'Number of keys.',
-      cell: ({ data = {}, binaryData = {} }) => Object.keys(data).length + Object.keys(binaryData).length,
-    },
+    integerColumn(
+      'Data',
+      'Number of keys.',
+      ({ data = {}, binaryData = {} }) => Object.keys(data).length + Object.keys(binaryData).length,
+    ),
     ageColumn,
   ],
   strategy: {

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -78,59 +78,47 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The phase of the claim (Pending, Bound or Lost), or Terminating if it is being deleted.',
-      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    },
-    {
-      name: 'Volume',
-      type: 'string',
-      description: 'The PersistentVolume that the claim is bound to.',
-      cell: ({ spec }) => spec.volumeName ?? '',
-    },
-    {
-      name: 'Capacity',
-      type: 'string',
-      description: 'The capacity of the bound volume.',
-      cell: ({ status }) => status.capacity?.['storage'] ?? '',
-    },
-    {
-      name: 'Access Modes',
-      type: 'string',
-      description: 'The access modes of the bound volume.',
-      cell: ({ status }) => shortModes(status.accessModes),
-    },
-    {
-      name: 'StorageClass',
-      type: 'string',
-      description: 'The StorageClass of the volume.',
-      cell: ({ spec }) => spec.storageClassName ?? '',
-    },
+    textColumn(
+      'Status',
+      'The phase of the claim (Pending, Bound or Lost), or Terminating if it is being deleted.',
+      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
+    ),
+    textColumn(
+      'Volume',
+      'The PersistentVolume that the claim is bound to.',
+      ({ spec }) => spec.volumeName ?? '',
+    ),
+    textColumn(
+      'Capacity',
+      'The capacity of the bound volume.',
+      ({ status }) => status.capacity?.['storage'] ?? '',
+    ),
+    textColumn('Access Modes', 'The access modes of the bound volume.', ({ status }) =>
+      shortModes(status.accessModes),
+    ),
+    textColumn('StorageClass', 'The StorageClass of the volume.', ({ spec }) => spec.storageClassName ?? ''),
     ageColumn,
-    {
-      name: 'VolumeMode',
-      type: 'string',
-      priority: 1,
-      description: 'Whether the volume is a filesystem or a block device.',
-      cell: ({ spec }) => spec.volumeMode,
-    },
-    {
-      name: 'Used',
-      type: 'string',
-      priority: 1,
-      description: 'The space in use, and its share of the capacity.',
-      cell: (claim) => usageText(claim) ?? '',
-    },
-    {
-      name: 'Limit',
-      type: 'string',
-      priority: 1,
-      description:
+    wideOnly(
+      textColumn(
+        'VolumeMode',
+        'Whether the volume is a filesystem or a block device.',
+        ({ spec }) => spec.volumeMode,
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Used',
+        'The space in use, and its share of the capacity.',
+        (claim) => usageText(claim) ?? '',
+      ),
+    ),
+    wideOnly(
+      textColumn(
+        'Limit',
         'How the size of a local volume is enforced: hard (writes fail) or soft (tasks are evicted).',
-      cell: ({ metadata }) => metadata.annotations?.[sizeLimitAnnotation] ?? '',
-    },
+        ({ metadata }) => metadata.annotations?.[sizeLimitAnnotation] ?? '',
+      ),
+    ),
   ],
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, claimProtection),

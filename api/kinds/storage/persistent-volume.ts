@@ -7,7 +7,7 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -104,58 +104,36 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
   selectableFields: { 'spec.nodeName': nodeOfVolume },
   columns: [
     nameColumn,
-    {
-      name: 'Capacity',
-      type: 'string',
-      description: 'The size of the volume.',
-      cell: ({ spec }) => spec.capacity['storage'] ?? '',
-    },
-    {
-      name: 'Access Modes',
-      type: 'string',
-      description: 'The ways in which the volume can be mounted.',
-      cell: ({ spec }) => shortModes(spec.accessModes),
-    },
-    {
-      name: 'Reclaim Policy',
-      type: 'string',
-      description: 'What happens to the volume when its claim is deleted.',
-      cell: ({ spec }) => spec.persistentVolumeReclaimPolicy,
-    },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'Whether the volume is available, bound to a claim or released.',
-      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
-    },
-    { name: 'Claim', type: 'string', description: 'The claim that the volume is bound to.', cell: claimCell },
-    {
-      name: 'StorageClass',
-      type: 'string',
-      description: 'The StorageClass of the volume.',
-      cell: ({ spec }) => spec.storageClassName ?? '',
-    },
-    {
-      name: 'Reason',
-      type: 'string',
-      description: 'The reason why the volume is in its current phase.',
-      cell: ({ status }) => status.reason ?? '',
-    },
+    textColumn('Capacity', 'The size of the volume.', ({ spec }) => spec.capacity['storage'] ?? ''),
+    textColumn('Access Modes', 'The ways in which the volume can be mounted.', ({ spec }) =>
+      shortModes(spec.accessModes),
+    ),
+    textColumn(
+      'Reclaim Policy',
+      'What happens to the volume when its claim is deleted.',
+      ({ spec }) => spec.persistentVolumeReclaimPolicy,
+    ),
+    textColumn(
+      'Status',
+      'Whether the volume is available, bound to a claim or released.',
+      ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
+    ),
+    textColumn('Claim', 'The claim that the volume is bound to.', claimCell),
+    textColumn('StorageClass', 'The StorageClass of the volume.', ({ spec }) => spec.storageClassName ?? ''),
+    textColumn(
+      'Reason',
+      'The reason why the volume is in its current phase.',
+      ({ status }) => status.reason ?? '',
+    ),
     ageColumn,
-    {
-      name: 'Node',
-      type: 'string',
-      priority: 1,
-      description: 'The node that hosts the volume.',
-      cell: (volume) => nodeOfVolume(volume) ?? '',
-    },
-    {
-      name: 'VolumeMode',
-      type: 'string',
-      priority: 1,
-      description: 'Whether the volume is a filesystem or a block device.',
-      cell: ({ spec }) => spec.volumeMode,
-    },
+    wideOnly(textColumn('Node', 'The node that hosts the volume.', (volume) => nodeOfVolume(volume) ?? '')),
+    wideOnly(
+      textColumn(
+        'VolumeMode',
+        'Whether the volume is a filesystem or a block device.',
+        ({ spec }) => spec.volumeMode,
+      ),
+    ),
   ],
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, volumeProtection),

@@ -3,7 +3,7 @@
  * text in `stringData`. That field is never returned.
  */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { flag, objectShape, optional, stringMap, text, withDefault } from '../shapes.ts';
 import {
@@ -38,13 +38,8 @@ export const secretKind = defineKind<Secret>({
   selectableFields: { type: ({ type }) => type },
   columns: [
     nameColumn,
-    { name: 'Type', type: 'string', description: 'The type of the Secret.', cell: ({ type }) => type },
-    {
-      name: 'Data',
-      type: 'integer',
-      description: 'Number of keys.',
-      cell: ({ data = {} }) => Object.keys(data).length,
-    },
+    textColumn('Type', 'The type of the Secret.', ({ type }) => type),
+    integerColumn('Data', 'Number of keys.', ({ data = {} }) => Object.keys(data).length),
     ageColumn,
   ],
   strategy: {

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { unsupported } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   flag,
@@ -70,30 +70,22 @@ export const storageClassKind = defineKind<StorageClass>({
   statusSubresource: false,
   columns: [
     { ...nameColumn, cell: nameCell },
-    {
-      name: 'Provisioner',
-      type: 'string',
-      description: 'The provisioner that creates the volumes.',
-      cell: ({ provisioner }) => provisioner,
-    },
-    {
-      name: 'ReclaimPolicy',
-      type: 'string',
-      description: 'What happens to a volume when its claim is deleted.',
-      cell: ({ reclaimPolicy }) => reclaimPolicy,
-    },
-    {
-      name: 'VolumeBindingMode',
-      type: 'string',
-      description: 'Controls when a PersistentVolumeClaim of this class is bound to a volume.',
-      cell: ({ volumeBindingMode }) => volumeBindingMode,
-    },
-    {
-      name: 'AllowVolumeExpansion',
-      type: 'string',
-      description: 'Whether volumes may be expanded.',
-      cell: ({ allowVolumeExpansion = false }) => String(allowVolumeExpansion),
-    },
+    textColumn('Provisioner', 'The provisioner that creates the volumes.', ({ provisioner }) => provisioner),
+    textColumn(
+      'ReclaimPolicy',
+      'What happens to a volume when its claim is deleted.',
+      ({ reclaimPolicy }) => reclaimPolicy,
+    ),
+    textColumn(
+      'VolumeBindingMode',
+      'Controls when a PersistentVolumeClaim of this class is bound to a volume.',
+      ({ volumeBindingMode }) => volumeBindingMode,
+    ),
+    textColumn(
+      'AllowVolumeExpansion',
+      'Whether volumes may be expanded.',
+      ({ allowVolumeExpansion = false }) => String(allowVolumeExpansion),
+    ),
     ageColumn,
   ],
   strategy: {

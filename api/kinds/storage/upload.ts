@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { forbidden, objectNameCauses } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { list, objectShape, optional, text } from '../shapes.ts';
 import { maxPartBytes, maxParts, unusedUploadMs } from '../tasks/upload-volume.ts';
@@ -44,18 +44,14 @@ export const uploadKind = defineKind<Upload>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Bytes',
-      type: 'integer',
-      description: 'The size of the data in this object.',
-      cell: ({ data = '' }) => Buffer.byteLength(data, 'base64'),
-    },
-    {
-      name: 'Parts',
-      type: 'integer',
-      description: 'The number of other Uploads that hold the data.',
-      cell: ({ parts = [] }) => parts.length,
-    },
+    integerColumn('Bytes', 'The size of the data in this object.', ({ data = '' }) =>
+      Buffer.byteLength(data, 'base64'),
+    ),
+    integerColumn(
+      'Parts',
+      'The number of other Uploads that hold the data.',
+      ({ parts = [] }) => parts.length,
+    ),
     ageColumn,
   ],
   strategy: { validate: (upload, old) => [...contentCauses(upload, old), ...ownershipCauses(upload)] },

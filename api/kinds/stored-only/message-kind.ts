@@ -10,6 +10,7 @@ import {
   type KindDefinition,
   nameColumn,
   type Strategy,
+  textColumn,
 } from '../define-kind.ts';
 import type { KindNames } from '../names.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
@@ -33,12 +34,9 @@ export function messageKind<T extends KubeObject>(
     statusSubresource: 'status' in (schema as { properties: object }).properties,
     columns: [
       nameColumn,
-      ...columns.map(([name, about, cell]) => ({
-        name,
-        type: 'string' as const,
-        description: about,
-        cell: (object: T, nowMs: number) => cell(object, nowMs) ?? '',
-      })),
+      ...columns.map(([name, about, cell]) =>
+        textColumn(name, about, (object: T, nowMs: number) => cell(object, nowMs) ?? ''),
+      ),
       ageColumn,
     ],
     selectableFields,

@@ -12,7 +12,7 @@ import { sumBy } from '../../../lib/sum.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import { isProblem, whyCell } from '../../meta/health.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
 import { gatedPlacementCauses, withoutGatedPlacement } from './gated-placement.ts';
@@ -48,52 +48,30 @@ export const taskKind = defineKind<Task>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Ready',
-      type: 'string',
-      description: 'The number of ready containers out of the total.',
-      cell: readyCell,
-    },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'The phase of the task, or a more specific reason such as CrashLoopBackOff.',
-      cell: statusCell,
-    },
-    {
-      name: 'Restarts',
-      type: 'integer',
-      description: 'The total number of container restarts.',
-      cell: ({ status }) => sumBy(status.containerStatuses ?? [], ({ restartCount }) => restartCount),
-    },
-    {
-      name: 'Node',
-      type: 'string',
-      description: 'The node that the task is bound to.',
-      cell: ({ spec }) => spec.nodeName ?? '<none>',
-    },
+    textColumn('Ready', 'The number of ready containers out of the total.', readyCell),
+    textColumn(
+      'Status',
+      'The phase of the task, or a more specific reason such as CrashLoopBackOff.',
+      statusCell,
+    ),
+    integerColumn('Restarts', 'The total number of container restarts.', ({ status }) =>
+      sumBy(status.containerStatuses ?? [], ({ restartCount }) => restartCount),
+    ),
+    textColumn('Node', 'The node that the task is bound to.', ({ spec }) => spec.nodeName ?? '<none>'),
     ageColumn,
-    {
-      name: 'Job',
-      type: 'string',
-      priority: 1,
-      description: 'The job that the task belongs to.',
-      cell: ({ spec }) => spec.job ?? '<none>',
-    },
-    {
-      name: 'IP',
-      type: 'string',
-      priority: 1,
-      description: "The IP address at which the task's ports are reachable.",
-      cell: ({ status }) => status.addresses?.[0] ?? status.hostIP ?? '<none>',
-    },
-    {
-      name: 'Why',
-      type: 'string',
-      priority: 1,
-      description: 'What is wrong with the task, or what it waits for.',
-      cell: (task, nowMs) => whyCell(taskHealth(task, new NextDeadline(nowMs))),
-    },
+    wideOnly(textColumn('Job', 'The job that the task belongs to.', ({ spec }) => spec.job ?? '<none>')),
+    wideOnly(
+      textColumn(
+        'IP',
+        "The IP address at which the task's ports are reachable.",
+        ({ status }) => status.addresses?.[0] ?? status.hostIP ?? '<none>',
+      ),
+    ),
+    wideOnly(
+      textColumn('Why', 'What is wrong with the task, or what it waits for.', (task, nowMs) =>
+        whyCell(taskHealth(task, new NextDeadline(nowMs))),
+      ),
+    ),
   ],
   strategy: {
     applyDefaults: (task, old) => {

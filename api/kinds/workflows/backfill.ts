@@ -5,7 +5,7 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -88,16 +88,12 @@ const backfillShape = objectShape(
 
 export type Backfill = Static<typeof backfillShape>;
 
-function column(name: string, description: string, cell: (backfill: Backfill) => string): Column<Backfill> {
-  return { name, type: 'string', description, cell };
-}
-
 function counter(
   name: string,
   description: string,
   value: (status: Backfill['status']) => number | undefined,
 ): Column<Backfill> {
-  return { name, type: 'integer', description, cell: ({ status }) => value(status) ?? 0 };
+  return integerColumn(name, description, ({ status }) => value(status) ?? 0);
 }
 
 export const backfillKind = defineKind<Backfill>({
@@ -107,13 +103,13 @@ export const backfillKind = defineKind<Backfill>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    column('From', 'The start of the range.', ({ spec }) => spec.from),
-    column('To', 'The end of the range.', ({ spec }) => spec.to),
+    textColumn('From', 'The start of the range.', ({ spec }) => spec.from),
+    textColumn('To', 'The end of the range.', ({ spec }) => spec.to),
     counter('Active', 'The number of running workflows.', ({ active }) => active?.length),
     counter('Succeeded', 'The number of workflows that completed.', ({ succeeded }) => succeeded),
     counter('Failed', 'The number of workflows that failed.', ({ failed }) => failed),
     counter('Skipped', 'The number of times that already had a run.', ({ skipped }) => skipped),
-    column('Status', 'The state of the backfill.', ({ status }) => status.phase ?? 'Pending'),
+    textColumn('Status', 'The state of the backfill.', ({ status }) => status.phase ?? 'Pending'),
     ageColumn,
   ],
   strategy: {

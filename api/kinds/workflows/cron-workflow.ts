@@ -7,7 +7,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
 import { forbidden } from '../causes.ts';
-import { defineKind } from '../define-kind.ts';
+import { defineKind, textColumn, wideOnly } from '../define-kind.ts';
 import {
   cronColumns,
   cronFields,
@@ -118,13 +118,13 @@ export const cronWorkflowKind = defineKind<CronWorkflow>({
   statusSubresource: true,
   columns: [
     ...cronColumns<CronWorkflow>({ noTimeZone: 'UTC', suspended: (isSuspended) => isSuspended }),
-    {
-      name: 'Next Schedule',
-      type: 'string',
-      priority: 1,
-      description: 'The time at which the next workflow is due.',
-      cell: ({ status }) => status.nextScheduleTime,
-    },
+    wideOnly(
+      textColumn(
+        'Next Schedule',
+        'The time at which the next workflow is due.',
+        ({ status }) => status.nextScheduleTime,
+      ),
+    ),
   ],
   strategy: {
     nameError: cronNameError,

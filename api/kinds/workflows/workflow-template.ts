@@ -1,6 +1,6 @@
 /** A WorkflowTemplate is a stored workflow definition. It runs when a Workflow or one of its steps names it. */
 import type { Static } from 'typebox';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, objectShape, optional } from '../shapes.ts';
 import { authorCauses, authorShape } from './author.ts';
@@ -29,18 +29,10 @@ export const workflowTemplateKind = defineKind<WorkflowTemplate>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    {
-      name: 'Steps',
-      type: 'integer',
-      description: 'The number of steps.',
-      cell: ({ spec }) => spec.steps.length,
-    },
-    {
-      name: 'Parameters',
-      type: 'string',
-      description: 'The names of the parameters.',
-      cell: ({ spec }) => (spec.parameters ?? []).map(({ name }) => name).join(','),
-    },
+    integerColumn('Steps', 'The number of steps.', ({ spec }) => spec.steps.length),
+    textColumn('Parameters', 'The names of the parameters.', ({ spec }) =>
+      (spec.parameters ?? []).map(({ name }) => name).join(','),
+    ),
     ageColumn,
   ],
   strategy: {

@@ -7,7 +7,7 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   atomic,
@@ -75,32 +75,23 @@ export const workflowKind = defineKind<Workflow>({
   selectableFields: { 'spec.template': ({ spec }) => spec.template },
   columns: [
     nameColumn,
-    {
-      name: 'Steps',
-      type: 'string',
-      description: 'The number of finished steps out of the total.',
-      cell: (workflow) =>
+    textColumn(
+      'Steps',
+      'The number of finished steps out of the total.',
+      (workflow) =>
         `${(workflow.status.steps ?? []).filter(isOver).length}/${stepsOf(definitionOf(workflow)).length}`,
-    },
-    {
-      name: 'Status',
-      type: 'string',
-      description: 'A one-word summary of the state of the workflow.',
-      cell: ({ metadata, status }) =>
-        metadata.deletionTimestamp ? 'Terminating' : (status.phase ?? 'Pending'),
-    },
+    ),
+    textColumn('Status', 'A one-word summary of the state of the workflow.', ({ metadata, status }) =>
+      metadata.deletionTimestamp ? 'Terminating' : (status.phase ?? 'Pending'),
+    ),
     ageColumn,
-    {
-      name: 'Now',
-      type: 'string',
-      priority: 1,
-      description: 'The names of the running steps.',
-      cell: ({ status }) => {
+    wideOnly(
+      textColumn('Now', 'The names of the running steps.', ({ status }) => {
         const running = (status.steps ?? []).flatMap(({ name, phase }) => (phase === 'Running' ? name : []));
         const more = running.length - maxListedSteps;
         return running.slice(0, maxListedSteps).join(',') + (more > 0 ? ` + ${more} more` : '');
-      },
-    },
+      }),
+    ),
   ],
   strategy: {
     nameError: (name) => dnsLabelError(name, maxWorkflowNameLength),

@@ -4,7 +4,7 @@
  * expect.
  */
 
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { rerunAnnotation } from '../jobs/job-labels.ts';
 import { defaultBackoffLimit } from '../jobs/job-state.ts';
 import { names } from '../names.ts';
@@ -60,20 +60,17 @@ export const batchJobKind = defineKind<BatchJob>({
   selectableFields: { 'status.successful': ({ status }) => String(status.succeeded ?? 0) },
   columns: [
     nameColumn,
-    {
-      name: 'Status',
-      type: 'string',
-      description:
-        'The state of the job: Running, Suspended, SuccessCriteriaMet, FailureTarget, Complete, Failed or Terminating.',
-      cell: stateOf,
-    },
-    {
-      name: 'Completions',
-      type: 'string',
-      description: 'The number of succeeded pods, out of the required completions.',
-      cell: completionsOf,
-    },
-    { name: 'Duration', type: 'string', description: 'How long the Job has run.', cell: durationOf },
+    textColumn(
+      'Status',
+      'The state of the job: Running, Suspended, SuccessCriteriaMet, FailureTarget, Complete, Failed or Terminating.',
+      stateOf,
+    ),
+    textColumn(
+      'Completions',
+      'The number of succeeded pods, out of the required completions.',
+      completionsOf,
+    ),
+    textColumn('Duration', 'How long the Job has run.', durationOf),
     ageColumn,
     ...podColumnsOf<BatchJob>(),
   ],

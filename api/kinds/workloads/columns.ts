@@ -1,6 +1,6 @@
 /** Status fields, conditions and wide table columns shared by the Kubernetes workload kinds. */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
-import type { Column } from '../define-kind.ts';
+import { type Column, textColumn, wideOnly } from '../define-kind.ts';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import type { PodTemplate } from './pod-template.ts';
 
@@ -68,14 +68,10 @@ export function containerColumns<T>(templateOf: (object: T) => PodTemplate, prio
 }
 
 export function selectorColumn<T>(selectorOf: (object: T) => LabelSelector | undefined): Column<T> {
-  return {
-    name: 'Selector',
-    type: 'string',
-    priority: 1,
-    description: 'Label selector of the pods.',
-    cell: (object) => {
+  return wideOnly(
+    textColumn('Selector', 'Label selector of the pods.', (object) => {
       const selector = selectorOf(object);
       return selector ? formatLabelSelector(selector) : '<none>';
-    },
-  };
+    }),
+  );
 }

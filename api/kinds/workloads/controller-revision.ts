@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { count, objectShape, opaqueObject, optional } from '../shapes.ts';
 
@@ -32,22 +32,12 @@ export const controllerRevisionKind = defineKind<ControllerRevision>({
   statusSubresource: false,
   columns: [
     nameColumn,
-    {
-      name: 'Controller',
-      type: 'string',
-      description: 'The workload that owns the revision.',
-      cell: (revision) => {
-        const owner = controllerOf(revision);
-        const group = owner?.apiVersion.split('/').slice(0, -1) ?? [];
-        return owner ? `${[owner.kind.toLowerCase(), ...group].join('.')}/${owner.name}` : '<none>';
-      },
-    },
-    {
-      name: 'Revision',
-      type: 'integer',
-      description: 'The revision number.',
-      cell: ({ revision }) => revision,
-    },
+    textColumn('Controller', 'The workload that owns the revision.', (revision) => {
+      const owner = controllerOf(revision);
+      const group = owner?.apiVersion.split('/').slice(0, -1) ?? [];
+      return owner ? `${[owner.kind.toLowerCase(), ...group].join('.')}/${owner.name}` : '<none>';
+    }),
+    integerColumn('Revision', 'The revision number.', ({ revision }) => revision),
     ageColumn,
   ],
   strategy: { validate: dataCauses },

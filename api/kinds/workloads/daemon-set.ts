@@ -6,7 +6,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, count, intOrPercent, objectShape, optional, withDefault } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
@@ -132,13 +132,11 @@ export const daemonSetKind = defineKind<DaemonSet>({
       'The number of nodes whose pod has been ready for at least minReadySeconds.',
       (status) => status.numberAvailable,
     ),
-    {
-      name: 'Node Selector',
-      type: 'string',
-      description: 'The labels that a node must have to run a pod of this DaemonSet.',
-      cell: ({ spec }) =>
-        formatLabelSelector({ matchLabels: spec.template.spec.nodeSelector ?? {} }) || '<none>',
-    },
+    textColumn(
+      'Node Selector',
+      'The labels that a node must have to run a pod of this DaemonSet.',
+      ({ spec }) => formatLabelSelector({ matchLabels: spec.template.spec.nodeSelector ?? {} }) || '<none>',
+    ),
     ageColumn,
     ...podColumnsOf<DaemonSet>(),
   ],

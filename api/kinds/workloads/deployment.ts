@@ -6,7 +6,7 @@
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -133,24 +133,21 @@ export const deploymentKind = defineKind<Deployment>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Ready',
-      type: 'string',
-      description: 'The number of ready pods and the desired number of pods, such as 2/3.',
-      cell: ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
-    },
-    {
-      name: 'Up-to-date',
-      type: 'integer',
-      description: 'The number of pods that match the current template.',
-      cell: ({ status }) => status.updatedReplicas ?? 0,
-    },
-    {
-      name: 'Available',
-      type: 'integer',
-      description: 'The number of pods that have been ready for at least minReadySeconds.',
-      cell: ({ status }) => status.availableReplicas ?? 0,
-    },
+    textColumn(
+      'Ready',
+      'The number of ready pods and the desired number of pods, such as 2/3.',
+      ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
+    ),
+    integerColumn(
+      'Up-to-date',
+      'The number of pods that match the current template.',
+      ({ status }) => status.updatedReplicas ?? 0,
+    ),
+    integerColumn(
+      'Available',
+      'The number of pods that have been ready for at least minReadySeconds.',
+      ({ status }) => status.availableReplicas ?? 0,
+    ),
     ageColumn,
     ...podColumnsOf<Deployment>(),
   ],

@@ -9,7 +9,7 @@ import { formatLabelSelector } from '../../meta/label-selector.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { objectNameCauses, requiredValue } from '../causes.ts';
-import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { fleetDeploymentHealth, memberObjectsFinalizer } from '../fleet/deployment-state.ts';
 import { names } from '../names.ts';
 import { type Service, serviceKind } from '../services/service.ts';
@@ -153,14 +153,6 @@ export interface FleetDeployment extends KubeObject {
 const description =
   'A FleetDeployment spreads the pods of a service over member clusters, and updates them region by region.';
 
-function column(
-  name: string,
-  description: string,
-  cell: (fleet: FleetDeployment) => string,
-): Column<FleetDeployment> {
-  return { name, type: 'string', description, cell };
-}
-
 export const fleetDeploymentKind = defineKind<FleetDeployment>({
   ...names.FleetDeployment,
   description,
@@ -189,20 +181,20 @@ export const fleetDeploymentKind = defineKind<FleetDeployment>({
   },
   columns: [
     nameColumn,
-    column(
+    textColumn(
       'Ready',
       'The number of available pods and the desired number of pods.',
       ({ spec, status }) => `${status.availableReplicas ?? 0}/${spec.replicas}`,
     ),
-    column('Clusters', 'The available and desired pods in each cluster.', ({ status }) =>
+    textColumn('Clusters', 'The available and desired pods in each cluster.', ({ status }) =>
       (status.clusters ?? [])
         .map((each) => `${each.name}=${each.availableReplicas}/${each.replicas}`)
         .join(','),
     ),
-    column('Status', 'The state of the service.', (fleet) => fleetDeploymentHealth(fleet).reason),
+    textColumn('Status', 'The state of the service.', (fleet) => fleetDeploymentHealth(fleet).reason),
     ageColumn,
     {
-      ...column('Why', 'Explains the status.', (fleet) => whyCell(fleetDeploymentHealth(fleet))),
+      ...textColumn('Why', 'Explains the status.', (fleet) => whyCell(fleetDeploymentHealth(fleet))),
       priority: 1,
     },
     ...podColumnsOf<FleetDeployment>(),

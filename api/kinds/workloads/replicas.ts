@@ -1,7 +1,7 @@
 /** The replica count fields shared by ReplicaSets, StatefulSets and ReplicationControllers. */
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { ageColumn, type Column, nameColumn } from '../define-kind.ts';
+import { ageColumn, type Column, integerColumn, nameColumn } from '../define-kind.ts';
 import { closedObject, count, optional, withDefault } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload } from './columns.ts';
 
@@ -42,23 +42,8 @@ export const replicaScale = {
 
 export const replicaColumns: readonly Column<Replicated>[] = [
   nameColumn,
-  {
-    name: 'Desired',
-    type: 'integer',
-    description: 'The desired number of pods.',
-    cell: ({ spec }) => spec.replicas,
-  },
-  {
-    name: 'Current',
-    type: 'integer',
-    description: 'The current number of pods.',
-    cell: ({ status }) => status.replicas,
-  },
-  {
-    name: 'Ready',
-    type: 'integer',
-    description: 'The number of ready pods.',
-    cell: ({ status }) => status.readyReplicas ?? 0,
-  },
+  integerColumn('Desired', 'The desired number of pods.', ({ spec }) => spec.replicas),
+  integerColumn('Current', 'The current number of pods.', ({ status }) => status.replicas),
+  integerColumn('Ready', 'The number of ready pods.', ({ status }) => status.readyReplicas ?? 0),
   ageColumn,
 ];

@@ -12,7 +12,7 @@ import { formatLabelSelector, type LabelSelector } from '../../meta/label-select
 import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue, unsupported } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { claimRetentionFields, claimTemplateCauses, type Identity } from '../jobs/stable-identity.ts';
 import { defaultRunPolicy, names, runPolicyAnnotation } from '../names.ts';
 import {
@@ -157,12 +157,11 @@ export const statefulSetKind = defineKind<StatefulSet>({
   },
   columns: [
     nameColumn,
-    {
-      name: 'Ready',
-      type: 'string',
-      description: 'The number of ready pods, out of the desired number.',
-      cell: ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
-    },
+    textColumn(
+      'Ready',
+      'The number of ready pods, out of the desired number.',
+      ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
+    ),
     ageColumn,
     ...podColumnsOf<StatefulSet>().filter(({ name }) => name !== 'Selector'),
   ],

@@ -3,7 +3,7 @@
  */
 import { formatLabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
-import { defineKind, nameColumn } from '../define-kind.ts';
+import { defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { objectShape } from '../shapes.ts';
 import { containerColumns } from './columns.ts';
@@ -23,12 +23,9 @@ export const podTemplateKind = defineKind<StoredTemplate>({
   columns: [
     nameColumn,
     ...containerColumns<StoredTemplate>(({ template }) => template, 0),
-    {
-      name: 'Pod Labels',
-      type: 'string',
-      description: 'Labels of the pods.',
-      cell: ({ template: { metadata } }) => formatLabelSelector({ matchLabels: metadata.labels ?? {} }),
-    },
+    textColumn('Pod Labels', 'Labels of the pods.', ({ template: { metadata } }) =>
+      formatLabelSelector({ matchLabels: metadata.labels ?? {} }),
+    ),
   ],
   strategy: { applyDefaults: ({ template }) => defaultPodTemplate(template) },
 });
