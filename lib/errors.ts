@@ -29,3 +29,12 @@ export function undefinedIfCode(...codes: string[]): (error: unknown) => undefin
     if (!hasCode(error, ...codes)) throw error;
   };
 }
+
+/** Returns the result of a synchronous function, or undefined if the function throws. */
+export function tryOrUndefined<T>(compute: () => T): T | undefined {
+  try {
+    return compute();
+  } catch {
+    return undefined;
+  }
+}

@@ -3,6 +3,7 @@
  * inotify instances, shared by all of the user's processes.
  */
 import { type FSWatcher, watch } from 'node:fs';
+import { tryOrUndefined } from '../lib/errors.ts';
 
 /**
  * Watches the directory and returns the watcher. Returns undefined if the watch cannot be created, for
@@ -12,9 +13,5 @@ export function watchDirectory(
   directory: string,
   listener: (name: string | null) => void,
 ): FSWatcher | undefined {
-  try {
-    return watch(directory, (_event, name) => listener(name)).on('error', () => {});
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => watch(directory, (_event, name) => listener(name)).on('error', () => {}));
 }

@@ -16,6 +16,12 @@ export interface Condition {
   observedGeneration?: number;
 }
 
+/** The reason and the message of a condition or an event. */
+export interface Explanation {
+  reason: string;
+  message: string;
+}
+
 export type NewCondition = Omit<Condition, 'lastTransitionTime'>;
 
 /**

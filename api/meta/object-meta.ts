@@ -148,3 +148,7 @@ export function keepFinalizer(metadata: ObjectMeta, finalizer: string): void {
   if (deletionTimestamp === undefined && !finalizers.includes(finalizer))
     metadata.finalizers = [...finalizers, finalizer];
 }
+
+export function uidOf({ metadata }: KubeObject): string | undefined {
+  return metadata.uid;
+}

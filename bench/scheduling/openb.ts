@@ -8,10 +8,10 @@ import { join, resolve } from 'node:path';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { parseCsv } from '../../scheduler/sim/csv.ts';
 import type { GpuNode, GpuShape } from '../../scheduler/sim/openb.ts';
-import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
 import { GpuCluster } from '../kit/gpu-study/gpu-cluster.ts';
 import { makePolicy, policyNames } from '../kit/gpu-study/gpu-policies.ts';
 import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../kit/gpu-study/gpu-study.ts';
+import { openbNodes, openbTasks } from '../kit/gpu-study/openb-lists.ts';
 import { ProductionStudy } from '../kit/gpu-study/production-study.ts';
 import type { Table } from '../kit/table.ts';
 

@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 
 const address = '127.0.0.1';
 
@@ -40,10 +42,7 @@ export class ReservedPorts {
 /** Binds the UDP port exclusively. Returns undefined if the port is already in use. */
 export async function claimUdpPort(port: number): Promise<Socket | undefined> {
   const socket = createSocket('udp4');
-  const isBound = once(socket, 'listening').then(
-    () => true,
-    () => false,
-  );
+  const isBound = succeeds(once(socket, 'listening'));
   socket.bind({ address, port, exclusive: true });
   if (await isBound) return socket;
   socket.close();
@@ -99,11 +98,7 @@ export function listenerOn(port: number): Listener | undefined {
  * (not Linux, or another user's process).
  */
 export function listensOn(pid: number, port: number): boolean | undefined {
-  try {
-    return holdsSocket(pid, listeningInodes(pid, port));
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => holdsSocket(pid, listeningInodes(pid, port)));
 }
 
 function holdsSocket(pid: number, inodes: ReadonlySet<string>): boolean | undefined {

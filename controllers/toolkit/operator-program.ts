@@ -11,6 +11,7 @@ import { execa } from 'execa';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { inBothCases, outboundVariables } from '../../lib/outbound/environment.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { maxResponseBytes, sanitizeOutput } from '../autoscaling/node-pool/provider/request.ts';
 
 export interface ProgramCall {
@@ -55,10 +56,7 @@ export async function programProblem(
     return `program ${program} not found in ${directory} on the machine that runs the controllers`;
   if ((facts.mode & 0o002) !== 0)
     return `refusing to run ${file} because it is world-writable; run: chmod o-w ${file}`;
-  const isExecutable = await access(file, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+  const isExecutable = await succeeds(access(file, constants.X_OK));
   return isExecutable ? undefined : `${file} is not executable; run: chmod +x ${file}`;
 }
 

@@ -6,6 +6,7 @@
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { tryOrUndefined } from '../errors.ts';
 import { type OutboundVariables, outboundVariables } from './environment.ts';
 
 /** The CA bundle paths of common Linux distributions. The first existing file is used. */
@@ -77,11 +78,7 @@ function isFile(path: string): boolean {
 }
 
 function statOf(path: string): Stats | undefined {
-  try {
-    return statSync(path);
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => statSync(path));
 }
 
 /** Strips whitespace so that duplicates compare equal, because CA bundles wrap lines differently. */

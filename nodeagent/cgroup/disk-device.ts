@@ -4,6 +4,7 @@
  */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { succeeds } from '../../lib/succeeds.ts';
 import { readIfExists } from './cgroup-files.ts';
 
 /**
@@ -24,10 +25,7 @@ export async function diskDeviceOf(directory: string, sysfs = '/sys'): Promise<s
 async function wholeDisk(device: string, sysfs: string): Promise<string | undefined> {
   const own = await realpath(join(sysfs, 'dev/block', device)).catch(() => undefined);
   if (own === undefined) return undefined;
-  const isPartition = await readFile(join(own, 'partition')).then(
-    () => true,
-    () => false,
-  );
+  const isPartition = await succeeds(readFile(join(own, 'partition')));
   return isPartition ? (await readFile(join(dirname(own), 'dev'), 'utf8')).trim() : device;
 }
 

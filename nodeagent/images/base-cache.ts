@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sha256 } from '../../api/registry/digests.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { runStartCommand } from '../start-command.ts';
 import { readJson } from './atomic-file.ts';
 import { freeBytes, requireSpace, timeoutFor } from './disk-space.ts';
@@ -50,10 +51,7 @@ export async function restoreBase(
     if (!meta) continue;
     const { id, size } = meta;
     await requireSpace(directory, size.bytes);
-    const isCopied = await copy(join(base, 'rootfs'), rootfs, size).then(
-      () => true,
-      () => false,
-    );
+    const isCopied = await succeeds(copy(join(base, 'rootfs'), rootfs, size));
     // The copy of a base that was deleted meanwhile can lack files although cp succeeded.
     if (isCopied && (await readBaseMeta(base))?.id === id) return { layerCount, size };
     await rm(rootfs, { recursive: true, force: true });

@@ -12,6 +12,7 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { FoundManifest } from '../../api/registry/registry-client.ts';
 import { hasCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import {
   type BlobUser,
   forgetDownloads,
@@ -196,10 +197,7 @@ function savedPartPath(options: FetchOptions, { digest }: Descriptor): string {
  * only one of several concurrent pulls gets the file.
  */
 async function takePart(options: ScratchOptions, blob: Descriptor): Promise<boolean> {
-  return rename(savedPartPath(options, blob), partPath(options, blob)).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(rename(savedPartPath(options, blob), partPath(options, blob)));
 }
 
 async function keepParts(blobs: readonly Descriptor[], options: ScratchOptions): Promise<void> {

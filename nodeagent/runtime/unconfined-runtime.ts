@@ -16,6 +16,7 @@ import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { poll } from '../../lib/poll.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { type BoundedOutcome, boundedCommand } from '../bounded-command.ts';
 import { toolEnvironment } from '../command.ts';
 import { followLinks } from '../images/image-files.ts';
@@ -294,8 +295,5 @@ function variables(env: readonly string[]): Record<string, string> {
 }
 
 function canAccess(path: string): Promise<boolean> {
-  return access(path).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(access(path));
 }

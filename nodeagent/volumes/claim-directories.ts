@@ -31,6 +31,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { checkImageSurplus } from './image-surplus.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
@@ -243,8 +244,5 @@ function lossOf({ metadata, spec }: PersistentVolume, node: string): string {
 }
 
 function isThere(path: string): Promise<boolean> {
-  return stat(path).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(stat(path));
 }

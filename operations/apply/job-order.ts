@@ -8,6 +8,7 @@ import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { isJsonObject } from '../../lib/json.ts';
+import { succeeds } from '../../lib/succeeds.ts';
 import { type DesiredObject, withManifestPosition } from './manifest-objects.ts';
 import { isRerunnable } from './rerun.ts';
 import { errorAt } from './source-text.ts';
@@ -56,13 +57,7 @@ export class JobOrder {
    */
   afterDependencies<T>(wanted: DesiredObject, apply: () => Promise<T>): Promise<T> {
     const result = this.#requireDependencies(wanted).then(apply);
-    this.#isApplied.set(
-      wanted,
-      result.then(
-        () => true,
-        () => false,
-      ),
-    );
+    this.#isApplied.set(wanted, succeeds(result));
     return result;
   }
 

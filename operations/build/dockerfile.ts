@@ -1,5 +1,6 @@
 /** Splits a Dockerfile into instructions by BuildKit's rules. Variables stay as they are written. Pure functions. */
 import { ApiError } from '../../api/meta/api-error.ts';
+import { tryParseJson } from '../../lib/json.ts';
 
 export interface Heredoc {
   name: string;
@@ -126,11 +127,7 @@ function withoutQuotes(word: string): string {
 function listOf(text: string): string[] | undefined {
   const [json] = /^\[[\s,]*(?:"[^"\\]*(?:\\.[^"\\]*)*"[\s,]*)*\]/.exec(text) ?? [];
   if (json === undefined || !/^\s*(;\s*)?(#|$)/.test(text.slice(json.length))) return undefined;
-  try {
-    return JSON.parse(json) as string[];
-  } catch {
-    return undefined;
-  }
+  return tryParseJson<string[]>(json);
 }
 
 /** Adds the instruction's here-documents, which start after `lines[index]`. Returns the index of their last line. */

@@ -1,9 +1,7 @@
 /**
  * Parses Alibaba's "openb" GPU cluster traces (clusterdata, cluster-trace-gpu-v2023), which are CSV files.
- * `gantry simulate` and the GPU benchmarks read them. Tasks with equal resource requests share one object that
- * describes those requests (their shape).
+ * `gantry simulate` and the GPU benchmarks read them. A task's resource requests are called its shape.
  */
-import { parseCsv } from './csv.ts';
 import type { Row, Table } from './table.ts';
 
 export interface GpuNode {
@@ -14,10 +12,7 @@ export interface GpuNode {
   model: string;
 }
 
-/**
- * A task's resource requests. Tasks with equal requests share one instance of this type, so that the instance
- * can serve as a cache key.
- */
+/** A task's resource requests. */
 export interface GpuShape {
   cpuMilli: number;
   memoryMib: number;
@@ -35,13 +30,6 @@ export const openbTaskColumns = {
   numbers: ['cpu_milli', 'memory_mib', 'num_gpu', 'gpu_milli'],
 };
 
-/** Parses a node list. If a line is invalid, throws ApiError BadRequest with the line number. */
-export function openbNodes(text: string, file: string): GpuNode[] {
-  const table = parseCsv(text, { file, known: openbNodeColumns });
-  table.require([...openbNodeColumns.numbers, ...openbNodeColumns.texts]);
-  return table.rows.map((row) => openbNode(table, row));
-}
-
 export function openbNode(table: Table, row: Row): GpuNode {
   return {
     name: table.text(row, 'sn') ?? '',
@@ -50,20 +38,6 @@ export function openbNode(table: Table, row: Row): GpuNode {
     gpus: table.count(row, 'gpu'),
     model: table.text(row, 'model') ?? '',
   };
-}
-
-/** Parses a task list in file order. If a line is invalid, throws ApiError BadRequest with the line number. */
-export function openbTasks(text: string, file: string): GpuShape[] {
-  const table = parseCsv(text, { file, known: openbTaskColumns });
-  table.require(openbTaskColumns.numbers);
-  const shapes = new Map<string, GpuShape>();
-  return table.rows.map((row) => {
-    const shape = openbShape(table, row);
-    const key = JSON.stringify(shape);
-    const known = shapes.get(key);
-    if (!known) shapes.set(key, shape);
-    return known ?? shape;
-  });
 }
 
 export function openbShape(table: Table, row: Row): GpuShape {

@@ -145,21 +145,6 @@ export function expectedUsage(
   return Math.max(forecast.peak, usageQuantile(forecast, quantile)) * (1 + margin);
 }
 
-/**
- * Merges the forecasts of several similar tasks into one, by adding their histograms and taking the highest
- * peak.
- */
-export function mergedForecast(forecasts: readonly UsageForecast[]): UsageForecast {
-  const weights: Record<string, number> = {};
-  for (const one of forecasts)
-    for (const bucket in one.weights) weights[bucket] = (weights[bucket] ?? 0) + one.weights[bucket]!;
-  return {
-    atMs: Math.max(0, ...forecasts.map(({ atMs }) => atMs)),
-    peak: Math.max(0, ...forecasts.map(({ peak }) => peak)),
-    weights,
-  };
-}
-
 /** Returns the index of the histogram bucket for an amount. Bucket 0 holds zero usage. */
 function bucketOf(amount: number): number {
   return amount === 0 ? 0 : 1 + Math.max(0, Math.ceil(Math.log(amount) / Math.log(bucketGrowth) - 1e-9));

@@ -194,7 +194,6 @@ const gatewayShape = objectShape(
 
 export type Gateway = Static<typeof gatewayShape>;
 export type Listener = Static<typeof listenerShape>;
-export type ListenerStatus = Static<typeof listenerStatusShape>;
 
 export const gatewayKind = defineKind<Gateway>({
   ...names.Gateway,

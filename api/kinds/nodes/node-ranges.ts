@@ -6,6 +6,7 @@
  *   n1: 10.64.0.0/24 via 10.0.0.11
  *   n2: 10.64.1.0/24 via 10.0.0.12 fd64:0:0:1::/64 via fd00::12
  */
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import {
   type AddressRange,
   type Family,
@@ -52,11 +53,7 @@ export function nodeRangesData(ranges: readonly NodeRange[]): Record<string, str
 
 /** Parses a CIDR. Returns undefined if it is invalid. */
 export function rangeOrNone(text: string | undefined): AddressRange | undefined {
-  try {
-    return parseRange(text ?? '');
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => parseRange(text ?? ''));
 }
 
 export function internalAddress({ status }: Node, family: Family): string | undefined {

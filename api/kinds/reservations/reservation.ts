@@ -112,7 +112,6 @@ const reservationShape = objectShape(
 );
 
 export type Reservation = Static<typeof reservationShape>;
-export type ReservationSpec = Reservation['spec'];
 
 export const reservationKind = defineKind<Reservation>({
   ...names.Reservation,

@@ -12,6 +12,7 @@
 import { canonicalAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
+import { requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { duplicates } from '../tasks/task-container.ts';
@@ -145,7 +146,7 @@ function validateService(service: Service, old?: Service): Cause[] {
 
 function validatePorts({ type, clusterIP, ports = [] }: Service['spec']): Cause[] {
   if (ports.length === 0 && type !== 'ExternalName' && clusterIP !== 'None')
-    return [{ field: 'spec.ports', message: 'Required value', reason: 'FieldValueRequired' }];
+    return [requiredValue('spec.ports')];
   const named = ports.length > 1 ? ports.map(({ name = '' }) => name) : [];
   return [
     ...ports.flatMap(({ name, targetPort }, index): Cause[] => {
@@ -158,9 +159,7 @@ function validatePorts({ type, clusterIP, ports = [] }: Service['spec']): Cause[
       );
     }),
     ...named.flatMap((name, index): Cause[] =>
-      name === ''
-        ? [{ field: `spec.ports[${index}].name`, message: 'Required value', reason: 'FieldValueRequired' }]
-        : [],
+      name === '' ? [requiredValue(`spec.ports[${index}].name`)] : [],
     ),
     ...duplicates(
       named.filter((name) => name !== ''),

@@ -2,6 +2,7 @@
 import { type Static, Type } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { formatBytes } from '../../meta/quantity.ts';
+import { requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { choice, closedObject, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
@@ -100,9 +101,5 @@ export const volumeSnapshotContentKind = defineKind<VolumeSnapshotContent>({
 function referenceCauses({ volumeSnapshotRef }: VolumeSnapshotContent['spec']): Cause[] {
   return (['namespace', 'name'] as const)
     .filter((field) => !volumeSnapshotRef[field])
-    .map((field) => ({
-      field: `spec.volumeSnapshotRef.${field}`,
-      message: 'Required value',
-      reason: 'FieldValueRequired',
-    }));
+    .map((field) => requiredValue(`spec.volumeSnapshotRef.${field}`));
 }

@@ -6,6 +6,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
+import { requiredValue } from '../causes.ts';
 
 /**
  * Annotation on PersistentVolume, set by its provisioner. Marks a volume that does not hold its source's data yet.
@@ -61,12 +62,7 @@ export function dataSourceCauses(spec: SourceFields, path: string): Cause[] {
     if (!source) continue;
     const { apiGroup, kind, name } = referenceOf(source);
     targets.add(`${apiGroup}/${kind}/${name}`);
-    if (kind === '')
-      causes.push({
-        field: `${path}.${field}.kind`,
-        message: 'Required value',
-        reason: 'FieldValueRequired',
-      });
+    if (kind === '') causes.push(requiredValue(`${path}.${field}.kind`));
     const problem = name === '' ? 'Required value' : dnsSubdomainError(name);
     if (problem !== undefined) causes.push({ field: `${path}.${field}.name`, message: problem });
   }

@@ -2,6 +2,7 @@
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
+import { requiredValue } from '../causes.ts';
 import {
   closedObject,
   labelSelectorShape,
@@ -80,6 +81,6 @@ export function claimSpecCauses(spec: Static<typeof claimSpecShape>, path: strin
 }
 
 export function storageCauses(storage: string | undefined, field: string): Cause[] {
-  if (storage === undefined) return [{ field, message: 'Required value', reason: 'FieldValueRequired' }];
+  if (storage === undefined) return [requiredValue(field)];
   return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }

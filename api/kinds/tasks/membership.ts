@@ -2,7 +2,6 @@
  * The part of a Task that makes it a member of a distributed job. The job controller sets it, and the node
  * agent derives the member's environment from it.
  */
-import type { Static } from 'typebox';
 import { leaderPortName } from '../names.ts';
 import { closedObject, count, oneOf, optional } from '../shapes.ts';
 import { maxMinMember } from './gang.ts';
@@ -26,8 +25,6 @@ export const membershipShape = closedObject(
       'Set if the task is a member of a distributed job. The node agent starts its containers only when it knows the addresses of all members.',
   },
 );
-
-export type Membership = Static<typeof membershipShape>;
 
 /**
  * Removes the host port from a leader's port. Call it when a task leaves the host network, so that the node

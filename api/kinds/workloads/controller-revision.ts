@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
+import { requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { count, objectShape, opaqueObject, optional } from '../shapes.ts';
@@ -44,8 +45,7 @@ export const controllerRevisionKind = defineKind<ControllerRevision>({
 });
 
 function dataCauses({ data }: ControllerRevision, old?: ControllerRevision): Cause[] {
-  if (data === undefined)
-    return [{ field: 'data', message: 'Required value: data is mandatory', reason: 'FieldValueRequired' }];
+  if (data === undefined) return [requiredValue('data', 'data is mandatory')];
   if (!old || isDeepStrictEqual(data, old.data)) return [];
   return [{ field: 'data', message: 'Invalid value: field is immutable' }];
 }

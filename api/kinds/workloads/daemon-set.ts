@@ -6,6 +6,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
+import { forbidden, requiredValue } from '../causes.ts';
 import { ageColumn, type Column, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { closedObject, count, intOrPercent, objectShape, optional, withDefault } from '../shapes.ts';
@@ -163,11 +164,10 @@ export const daemonSetKind = defineKind<DaemonSet>({
 function deadlineCauses({ spec }: DaemonSet): Cause[] {
   if (spec.template.spec['activeDeadlineSeconds'] === undefined) return [];
   return [
-    {
-      field: 'spec.template.spec.activeDeadlineSeconds',
-      message: 'Forbidden: activeDeadlineSeconds in DaemonSet is not Supported',
-      reason: 'FieldValueForbidden',
-    },
+    forbidden(
+      'spec.template.spec.activeDeadlineSeconds',
+      'activeDeadlineSeconds in DaemonSet is not Supported',
+    ),
   ];
 }
 
@@ -180,13 +180,7 @@ function updateCauses({ spec: { updateStrategy } }: DaemonSet): Cause[] {
   if (updateStrategy.type !== 'RollingUpdate' || isZero(maxUnavailable) !== isZero(maxSurge)) return [];
   const path = 'spec.updateStrategy.rollingUpdate';
   return isZero(maxSurge)
-    ? [
-        {
-          field: `${path}.maxUnavailable`,
-          message: 'Required value: cannot be 0 when maxSurge is 0',
-          reason: 'FieldValueRequired',
-        },
-      ]
+    ? [requiredValue(`${path}.maxUnavailable`, 'cannot be 0 when maxSurge is 0')]
     : [
         {
           field: `${path}.maxSurge`,

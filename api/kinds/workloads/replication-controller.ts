@@ -2,6 +2,7 @@
 import type { Cause } from '../../meta/api-error.ts';
 import { formatLabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
+import { requiredValue } from '../causes.ts';
 import { defineKind } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { atomic, closedObject, objectShape, optional, stringMap } from '../shapes.ts';
@@ -85,6 +86,6 @@ function selectorOf({ spec }: ReplicationController) {
 function selectorCauses(controller: ReplicationController): Cause[] {
   const selector = selectorOf(controller);
   return Object.keys(selector.matchLabels).length === 0
-    ? [{ field: 'spec.selector', message: 'Required value', reason: 'FieldValueRequired' }]
+    ? [requiredValue('spec.selector')]
     : labelCauses(selector, controller.spec.template);
 }

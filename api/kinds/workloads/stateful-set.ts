@@ -204,11 +204,12 @@ function ownCauses({ spec: { updateStrategy, serviceName, template } }: Stateful
   const problem = serviceName ? dnsLabelError(serviceName) : undefined;
   if (problem) causes.push({ field: 'spec.serviceName', message: problem });
   if (template.spec['activeDeadlineSeconds'] !== undefined)
-    causes.push({
-      field: 'spec.template.spec.activeDeadlineSeconds',
-      message: 'Forbidden: activeDeadlineSeconds in StatefulSet is not Supported',
-      reason: 'FieldValueForbidden',
-    });
+    causes.push(
+      forbidden(
+        'spec.template.spec.activeDeadlineSeconds',
+        'activeDeadlineSeconds in StatefulSet is not Supported',
+      ),
+    );
   return causes;
 }
 

@@ -10,7 +10,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, ve
 import type { Clock } from '../../../lib/clock.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
+import { uidOf } from '../../meta/object-meta.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { createTokenKey } from './pki.ts';
@@ -256,10 +256,6 @@ export function isAudiences(value: unknown): value is string[] {
     value.length <= maxAudiences &&
     value.every((each) => typeof each === 'string' && /^[\x21-\x7e]{1,100}$/.test(each))
   );
-}
-
-function uidOf({ metadata }: AnyObject): string | undefined {
-  return metadata.uid;
 }
 
 function isFor({ aud }: Record<string, unknown>, audience: string): boolean {

@@ -1,6 +1,7 @@
 /** Refuses the fields that a new task may not set, and fills in its priority and the defaults of its account. */
 
 import { copyJson } from '../../../lib/json.ts';
+import { forbidden } from '../../kinds/causes.ts';
 import { defaultAccount, names, systemNamespace } from '../../kinds/names.ts';
 import type { ServiceAccount } from '../../kinds/resources.ts';
 import type { Volume } from '../../kinds/tasks/task-volumes.ts';
@@ -20,11 +21,7 @@ export function admitNewTask(call: Call, task: AnyObject): void {
   for (const field of ['nodeName', 'devices', 'claimPaths', 'claimVolumes', 'unit', 'lent']) {
     if (spec[field] === undefined || (field === 'nodeName' && mayBind(call, task))) continue;
     throw invalidError(served.kind, task.metadata.name, [
-      {
-        field: `spec.${field}`,
-        message: 'Forbidden: cannot be set on create; it is set when the task is bound to a node',
-        reason: 'FieldValueForbidden',
-      },
+      forbidden(`spec.${field}`, 'cannot be set on create; it is set when the task is bound to a node'),
     ]);
   }
   refuseDirectVolumes(call, task);

@@ -5,7 +5,7 @@
  */
 import { names, storedReference } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
-import type { AnyObject, OwnerReference } from '../../meta/object-meta.ts';
+import { type AnyObject, type OwnerReference, uidOf } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { invalidError } from '../schema/field-errors.ts';
@@ -55,8 +55,4 @@ function namespaceOf(
   return [first, ...cache.kind(names.Namespace).keys].find(
     (namespace) => objects.get(`${namespace}/${name}`)?.fact(uidOf) === uid,
   );
-}
-
-function uidOf({ metadata }: AnyObject): string | undefined {
-  return metadata.uid;
 }

@@ -222,11 +222,7 @@ function chooseQueue(
     return;
   }
   throw invalidError(served.kind, object.metadata.name, [
-    {
-      field: 'spec.queue',
-      message: 'Forbidden: can only be changed while the job is suspended',
-      reason: 'FieldValueForbidden',
-    },
+    forbidden('spec.queue', 'can only be changed while the job is suspended'),
   ]);
 }
 

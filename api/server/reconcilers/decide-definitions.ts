@@ -7,7 +7,12 @@
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
 import type { CustomNames, CustomResourceDefinition } from '../../kinds/custom/custom-resource-definition.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { isConditionTrue, type NewCondition, withCondition } from '../../meta/conditions.ts';
+import {
+  type Explanation,
+  isConditionTrue,
+  type NewCondition,
+  withCondition,
+} from '../../meta/conditions.ts';
 
 type Status = NonNullable<CustomResourceDefinition['status']>;
 
@@ -83,11 +88,6 @@ class TakenNames {
   }
 }
 
-interface Conflict {
-  reason: string;
-  message: string;
-}
-
 function statusOf(definition: CustomResourceDefinition, taken: TakenNames, nowMs: number): Status {
   const { spec, status = {}, metadata } = definition;
   const { accepted, conflict } = acceptNames(definition, taken);
@@ -115,8 +115,8 @@ function statusOf(definition: CustomResourceDefinition, taken: TakenNames, nowMs
 function acceptNames(
   { spec: { group, names }, status }: CustomResourceDefinition,
   taken: TakenNames,
-): { accepted: Partial<CustomNames>; conflict: Conflict | undefined } {
-  const conflicts: Conflict[] = [];
+): { accepted: Partial<CustomNames>; conflict: Explanation | undefined } {
+  const conflicts: Explanation[] = [];
   const accepted: Partial<CustomNames> = {};
   const claim = (reason: string, name: string, isTaken: boolean): boolean => {
     if (isTaken) conflicts.push({ reason, message: `${JSON.stringify(name)} is already in use` });
@@ -141,7 +141,7 @@ function acceptNames(
   return { accepted: { ...had, ...accepted }, conflict: conflicts[0] };
 }
 
-function namesCondition(conflict: Conflict | undefined): NewCondition {
+function namesCondition(conflict: Explanation | undefined): NewCondition {
   return conflict
     ? { type: 'NamesAccepted', status: 'False', ...conflict }
     : { type: 'NamesAccepted', status: 'True', reason: 'NoConflicts', message: 'no conflicts found' };

@@ -8,7 +8,7 @@ import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import { names } from '../../kinds/names.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
+import { type AnyObject, uidOf } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { beyondFairShare } from '../objects/fair-share.ts';
@@ -78,8 +78,4 @@ function isDeleted(
   const object = cache.kind(served.kind).get(`${namespace}/${name}`);
   // Another object may have taken the name.
   return !object || (uid !== '' && object.fact(uidOf) !== uid);
-}
-
-function uidOf({ metadata }: AnyObject): string | undefined {
-  return metadata.uid;
 }

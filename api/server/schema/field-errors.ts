@@ -5,6 +5,7 @@
 
 import type { ErrorObject } from 'ajv';
 import { durationMs } from '../../../lib/duration.ts';
+import { requiredValue } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { errorHint, expectedValue } from '../../kinds/shapes.ts';
 import { ApiError, type Cause, maxCauses } from '../../meta/api-error.ts';
@@ -33,11 +34,7 @@ function causeOf(error: ErrorObject): Cause {
   const field = fieldPath(error.instancePath);
   if (error.keyword === 'required') {
     const name = String(error.params['missingProperty']).replaceAll('~', '~0').replaceAll('/', '~1');
-    return {
-      field: fieldPath(`${error.instancePath}/${name}`),
-      message: 'Required value',
-      reason: 'FieldValueRequired',
-    };
+    return requiredValue(fieldPath(`${error.instancePath}/${name}`));
   }
   if (error.keyword === 'enum') {
     const allowed = (error.params['allowedValues'] as unknown[]).map((value) => JSON.stringify(value));

@@ -4,6 +4,7 @@
  */
 
 import { copyJson, isJsonObject } from '../../../lib/json.ts';
+import { requiredValue } from '../../kinds/causes.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
@@ -159,10 +160,6 @@ async function readScaleBody(call: Call): Promise<unknown> {
   const spec = isJsonObject(body) ? body['spec'] : undefined;
   if (isJsonObject(spec) && spec['replicas'] !== undefined) return body;
   throw invalidError(call.served.kind, call.path.name ?? '', [
-    {
-      field: 'spec.replicas',
-      message: 'Required value: must be set when applying a Scale',
-      reason: 'FieldValueRequired',
-    },
+    requiredValue('spec.replicas', 'must be set when applying a Scale'),
   ]);
 }

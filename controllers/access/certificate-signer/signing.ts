@@ -20,6 +20,7 @@ import {
   validityOf,
 } from '../../../api/meta/certificates/certificate.ts';
 import { literalName, loadX509, serialNumber, type X509 } from '../../../api/meta/certificates/x509.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 
 /** The paths of a CA's certificate and key, both PEM files. */
 export interface CaFiles {
@@ -200,11 +201,7 @@ function leafExtensions(x509: X509, asked: RequestedCertificate, usages: readonl
 
 /** Returns the expiry time of the first certificate in the PEM data, or undefined if it contains none. */
 export function certificateExpiryMs(pem: Buffer): number | undefined {
-  try {
-    return validityOf(readCertificate(pem)).untilMs;
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => validityOf(readCertificate(pem)).untilMs);
 }
 
 async function signingKey(pem: string) {

@@ -4,6 +4,7 @@
  */
 
 import type { ScalingBehavior, ScalingRules } from '../../../api/kinds/autoscaling/scaling-defaults.ts';
+import type { Explanation } from '../../../api/meta/conditions.ts';
 
 /** The allowed replica range and the scaling rate policies. */
 export interface ScalingLimits {
@@ -34,16 +35,11 @@ export interface History {
   changes: readonly Recommendation[];
 }
 
-interface Reason {
-  reason: string;
-  message: string;
-}
-
 export interface Limited {
   replicas: number;
-  ableToScale: Reason;
+  ableToScale: Explanation;
   /** The limit that capped the replica count. Unset if no limit applied. */
-  limited?: Reason;
+  limited?: Explanation;
 }
 
 export interface LimitInput {
@@ -107,7 +103,7 @@ function withinRates(question: LimitInput, wanted: number): Omit<Limited, 'ableT
   };
 }
 
-const tooFast = (reason: string, direction: string): Reason => ({
+const tooFast = (reason: string, direction: string): Explanation => ({
   reason,
   message: `the desired replica count is ${direction} faster than the maximum scale rate`,
 });

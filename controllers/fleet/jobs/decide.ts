@@ -2,9 +2,10 @@
 import { notReadyReason, placementMismatch, servesNamespace } from '../../../api/kinds/fleet/member-state.ts';
 import { concurrencyIgnoringQueue, gangOf } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job, MemberCluster } from '../../../api/kinds/resources.ts';
+import type { Explanation } from '../../../api/meta/conditions.ts';
 import { gantryOnlySetting, isOfBatchJob } from './copy.ts';
 import { type FreeCapacity, taskNeeds } from './free-capacity.ts';
-import { type Explanation, waitingForCapacity } from './status.ts';
+import { waitingForCapacity } from './status.ts';
 
 export interface Candidate {
   cluster: MemberCluster;

@@ -12,6 +12,7 @@ import { notReadyReason, servesNamespace } from '../../../api/kinds/fleet/member
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, MemberCluster } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import type { Explanation } from '../../../api/meta/conditions.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -35,7 +36,6 @@ import { prepareCopy } from './prepare.ts';
 import { restoredStatus } from './restored.ts';
 import {
   committedStatus,
-  type Explanation,
   lostStatus,
   mirroredStatus,
   problemOf,

@@ -4,6 +4,7 @@ import { BatchJob, type Job } from '../../../api/kinds/resources.ts';
 import {
   type Condition,
   conditionOf,
+  type Explanation,
   isConditionTrue,
   type NewCondition,
   withCondition,
@@ -14,11 +15,6 @@ import type { Copy } from './copy.ts';
 
 type Status = Job['status'];
 type Dispatch = NonNullable<Status['dispatch']>;
-
-export interface Explanation {
-  reason: string;
-  message: string;
-}
 
 export const waitingForCapacity = 'WaitingForCapacity';
 const retryRefusalMs = 60_000;

@@ -10,7 +10,7 @@ import type { Job } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf, repeatedCrashOf } from '../../../api/kinds/tasks/container-health.ts';
 import { taskHealth, unschedulableReasons } from '../../../api/kinds/tasks/task-health.ts';
 import { disruptionCondition } from '../../../api/kinds/tasks/task-phase.ts';
-import { conditionOf } from '../../../api/meta/conditions.ts';
+import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
 import { isProblem, unprocessedGraceMs } from '../../../api/meta/health.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
@@ -18,11 +18,6 @@ import type { TaskFacts } from './task-facts.ts';
 
 type Status = Job['status'];
 type Outages = Status['outages'];
-
-interface Cause {
-  reason: string;
-  message: string;
-}
 
 interface Observed {
   /** The job with its stored status. */
@@ -61,7 +56,7 @@ function hasCrashLoop({ facts, time }: Observed): boolean {
 }
 
 /** The queue controller writes `status.admission` to every job of an existing queue, even if the job must wait. */
-function queueProblem({ job, status, time }: Observed): Cause | undefined {
+function queueProblem({ job, status, time }: Observed): Explanation | undefined {
   const admitted = conditionOf(status.conditions, 'Admitted');
   if (admitted?.status !== 'False') return undefined;
   const { admission } = job.status;
@@ -76,7 +71,7 @@ function queueProblem({ job, status, time }: Observed): Cause | undefined {
   };
 }
 
-function serviceProblem(observed: Observed): { cause?: Cause | undefined; outages?: Outages } {
+function serviceProblem(observed: Observed): { cause?: Explanation | undefined; outages?: Outages } {
   const { job, status } = observed;
   const { readyReplicas: ready = 0 } = status;
   const wanted = wantedTasks({ ...job, status });
@@ -94,7 +89,7 @@ function serviceProblem(observed: Observed): { cause?: Cause | undefined; outage
 }
 
 /** A problem lasts until the tasks are ready, except that a task which has found a node is simply starting. */
-function lastingCause(job: Job, ready: number): Cause | undefined {
+function lastingCause(job: Job, ready: number): Explanation | undefined {
   const { problem, outages } = job.status;
   if (problem?.reason === notQueuedReason) return undefined;
   // The missing tasks only wait in their queue.
@@ -116,13 +111,13 @@ function isRollingOut({ metadata, status }: Job): boolean {
 }
 
 /** Describes the unhealthy task with the lowest index, so that the text does not follow every other task. */
-function taskProblem({ job, facts, time }: Observed): Cause | undefined {
+function taskProblem({ job, facts, time }: Observed): Explanation | undefined {
   const replaced = new Set(
     facts.filter(({ live, succeeded }) => live || succeeded).map(({ index }) => index),
   );
   const awaitsRetry = ({ failed, disrupted, updated, index }: TaskFacts): boolean =>
     failed && updated && !replaced.has(index) && !(disrupted && job.spec.type === 'Batch');
-  let first: { fact: TaskFacts; cause: Cause } | undefined;
+  let first: { fact: TaskFacts; cause: Explanation } | undefined;
   for (const fact of facts) {
     if (!(fact.live || awaitsRetry(fact)) || (first && byIndex(first.fact, fact) < 0)) continue;
     const cause = taskHealth(fact.task, time);
@@ -139,12 +134,12 @@ function byIndex(left: TaskFacts, right: TaskFacts): number {
   );
 }
 
-function about({ task }: TaskFacts, { reason, message }: Cause): Cause {
+function about({ task }: TaskFacts, { reason, message }: Explanation): Explanation {
   return { reason, message: `task ${task.metadata.name}: ${message || reason}`.slice(0, maxMessageLength) };
 }
 
 /** Explains the loss of a ready task if no current task has a problem. */
-function lossCause({ job, facts, time }: Observed): Cause {
+function lossCause({ job, facts, time }: Observed): Explanation {
   if (admittedTasks(job) < (job.status.readyReplicas ?? 0))
     return { reason: 'Preempted', message: `queue ${job.spec.queue} preempted tasks of the job` };
   const served = new Set(facts.filter(({ ready }) => ready).map(({ index }) => index));
@@ -165,7 +160,7 @@ function lossCause({ job, facts, time }: Observed): Cause {
 }
 
 /** `loss` is set if the job has just lost a ready task that it did not stop itself. */
-function outagesAfter({ job, status, time }: Observed, loss: Cause | undefined): Outages {
+function outagesAfter({ job, status, time }: Observed, loss: Explanation | undefined): Outages {
   const { outages: stored } = job.status;
   const isOver = ({ endTime = '' }: NonNullable<Outages>): boolean =>
     time.hasPassed(Date.parse(endTime) + forgetOutagesMs);
@@ -176,7 +171,7 @@ function outagesAfter({ job, status, time }: Observed, loss: Cause | undefined):
   return outages && !isOver(outages) ? outages : undefined;
 }
 
-function repeatedCause(outages: Outages): Cause | undefined {
+function repeatedCause(outages: Outages): Explanation | undefined {
   if (!outages || outages.count < minRepeatedOutages) return undefined;
   const { count, reason, message } = outages;
   return reason === 'Evicted'

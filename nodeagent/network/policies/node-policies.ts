@@ -11,6 +11,7 @@ import { allowedBy, type ConnectionAttempt } from '../../../api/kinds/networking
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, systemClock, waitAtMost } from '../../../lib/clock.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import {
@@ -262,11 +263,7 @@ async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
  */
 async function macOf(link: string): Promise<string | undefined> {
   const { stdout } = await tryStartCommand('ip', ['-json', 'link', 'show', link]);
-  try {
-    return (JSON.parse(stdout) as { address?: string }[])[0]?.address;
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => (JSON.parse(stdout) as { address?: string }[])[0]?.address);
 }
 
 /** Removes the network policy tables. Idempotent. */

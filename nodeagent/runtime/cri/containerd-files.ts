@@ -1,6 +1,7 @@
 /** The file paths and process ID of the containerd instance that the node agent manages. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import type { ProcessId } from '../process-id.ts';
 
 export interface ContainerdDirectories {
@@ -17,11 +18,7 @@ export interface ContainerdDirectories {
  * started since boot.
  */
 export function knownContainerd(place: ContainerdDirectories): ProcessId | undefined {
-  try {
-    return JSON.parse(readFileSync(processFile(place), 'utf8'));
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => JSON.parse(readFileSync(processFile(place), 'utf8')));
 }
 
 export function processFile({ runDirectory }: ContainerdDirectories): string {

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { poll } from '../../../lib/poll.ts';
+import { succeeds } from '../../../lib/succeeds.ts';
 import { startDetached } from '../detached-process.ts';
 import { isRunning, type ProcessId } from '../process-id.ts';
 import {
@@ -92,10 +93,7 @@ export class Containerd {
 }
 
 function answers(client: CriClient): Promise<boolean> {
-  return client.call('Version', {}, { timeoutMs: answerTimeoutMs }).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(client.call('Version', {}, { timeoutMs: answerTimeoutMs }));
 }
 
 async function startProcess(place: ContainerdDirectories): Promise<ProcessId> {

@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { systemClock } from '../../../lib/clock.ts';
+import { tryParseJson } from '../../../lib/json.ts';
 import { toolEnvironment } from '../../command.ts';
 import type { ContainerStartFailure } from '../runtime.ts';
 
@@ -100,9 +101,5 @@ async function firstLine(pipe: Readable): Promise<string> {
 }
 
 function parseAnswer(line: string): { data: number; message?: string } | undefined {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(line);
 }

@@ -23,7 +23,9 @@ import { access, open, readdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { systemClock } from '../../../lib/clock.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
@@ -326,11 +328,7 @@ export class OciRuntime implements Runtime {
   }
 
   #identity(cid: string): ProcessId | undefined {
-    try {
-      return JSON.parse(readFileSync(this.#identityFile(cid), 'utf8'));
-    } catch {
-      return undefined;
-    }
+    return tryOrUndefined(() => JSON.parse(readFileSync(this.#identityFile(cid), 'utf8')));
   }
 
   /**
@@ -341,10 +339,7 @@ export class OciRuntime implements Runtime {
   async #wasOomKilled(cid: string, exitCode: number): Promise<boolean> {
     if (exitCode !== 137) return false;
     const host = this.#programOf(cid).hostOf(this.#container(cid));
-    return access(join(this.#runDirectory(host), 'persist', 'oom')).then(
-      () => true,
-      () => false,
-    );
+    return succeeds(access(join(this.#runDirectory(host), 'persist', 'oom')));
   }
 
   get #socketDirectory(): string {

@@ -5,11 +5,11 @@ import { Fragmentation } from '../../../bench/kit/gpu-study/fragmentation.ts';
 import { GpuCluster, isShared } from '../../../bench/kit/gpu-study/gpu-cluster.ts';
 import { makePolicy, type PolicyName, policyNames } from '../../../bench/kit/gpu-study/gpu-policies.ts';
 import { inflate, renamed, runGpuStudy } from '../../../bench/kit/gpu-study/gpu-study.ts';
+import { openbNodes, openbTasks } from '../../../bench/kit/gpu-study/openb-lists.ts';
 import { seededRandom } from '../../../lib/random.ts';
 import { DecisionHash } from '../../../scheduler/core/snapshot/decision-hash.ts';
 import { parseCsv } from '../../../scheduler/sim/csv.ts';
 import type { GpuNode, GpuShape } from '../../../scheduler/sim/openb.ts';
-import { openbNodes, openbTasks } from '../../../scheduler/sim/openb.ts';
 import { needs } from '../../kit/prerequisites.ts';
 import { openbTraces, readOpenb } from './openb-data.ts';
 

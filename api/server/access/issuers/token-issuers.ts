@@ -1,6 +1,7 @@
 /** Authenticates users by tokens from the configured OpenID Connect providers. */
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import type { Clock } from '../../../../lib/clock.ts';
+import { tryOrUndefined } from '../../../../lib/errors.ts';
 import type { Logger } from '../../../../lib/logger.ts';
 import type { LoginSettings } from '../../../../lib/login-settings.ts';
 import { ApiError, undefinedIf } from '../../../meta/api-error.ts';
@@ -153,9 +154,5 @@ export async function withIssuerToken(
 }
 
 function issuerOf(token: string): string | undefined {
-  try {
-    return decodeJwt(token).iss;
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => decodeJwt(token).iss);
 }

@@ -25,6 +25,7 @@ import {
   controller,
   type ReconcileContext,
 } from '../../../../client/controller.ts';
+import { succeeds } from '../../../../lib/succeeds.ts';
 import { fileSystem, pools } from '../ceph-config.ts';
 import { type Ceph, type CephStatus, query, type TreeEntry } from './ceph.ts';
 import { reportOnClaims } from './claim-health.ts';
@@ -121,10 +122,7 @@ async function removeOtherMonitors(ceph: Ceph, wanted: readonly Monitor[]): Prom
 async function actOnOsd(ceph: Ceph, action: OsdAction): Promise<void> {
   const id = `${action.id}`;
   if (action.do !== 'purge') return void (await ceph('osd', action.do, id));
-  const isSafe = await ceph('osd', 'safe-to-destroy', id).then(
-    () => true,
-    () => false,
-  );
+  const isSafe = await succeeds(ceph('osd', 'safe-to-destroy', id));
   if (isSafe) await ceph('osd', 'purge', id, '--yes-i-really-mean-it');
 }
 

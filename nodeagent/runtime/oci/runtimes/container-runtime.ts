@@ -10,6 +10,7 @@ import type { Container } from '../../../../api/kinds/tasks/task-container.ts';
 import type { TaskSpec } from '../../../../api/kinds/tasks/task-schema.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { poll } from '../../../../lib/poll.ts';
+import { succeeds } from '../../../../lib/succeeds.ts';
 import { type BoundedOutcome, boundedCommand } from '../../../bounded-command.ts';
 import { type CommandOptions, type CommandOutcome, toolEnvironment, tryCommand } from '../../../command.ts';
 import { identify, isRunning, type ProcessId } from '../../process-id.ts';
@@ -166,8 +167,5 @@ export async function findTool(name: string): Promise<string> {
 }
 
 function canExecute(path: string): Promise<boolean> {
-  return access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(access(path, constants.X_OK));
 }

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import {
   expectedUsage,
   initialForecast,
-  mergedForecast,
   type UsageForecast,
   usageQuantile,
   withObservation,
@@ -64,16 +63,4 @@ test('the forecast survives serialization, invalid samples and clock jumps', () 
   expect(expectedUsage(back, none)).toBe(expectedUsage(known, none));
   const later = withObservation(back, { amount: 1000, atMs: 1e15 });
   expect(expectedUsage(later, none)).toBeLessThan(1051);
-});
-
-test('a merged forecast combines the samples and the peaks of all tasks', () => {
-  const [low, high] = [
-    after(initialForecast(0, 0), steady(100, 90)),
-    after(initialForecast(0, 0), steady(800, 10)),
-  ];
-  const both = mergedForecast([low, high]);
-  expect(both.peak).toBe(800);
-  expect(usageQuantile(both, 0.5)).toBeLessThan(106);
-  expect(usageQuantile(both, 0.95)).toBeGreaterThanOrEqual(800);
-  expect(mergedForecast([])).toEqual(initialForecast(0, 0));
 });
