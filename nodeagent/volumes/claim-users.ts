@@ -6,6 +6,7 @@
 
 import { isSingleNode } from '../../api/kinds/storage/volume-access.ts';
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
+import { referenceOf } from '../../api/kinds/tasks/volume-references.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 
 export interface ClaimUser {
@@ -36,7 +37,9 @@ export function terminatingClaimUser(
 function exclusiveClaims(record: TaskRecord): [claim: string, volume: string][] {
   const { volumes = [], claimVolumes = {} } = record.task.spec;
   const isWritten = (claim: string): boolean =>
-    volumes.some(({ persistentVolumeClaim: source }) => source?.claimName === claim && !source.readOnly);
+    volumes
+      .map((volume) => referenceOf(volume, 'PersistentVolumeClaim'))
+      .some((one) => one?.name === claim && !one.readOnly);
   const mounted = Object.entries(claimVolumes).flatMap(
     ([claim, { volumeName, accessMode }]): [string, string][] =>
       isSingleNode(accessMode) && isWritten(claim) ? [[claim, volumeName]] : [],

@@ -13,6 +13,7 @@ import {
   Task,
 } from '../../../api/kinds/resources.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
+import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../../client/client.ts';
@@ -66,16 +67,13 @@ function requiredObjects({ spec: { template } }: Job): [Resource<KubeObject>, st
     value?.optional === true ? undefined : value,
   );
   const { configMaps, secrets } = taskReferences(spec);
-  const { serviceAccountName = defaultAccount, runtimeClassName, volumes = [] } = spec;
+  const { serviceAccountName = defaultAccount, runtimeClassName } = spec;
   const all = (resource: Resource<KubeObject>, names: Iterable<string>): [Resource<KubeObject>, string][] =>
     Array.from(names, (name) => [resource, name]);
   return [
     ...all(ConfigMap, configMaps),
     ...all(Secret, secrets),
-    ...all(
-      PersistentVolumeClaim,
-      volumes.flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []),
-    ),
+    ...all(PersistentVolumeClaim, referencedNames(spec, 'PersistentVolumeClaim')),
     ...all(ServiceAccount, serviceAccountName === defaultAccount ? [] : [serviceAccountName]),
     ...all(RuntimeClass, runtimeClassName ? [runtimeClassName] : []),
   ];

@@ -20,6 +20,7 @@ import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { unschedulableReasons } from '../../../api/kinds/tasks/task-health.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
+import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { exponentialDelayMs } from '../../../lib/loop.ts';
 import { surgeOf, type Unschedulable } from '../../workloads/job/admission.ts';
@@ -113,8 +114,8 @@ function problemOfJob(
 }
 
 function problemOf(demand: Demand, namespace: string | undefined, placement: Placement): string | undefined {
-  const claims = demand.spec.volumes?.flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []);
-  const missing = claims?.find((name) => !placement.hasClaim(namespace, name));
+  const claims = referencedNames(demand.spec, 'PersistentVolumeClaim');
+  const missing = claims.find((name) => !placement.hasClaim(namespace, name));
   if (missing !== undefined) return `PersistentVolumeClaim ${JSON.stringify(missing)} not found`;
   const runtimeClassName = demand.spec.runtimeClassName ?? placement.runtimeClassOf(namespace);
   return placement.capacity.problemOf(

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { hasEnded, isRestorable } from '../../../api/kinds/backups/backup-names.ts';
 import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { claimAccessLabel, nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import {
   type BackupStatus,
@@ -101,8 +102,7 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
     return { changes: withRepositorySize([ended], stored, outcome.repositoryBytes), remove: writer };
   }
   // restic cannot tell a volume whose files are being deleted from one that has few files.
-  const isIntact =
-    volume && writer.spec.volumes?.some((one) => one.persistentVolume?.name === volume.metadata.name);
+  const isIntact = volume && referencedNames(writer.spec, 'PersistentVolume').includes(volume.metadata.name);
   const message = "the claim's volume was deleted or replaced during the backup";
   const status = isIntact
     ? completed(backup.status, outcome.output, nowMs)

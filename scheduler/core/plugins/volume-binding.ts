@@ -15,6 +15,7 @@ import {
 } from '../../../api/kinds/storage/volume-access.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
 import { foreignClaimProblem } from '../../../api/kinds/tasks/task-claims.ts';
+import { referenceOf } from '../../../api/kinds/tasks/volume-references.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 import type { ClaimState } from '../snapshot/claim-table.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
@@ -70,7 +71,7 @@ export const volumeBinding = {
         text: `if it did not use ${described(key, snapshot)}`,
         change: ({ volumes = [] }) => ({
           volumes: volumes.filter(
-            ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName !== nameOf(key),
+            (volume) => referenceOf(volume, 'PersistentVolumeClaim')?.name !== nameOf(key),
           ),
         }),
       })),

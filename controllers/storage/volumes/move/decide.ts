@@ -25,6 +25,7 @@ import {
 import { nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import { taskAddress } from '../../../../api/kinds/tasks/task-address.ts';
 import { isServing, isTerminal, whyNotRunning } from '../../../../api/kinds/tasks/task-phase.ts';
+import { referencedNames } from '../../../../api/kinds/tasks/volume-references.ts';
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../../../api/meta/object-meta.ts';
 import { isReplaced, isReplacement } from '../claim-switch.ts';
@@ -177,7 +178,7 @@ function errorOf({ status }: Task): string {
 
 /** Checks that the data tasks still copy from the claims' volumes to volumes that can replace them. */
 function volumeFailure({ move, volumes }: Transfer, sender: Task, facts: MoveFacts): Failure | undefined {
-  const copied = (sender.spec.volumes ?? []).flatMap(({ persistentVolume }) => persistentVolume?.name ?? []);
+  const copied = referencedNames(sender.spec, 'PersistentVolume');
   for (const [index, one] of volumes.entries()) {
     const claim = `PersistentVolumeClaim "${one.claim.metadata.name}"`;
     const target = facts.volumes.get(targetName(move, one));
@@ -201,7 +202,7 @@ function decideHold({ move, volumes }: Transfer, facts: MoveFacts): MoveStep {
   const isBusy = facts.otherDataTasks.some(
     ({ spec, status }) =>
       !isTerminal(status.phase) &&
-      spec.volumes?.some(({ persistentVolume }) => sources.includes(persistentVolume?.name ?? '')),
+      referencedNames(spec, 'PersistentVolume').some((name) => sources.includes(name)),
   );
   if (isBusy) return wait('waiting for another operation on the volume, such as a backup, to finish');
   const tasks = boundUsers(move, facts).filter(({ metadata }) => !metadata.deletionTimestamp);
