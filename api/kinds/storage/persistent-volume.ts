@@ -27,9 +27,14 @@ import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { type KubernetesVolumeType, unsupportedPersistentTypes } from '../tasks/unsupported-volumes.ts';
 import { schemaParts } from '../tasks/volume-types/schema-parts.ts';
 import { immutableCauses, type SourceSpec } from '../tasks/volume-types/volume-type.ts';
-import { persistentTypes, sourceFields, type TypeAllowed } from '../tasks/volume-types/volume-types.ts';
+import {
+  persistentSourceOf,
+  persistentTypes,
+  sourceFields,
+  type TypeAllowed,
+} from '../tasks/volume-types/volume-types.ts';
 import { shortModes } from './persistent-volume-claim.ts';
-import { nodeOfVolume, pathOfVolume, volumeProtection } from './volume-names.ts';
+import { nodeOfVolume, volumeProtection } from './volume-names.ts';
 
 export const reclaimPolicyShape = oneOf(
   ['Delete', 'Retain', 'Recycle'],
@@ -60,7 +65,10 @@ const volumeShape = objectShape(
       ...sourceFields('persistent', schemaParts),
       ...foreignSources,
       mountOptions: optional(
-        list(text('A mount option.'), 'The options with which nodes mount an nfs or csi volume.'),
+        list(
+          text('A mount option.'),
+          'The options with which nodes mount the volume, if its type has any, as nfs and csi do.',
+        ),
       ),
       volumeAttributesClassName: optional(
         text(
@@ -148,9 +156,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
       ...unsupportedPersistentTypes
         .filter((source) => source in volume.spec)
         .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
-      ...(volume.spec.mountOptions?.length && pathOfVolume(volume) !== undefined
-        ? ['spec.mountOptions: has no effect on a local or hostPath volume']
-        : []),
+      ...mountOptionWarnings(volume.spec),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
         ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']
         : []),
@@ -178,4 +184,10 @@ function sourceCauses(spec: Spec, old: Spec | undefined): Cause[] {
       causes.push(...type.validate(withSource(spec), old && withSource(old)));
   }
   return causes;
+}
+
+function mountOptionWarnings(spec: Spec): string[] {
+  const found = persistentSourceOf(spec);
+  const isIgnored = spec.mountOptions?.length && found && !found.type.usesMountOptions;
+  return isIgnored ? [`spec.mountOptions: has no effect on a ${found.name} volume`] : [];
 }

@@ -1,5 +1,6 @@
 /** Pins the security decisions of the volume types, so that a change to a declaration cannot go unnoticed. */
 import { describe, expect, it } from 'vitest';
+import { type PersistentVolume, persistentVolumeKind } from '../../../api/kinds/storage/persistent-volume.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
 import type { Volume } from '../../../api/kinds/tasks/task-volumes.ts';
 import { nfsCauses } from '../../../api/kinds/tasks/volume-types/nfs.ts';
@@ -80,6 +81,16 @@ it.each([
   ['1::2::3', false],
 ])('whether %s is a valid NFS server is %s', (server, isValid) => {
   expect(nfsCauses({ server, path: '/' }, 'nfs').length === 0).toBe(isValid);
+});
+
+it.each([
+  ['cephfs', ['spec.mountOptions: has no effect on a cephfs volume']],
+  ['local', ['spec.mountOptions: has no effect on a local volume']],
+  ['nfs', []],
+  ['csi', []],
+])('mount options on a %s volume give the warnings %j', (type, warnings) => {
+  const volume = { spec: { [type]: {}, mountOptions: ['ro'] } } as unknown as PersistentVolume;
+  expect(persistentVolumeKind.strategy.warnings?.(volume)).toEqual(warnings);
 });
 
 it('the declarations import no package and no module of Node.js, so a browser can load them', () => {

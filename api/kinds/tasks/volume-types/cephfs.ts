@@ -11,6 +11,7 @@ export const cephfs = defineVolumeType({
     protobuf: false,
     validate: () => [],
     pathOnNode: () => undefined,
+    usesMountOptions: false,
     nodeSecrets: ({ secretRef }) => [secretRef],
     nodeReadsClaim: false,
   },

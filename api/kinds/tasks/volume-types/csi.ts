@@ -58,6 +58,7 @@ export const csi = defineVolumeType({
     },
     validate: (spec, old) => persistentCauses(spec, old),
     pathOnNode: () => undefined,
+    usesMountOptions: true,
     nodeSecrets: ({
       nodeStageSecretRef: stage,
       nodePublishSecretRef: publish,

@@ -72,6 +72,7 @@ export const hostPath = defineVolumeType({
       ];
     },
     pathOnNode: ({ path }) => path,
+    usesMountOptions: false,
     nodeSecrets: () => [],
     nodeReadsClaim: false,
   },

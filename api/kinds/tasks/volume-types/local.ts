@@ -31,6 +31,7 @@ export const local = defineVolumeType({
       return causes;
     },
     pathOnNode: ({ path }) => path,
+    usesMountOptions: false,
     nodeSecrets: () => [],
     nodeReadsClaim: false,
   },

@@ -46,6 +46,7 @@ export const nfs = defineVolumeType({
       ];
     },
     pathOnNode: () => undefined,
+    usesMountOptions: true,
     nodeSecrets: () => [],
     nodeReadsClaim: false,
   },

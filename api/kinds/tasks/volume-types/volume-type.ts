@@ -79,6 +79,8 @@ export interface PersistentSource<S extends TSchema = TSchema, V = Static<S>> ex
    * bound to a node if the volume's affinity selects only that node, and then needs no mounter.
    */
   pathOnNode(source: V): unknown;
+  /** Whether the mounter applies `spec.mountOptions`. If not, the API server warns about them. */
+  usesMountOptions: boolean;
   /** Returns the references to the Secrets that a node may read while one of its tasks uses the volume. */
   nodeSecrets(source: V): unknown[];
   /** Whether a node may read the volume's claim while one of its tasks uses the volume. */
