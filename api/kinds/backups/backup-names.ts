@@ -87,8 +87,8 @@ export function selectsClaim(
 }
 
 /**
- * Reports whether the password in a target's Secret must be kept, because it has opened the target. An outage of the
- * target does not change that.
+ * Reports whether the password in a target's Secret has opened the target before. Such a password must be kept,
+ * even while the target is unreachable.
  */
 export function hasWorkingPassword({
   status,

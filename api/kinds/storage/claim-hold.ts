@@ -10,7 +10,10 @@ import type { ObjectMeta } from '../../meta/object-meta.ts';
  */
 export const heldByAnnotation = 'gantry.dev/held-by';
 
-/** Returns a claim template's annotations without a hold, which its author must not set through a controller. */
+/**
+ * Removes the hold from a claim template's annotations. Otherwise the template's author could have a controller
+ * create a held claim, which users may not do themselves.
+ */
 export function withoutHold({
   [heldByAnnotation]: _holder,
   ...annotations

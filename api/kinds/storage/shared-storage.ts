@@ -13,7 +13,7 @@ export const sharedProvisioner = 'gantry.dev/shared';
 export const sharedClassName = 'shared';
 /** The volume type of shared volumes. A node lists it once Ceph is installed there. */
 export const sharedVolumeType = 'cephfs';
-/** The key of the ConfigMap, of the Secret with the administrator's keys, and of the ServiceAccount. */
+/** The namespace and name of the ConfigMap, the Secret with the administrator's keys, and the ServiceAccount. */
 export const sharedStorage = { namespace: systemNamespace, name: 'shared-storage' } as const;
 /** The Lease that the operator renews each time it has examined Ceph. */
 export const statusLease = { namespace: systemNamespace, name: 'shared-storage-status' } as const;
@@ -52,7 +52,7 @@ export interface SharedSettings {
   /** How much of its disk a new node contributes, as a quantity. */
   nodeSize: string;
   monitors: Monitor[];
-  /** Whether the monitors may form a new cluster. Cleared for good once they have. */
+  /** Whether the monitors may form a new, empty Ceph cluster. Once they have formed one, this stays false. */
   isNew: boolean;
 }
 

@@ -32,7 +32,7 @@ export function exclusionReason(node: Node): string | undefined {
   if (!isConditionTrue(status.conditions, 'Ready')) return 'is not ready';
   if (spec.unschedulable) return 'is cordoned';
   if (spec.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')) return 'is tainted';
-  // An agent that can mount anything lists some types.
+  // Every agent that can mount volumes lists at least one type.
   if (!status.volumeTypes?.length)
     return 'cannot mount volumes; its agent must run as root, with a container runtime';
   return status.volumeTypes.includes(sharedVolumeType)
