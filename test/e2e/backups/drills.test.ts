@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag ci
 /**
  * The recovery drills, with a real PostgreSQL. The tests run the commands that docs/operations/disaster-recovery.md
  * shows, on a local cluster. A client notes each row that the database acknowledges, and every row from before the
@@ -189,14 +189,16 @@ describe('a recovery by the manual', needs(program('restic'), program('initdb'))
     await expectEveryRow();
   });
 
-  it('gets the data back with only the target and its password', async () => {
+  it('gets the data back with only the target and its password', { tags: ['release'] }, async () => {
     await backUpUnderLoad();
     await loseAllMachines();
     await follow('Recover without a backup file');
     await expectEveryRow();
   });
 
-  it('gets an ordinary volume back after gantry down and the commands that it prints', async () => {
+  it('gets an ordinary volume back after gantry down and the commands that it prints', {
+    tags: ['release'],
+  }, async () => {
     await cluster.succeed('delete', '-n', 'shop', 'statefulset/db');
     const { stdout } = await cluster.succeed('down', '--name', cluster.name);
     await start(1, ...(/--agent-flag .*/.exec(stdout)?.[0].split(' ') ?? []));
