@@ -5,7 +5,7 @@
  * decision itself.
  */
 
-import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
+import { avoidedNodeAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
 import { requestsOutsideUnit } from '../api/kinds/reservations/reservation-units.ts';
 import { effectivePriority } from '../api/kinds/scheduling/priority-bands.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
@@ -166,7 +166,7 @@ export function areAlike(counted: Footprint, reported: Footprint): boolean {
 /** Returns a copy of the task as it was before binding, so that it can be scheduled again. */
 export function unbound({ spec, ...task }: Task): Task {
   const { nodeName: _node, devices: _devices, lent: _lent, ...placeable } = spec;
-  const rest = withoutNodeExclusion(task.metadata.annotations?.[awayFromAnnotation], placeable);
+  const rest = withoutNodeExclusion(task.metadata.annotations?.[avoidedNodeAnnotation], placeable);
   const containers = rest.containers.map(({ ports, ...container }) => ({
     ...container,
     // Reset dynamically allocated host ports, which are only valid on the old node.

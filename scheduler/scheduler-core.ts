@@ -90,8 +90,8 @@ export class SchedulerCore {
       },
       order,
     );
-    const mayPreempt = ({ priorityClassName = '', isPatient }: SchedulingTask): boolean =>
-      preempts && !isPatient && !this.#nonPreemptingClasses.has(priorityClassName);
+    const mayPreempt = ({ priorityClassName = '', isNonPreempting }: SchedulingTask): boolean =>
+      preempts && !isNonPreempting && !this.#nonPreemptingClasses.has(priorityClassName);
     this.queue = new SchedulingQueue({
       clock,
       sort: profile.queueSort,

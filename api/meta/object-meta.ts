@@ -152,3 +152,9 @@ export function keepFinalizer(metadata: ObjectMeta, finalizer: string): void {
 export function uidOf({ metadata }: KubeObject): string | undefined {
   return metadata.uid;
 }
+
+export function withoutFinalizer<T extends KubeObject>(object: T, finalizer: string): T {
+  const { finalizers = [], ...metadata } = object.metadata;
+  const kept = finalizers.filter((name) => name !== finalizer);
+  return { ...object, metadata: kept.length > 0 ? { ...metadata, finalizers: kept } : metadata };
+}

@@ -39,15 +39,18 @@ export const privilegedGroups = ['system:masters', 'system:gantry', serversGroup
  * Annotation on CertificateSigningRequest, set by the API server. The host names and addresses that it has verified
  * to belong to the requester. No client can set it.
  */
-const vouchedAnnotation = 'gantry.dev/vouched-hosts';
+const verifiedHostsAnnotation = 'gantry.dev/vouched-hosts';
 
 export function verifiedHosts({ annotations = {} }: Pick<ObjectMeta, 'annotations'>): string[] {
-  return annotations[vouchedAnnotation]?.split(',') ?? [];
+  return annotations[verifiedHostsAnnotation]?.split(',') ?? [];
 }
 
 export function setVerifiedHosts(metadata: Pick<ObjectMeta, 'annotations'>, hosts: readonly string[]): void {
-  const { [vouchedAnnotation]: _given, ...others } = metadata.annotations ?? {};
-  const annotations = { ...others, ...(hosts.length > 0 ? { [vouchedAnnotation]: hosts.join(',') } : {}) };
+  const { [verifiedHostsAnnotation]: _given, ...others } = metadata.annotations ?? {};
+  const annotations = {
+    ...others,
+    ...(hosts.length > 0 ? { [verifiedHostsAnnotation]: hosts.join(',') } : {}),
+  };
   if (Object.keys(annotations).length > 0) metadata.annotations = annotations;
   else delete metadata.annotations;
 }

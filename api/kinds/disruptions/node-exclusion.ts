@@ -9,7 +9,7 @@ import type { Job } from '../jobs/job.ts';
  * Annotation on Task, set by the job controller. The node that the task must avoid, because it replaces a task that
  * is being moved off that node.
  */
-export const awayFromAnnotation = 'gantry.dev/away-from';
+export const avoidedNodeAnnotation = 'gantry.dev/away-from';
 
 type Placeable = Pick<Job['spec']['template']['spec'], 'affinity'>;
 

@@ -23,11 +23,11 @@ export const ipv6RangeAnnotation = 'gantry.dev/service-range-ipv6';
  * Annotation on Service, set by the horizontal autoscaler. The jobs behind the Service that may be scaled to zero,
  * such as `web,web-next`. A connection to the Service scales them up again.
  */
-export const wakesAnnotation = 'gantry.dev/wakes';
+export const scaleFromZeroJobsAnnotation = 'gantry.dev/wakes';
 
 /** Returns the jobs that a connection to the Service scales up from zero, as `namespace/name`. */
 export function wokenJobs({ namespace, annotations }: ObjectMeta): string[] {
-  const jobs = annotations?.[wakesAnnotation];
+  const jobs = annotations?.[scaleFromZeroJobsAnnotation];
   return jobs ? jobs.split(',').map((job) => `${namespace}/${job}`) : [];
 }
 

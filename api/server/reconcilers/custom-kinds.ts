@@ -16,6 +16,7 @@ import type { AnyKind } from '../../kinds/define-kind.ts';
 import { customResourceFinalizer, names } from '../../kinds/names.ts';
 import { undefinedIfNotFound } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { withoutFinalizer } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
@@ -179,7 +180,7 @@ export class CustomKinds {
   async #empty(definition: CustomResourceDefinition): Promise<boolean> {
     const { cache, objects, clock } = this.#backend;
     if (isBuiltIn(definition)) {
-      await this.#change(definition, withoutCleanupFinalizer);
+      await this.#change(definition, (object) => withoutFinalizer(object, customResourceFinalizer));
       return true;
     }
     // Skip version conversion: deletion changes only metadata, and the conversion webhook is often already
@@ -187,7 +188,7 @@ export class CustomKinds {
     const { storageVersion: _version, conversion: _conversion, ...kind } = storedKind(definition);
     const { keys } = cache.kind(kind);
     if (keys.length === 0) {
-      await this.#change(definition, withoutCleanupFinalizer);
+      await this.#change(definition, (object) => withoutFinalizer(object, customResourceFinalizer));
       return true;
     }
     const decide = (current: CachedObject): Change => {
@@ -220,10 +221,4 @@ function isHeld({ metadata }: CustomResourceDefinition): boolean {
     metadata.deletionTimestamp !== undefined &&
     metadata.finalizers?.includes(customResourceFinalizer) === true
   );
-}
-
-function withoutCleanupFinalizer(object: AnyObject): AnyObject {
-  const { finalizers = [], ...metadata } = object.metadata;
-  const kept = finalizers.filter((name) => name !== customResourceFinalizer);
-  return { ...object, metadata: kept.length > 0 ? { ...metadata, finalizers: kept } : metadata };
 }

@@ -6,7 +6,7 @@
  */
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Service } from '../../../api/kinds/resources.ts';
-import { wakesAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { scaleFromZeroJobsAnnotation } from '../../../api/kinds/services/service-labels.ts';
 import { matchesLabels, requirementsOf } from '../../../api/meta/label-selector.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { type Caches, controller, generationChanged } from '../../../client/controller.ts';
@@ -26,8 +26,8 @@ export const scaleFromZeroController = controller(Service)
       .filter((job) => !job.metadata.deletionTimestamp && canWake(service, job))
       .map(({ metadata }) => metadata.name);
     const wanted = sleepers.length === 0 ? undefined : sleepers.sort().join(',');
-    if (annotations[wakesAnnotation] === wanted) return;
-    const body = { metadata: { annotations: { [wakesAnnotation]: wanted ?? null } } };
+    if (annotations[scaleFromZeroJobsAnnotation] === wanted) return;
+    const body = { metadata: { annotations: { [scaleFromZeroJobsAnnotation]: wanted ?? null } } };
     await ignoringChanges(() =>
       client.patch(Service, { ...(namespace ? { namespace } : {}), name }, { type: 'merge', body }),
     );

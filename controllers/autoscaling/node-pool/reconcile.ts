@@ -15,7 +15,7 @@ import { nodeOfVolume, nodeWithDataOf } from '../../../api/kinds/storage/volume-
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodeIndexKeys } from '../../../api/kinds/tasks/tasks-by-node.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { keyOf } from '../../../api/meta/object-meta.ts';
+import { keyOf, withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
   type ControllerDefinition,
@@ -24,7 +24,6 @@ import {
   type ReconcileContext,
 } from '../../../client/controller.ts';
 import { byLabel } from '../../../client/object-cache.ts';
-import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { actOnPool } from './act.ts';
 import { ClockJumps } from './clock-jumps.ts';
 import { decidePool } from './decide.ts';

@@ -76,9 +76,3 @@ export function withoutOwner<T extends KubeObject>(object: T, uid: string): T {
   const kept = ownerReferences.filter((owner) => owner.uid !== uid);
   return { ...object, metadata: kept.length > 0 ? { ...metadata, ownerReferences: kept } : metadata };
 }
-
-export function withoutFinalizer<T extends KubeObject>(object: T, finalizer: string): T {
-  const { finalizers = [], ...metadata } = object.metadata;
-  const kept = finalizers.filter((name) => name !== finalizer);
-  return { ...object, metadata: kept.length > 0 ? { ...metadata, finalizers: kept } : metadata };
-}

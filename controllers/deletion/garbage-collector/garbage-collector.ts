@@ -5,6 +5,7 @@
 import type { Resource } from '../../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import {
   type ControllerDefinition,
@@ -22,7 +23,6 @@ import {
   foregroundFinalizer,
   type OwnerState,
   orphanFinalizer,
-  withoutFinalizer,
   withoutOwner,
 } from './decide.ts';
 import { isOwnedBy, ownerStateOf } from './owner-lookup.ts';

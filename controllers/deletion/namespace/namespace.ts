@@ -15,13 +15,13 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
 import { listPages } from '../../../client/list-pages.ts';
 import { collectionPath } from '../../../client/resource-path.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { customResources } from '../custom-resources.ts';
-import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { type RemainingObjects, remainingContentConditions } from './remaining-content.ts';
 
 export const namespaceController = controller(Namespace)

@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import type { Endpoint } from '../../../api/kinds/services/endpoint-slice.ts';
 import { slicesOfFirstFamily } from '../../../api/kinds/services/ip-families.ts';
-import { wakesAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { scaleFromZeroJobsAnnotation } from '../../../api/kinds/services/service-labels.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
 import { isInRange, parseRange } from '../../../lib/ip-address.ts';
 import type { Problem, Protocol, Server } from './routes.ts';
@@ -51,7 +51,11 @@ export function resolveBackend(
   const servers = serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', backendProtocol);
   // Route to the cluster IP if the job behind the Service is scaled to zero. A connection to that IP scales
   // the job up again, and the connection is held until a task is ready.
-  if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
+  if (
+    servers.size === 0 &&
+    service.metadata.annotations?.[scaleFromZeroJobsAnnotation] &&
+    isReachable(clusterIP)
+  )
     return {
       port: port.port,
       servers: new Map([

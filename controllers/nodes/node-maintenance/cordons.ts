@@ -2,8 +2,8 @@
 import { cordonedByAnnotation, cordonFinalizer } from '../../../api/kinds/nodes/cordon-owner.ts';
 import { Node } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
-import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 
 const nameOf = ({ kind, metadata }: KubeObject): string => `${kind.toLowerCase()}/${metadata.name}`;
 

@@ -121,11 +121,11 @@ export function standaloneApplicant(task: Task): Applicant {
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
   // A placeholder task, which holds capacity for a Reservation, must not preempt any job before the
   // Reservation's start time.
-  const isPatient = isWaiting && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
+  const isNonPreempting = isWaiting && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
   return {
     queue: metadata.labels?.[queueLabel] ?? '',
     uid: metadata.uid ?? '',
-    priority: isPatient ? Number.MIN_SAFE_INTEGER : effectivePriority(spec),
+    priority: isNonPreempting ? Number.MIN_SAFE_INTEGER : effectivePriority(spec),
     priorityClassName: spec.priorityClassName,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     wanted,

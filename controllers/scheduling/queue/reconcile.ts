@@ -42,7 +42,7 @@ import { totalUsage } from '../../../api/kinds/scheduling/queue-usage.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
+import { controllerOf, type KubeObject, withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
 import {
   controller,
@@ -53,7 +53,6 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { byLabel } from '../../../client/object-cache.ts';
-import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
 import { isOfFramework, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';

@@ -25,7 +25,7 @@ import {
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
+import { keyOf, splitKey, withoutFinalizer } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
 import {
   type Caches,
@@ -35,7 +35,6 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { deletionOf, statusWrite } from '../../toolkit/writes.ts';
 import { tasksThatMount } from '../volumes/claim-switch.ts';

@@ -30,7 +30,13 @@ import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
-import { type KubeObject, keyOf, splitKey, timestamp } from '../../../api/meta/object-meta.ts';
+import {
+  type KubeObject,
+  keyOf,
+  splitKey,
+  timestamp,
+  withoutFinalizer,
+} from '../../../api/meta/object-meta.ts';
 import {
   type Caches,
   controller,
@@ -38,7 +44,6 @@ import {
   type ReconcileContext,
 } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { withoutFinalizer } from '../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { needsItsVolumes } from './data-task.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';

@@ -8,7 +8,7 @@
  * - live: none of the above. The task is running or may still start.
  */
 
-import { awayFromAnnotation } from '../../../api/kinds/disruptions/node-exclusion.ts';
+import { avoidedNodeAnnotation } from '../../../api/kinds/disruptions/node-exclusion.ts';
 import { isLeaving, leavingUntilMs } from '../../../api/kinds/disruptions/surge-replacement.ts';
 import {
   indexFailureCountAnnotation,
@@ -213,7 +213,7 @@ const handoverSeconds = 2;
 function availabilityTimeOf({ spec }: Job, { status, metadata }: Task, nowMs: number): number | undefined {
   const ready = conditionOf(status.conditions, 'Ready');
   if (status.phase !== 'Running' || ready?.status !== 'True') return undefined;
-  const isReplacement = metadata.annotations?.[awayFromAnnotation] !== undefined;
+  const isReplacement = metadata.annotations?.[avoidedNodeAnnotation] !== undefined;
   const minReadySeconds = Math.max(spec.update.minReadySeconds, isReplacement ? handoverSeconds : 0);
   // If minReadySeconds is zero, the task is available immediately. Return the current time rather than the
   // time at which the task became ready. That timestamp comes from the agent's clock, which may be ahead.

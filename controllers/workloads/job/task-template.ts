@@ -3,7 +3,7 @@
  * so two controllers that make the same decision create the same task with the same name.
  */
 import { sizedSpec } from '../../../api/kinds/autoscaling/apply-recommendation.ts';
-import { awayFromAnnotation, withNodeExclusion } from '../../../api/kinds/disruptions/node-exclusion.ts';
+import { avoidedNodeAnnotation, withNodeExclusion } from '../../../api/kinds/disruptions/node-exclusion.ts';
 import { withClaims } from '../../../api/kinds/jobs/claim-names.ts';
 import {
   indexFailureCountAnnotation,
@@ -98,7 +98,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
         ...currentWorkloadAnnotation(job),
         ...(failures > 0 ? { [indexFailureCountAnnotation]: String(failures) } : {}),
         ...(action.isBefore ? { [keptVersionAnnotation]: 'true' } : {}),
-        ...(action.avoidNode === undefined ? {} : { [awayFromAnnotation]: action.avoidNode }),
+        ...(action.avoidNode === undefined ? {} : { [avoidedNodeAnnotation]: action.avoidNode }),
       },
       ownerReferences: [ownerReference(job)],
     },

@@ -51,7 +51,10 @@ export interface ClaimState extends VolumeReach {
   usedOn?: string;
   /** The nodes that hold replicas of a shared volume, separated by commas. */
   replicas?: string;
-  /** The claim's key, if tasks use its volume already. It then counts against no limit on their nodes. */
+  /**
+   * The claim's key, set if tasks already use its volume. On a node where the volume is already attached,
+   * another task that uses it does not count towards the node's volume limit.
+   */
   usedKey?: string;
   /** The existing volumes that could be bound to the claim, best first. The node must be able to mount one. */
   candidates?: (VolumeReach & { name: string })[];

@@ -108,7 +108,7 @@ export interface SchedulingTask extends Footprint {
   /** The `namespace/name` of the reservation whose capacity the task may use. */
   reservation?: string;
   /** Whether the task never preempts, regardless of its priority class. */
-  isPatient?: boolean;
+  isNonPreempting?: boolean;
   /**
    * Whether the task has so many selector requirements that evaluating it for all nodes takes long. It then
    * waits for the other tasks of its priority, and a batch has few such tasks.
@@ -137,7 +137,9 @@ export function schedulingTask(task: Task): SchedulingTask {
   return {
     ...common,
     ...(unitUse ? { unitUse } : {}),
-    ...(isNonPreemptingUnit(task) ? { isPatient: true, signature: `${common.signature}\npatient` } : {}),
+    ...(isNonPreemptingUnit(task)
+      ? { isNonPreempting: true, signature: `${common.signature}\nnon-preempting` }
+      : {}),
     identity: taskIdentity(task, common.relations),
     ...(work === undefined ? {} : { work }),
     key: keyOf(task),
@@ -190,7 +192,7 @@ function commonPartOf(task: Task): CommonPart {
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),
     ...(reservation === undefined ? {} : { reservation }),
-    ...(spec.preemptionPolicy === 'Never' ? { isPatient: true } : {}),
+    ...(spec.preemptionPolicy === 'Never' ? { isNonPreempting: true } : {}),
     ...(spec.lentRoom === undefined ? {} : { lentRoom: spec.lentRoom }),
     priority: effectivePriority(spec),
     ...(spec.priorityClassName === undefined ? {} : { priorityClassName: spec.priorityClassName }),

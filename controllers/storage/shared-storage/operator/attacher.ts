@@ -7,6 +7,7 @@
 import { Node, VolumeAttachment } from '../../../../api/kinds/resources.ts';
 import { sharedProvisioner } from '../../../../api/kinds/storage/shared-storage.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
+import { withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import {
   type ControllerDefinition,
   controller,
@@ -14,7 +15,6 @@ import {
   type Result,
 } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import type { Ceph } from './ceph.ts';
 import { evictMount, listMounts, type Mount } from './mounts.ts';

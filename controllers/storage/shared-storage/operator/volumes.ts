@@ -15,7 +15,7 @@ import { isSharedVolume, sharedProvisioner } from '../../../../api/kinds/storage
 import { volumeProtection } from '../../../../api/kinds/storage/volume-names.ts';
 import { undefinedIf } from '../../../../api/meta/api-error.ts';
 import { conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
-import { keyOf } from '../../../../api/meta/object-meta.ts';
+import { keyOf, withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../../../api/meta/quantity.ts';
 import {
   type ControllerDefinition,
@@ -23,7 +23,6 @@ import {
   type ReconcileContext,
 } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { fileSystem, pools } from '../ceph-config.ts';
 import { query } from './ceph.ts';

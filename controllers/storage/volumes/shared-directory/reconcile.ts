@@ -6,10 +6,9 @@ import { directoryFinalizer, isDirectoryVolume } from '../../../../api/kinds/sto
 import { hasData, hasDataAnnotation } from '../../../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../../../api/meta/api-error.ts';
 import { conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
-import { controllerOf } from '../../../../api/meta/object-meta.ts';
+import { controllerOf, withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { type DirectoryAction, decideDirectory, retryMs } from './decide.ts';
 import { type DirectoryOperation, directoryTask } from './directory-task.ts';

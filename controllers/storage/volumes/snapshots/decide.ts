@@ -21,10 +21,9 @@ import {
   snapshotSourceFinalizer,
 } from '../../../../api/kinds/snapshots/snapshot-names.ts';
 import { localProvisioner } from '../../../../api/kinds/storage/volume-names.ts';
-import { type KubeObject, timestamp } from '../../../../api/meta/object-meta.ts';
+import { type KubeObject, timestamp, withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import { formatBytes } from '../../../../api/meta/quantity.ts';
 import type { Draft } from '../../../../client/client.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { contentNameOf, newContent } from './new-content.ts';
 
 export type SnapshotStatus = NonNullable<VolumeSnapshot['status']>;

@@ -26,14 +26,13 @@ import {
 import { sizeLimitAnnotation, sizeLimitParameter } from '../../../../api/kinds/storage/volume-size.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../../../api/meta/names.ts';
-import { keyOf, splitKey, timestamp } from '../../../../api/meta/object-meta.ts';
+import { keyOf, splitKey, timestamp, withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import {
   type Caches,
   controller,
   type ReconcileContext,
   type Result,
 } from '../../../../client/controller.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
 import { createUnpopulated, type FillState, filledVolumeOf, fillVolume } from '../populate/fill.ts';
 import { isProblem, type SourceData, type SourceProblem } from '../populate/source.ts';

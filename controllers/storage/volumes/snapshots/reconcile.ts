@@ -10,7 +10,7 @@ import { claimSourceFinalizer } from '../../../../api/kinds/snapshots/snapshot-n
 import { dataSourceOf, populatedCondition } from '../../../../api/kinds/storage/data-source.ts';
 import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
-import { keyOf, timestamp } from '../../../../api/meta/object-meta.ts';
+import { keyOf, timestamp, withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import {
   type Caches,
   controller,
@@ -18,7 +18,6 @@ import {
   type Result,
 } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
-import { withoutFinalizer } from '../../../deletion/garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../../../toolkit/ignoring-changes.ts';
 import { readableVolumeOf } from '../populate/claim-source.ts';
 import { decideSnapshot, type SnapshotFacts, type SnapshotStatus, type SnapshotStep } from './decide.ts';

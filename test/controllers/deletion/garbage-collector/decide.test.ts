@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { KubeObject, OwnerReference } from '../../../../api/meta/object-meta.ts';
+import { withoutFinalizer } from '../../../../api/meta/object-meta.ts';
 import {
   blockingFinalizer,
   decideChild,
@@ -7,7 +8,6 @@ import {
   foregroundFinalizer,
   type OwnerState,
   orphanFinalizer,
-  withoutFinalizer,
   withoutOwner,
 } from '../../../../controllers/deletion/garbage-collector/decide.ts';
 

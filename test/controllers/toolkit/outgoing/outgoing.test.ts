@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import type { Task } from '../../../../api/kinds/resources.ts';
 import { externalAddressesCondition } from '../../../../api/kinds/services/external-addresses.ts';
-import { wakesAnnotation } from '../../../../api/kinds/services/service-labels.ts';
+import { scaleFromZeroJobsAnnotation } from '../../../../api/kinds/services/service-labels.ts';
 import { trafficShareHint } from '../../../../api/kinds/services/traffic-share.ts';
 import { type OutgoingOptions, outgoing } from '../../../../controllers/toolkit/outgoing/outgoing.ts';
 import { addressRanges } from '../../../../lib/address-guard.ts';
@@ -114,7 +114,10 @@ test('an endpoint that is the address of a Service is followed, even in a circle
 
 test('a Service without endpoints is allowed unless a connection would scale it up', () => {
   expect(guardWith([inbox]).targetOf('10.96.0.7', 80)).toBeUndefined();
-  const asleep = { ...inbox, metadata: { ...inbox.metadata, annotations: { [wakesAnnotation]: 'inbox' } } };
+  const asleep = {
+    ...inbox,
+    metadata: { ...inbox.metadata, annotations: { [scaleFromZeroJobsAnnotation]: 'inbox' } },
+  };
   expect(() => guardWith([asleep]).targetOf('10.96.0.7', 80)).toThrow('scaled to zero');
 });
 
