@@ -17,7 +17,9 @@ interface TriggerRequest {
 /** Returns the new job or workflow. Throws UsageError for a kind that has no schedule. */
 export async function triggerRun(client: Client, { resource, key, nowMs }: TriggerRequest): Promise<Run> {
   if (!runKindOf(resource))
-    throw new UsageError(`only cron jobs and cron workflows can be triggered, not ${resource.plural}`);
+    throw new UsageError(
+      `only cron jobs, cron workflows and workflow templates can be triggered, not ${resource.plural}`,
+    );
   const cron = await (resource.kind === CronJob.kind
     ? getCronJob(client, resource.group, key)
     : client.get(resource, key));

@@ -340,7 +340,7 @@ describe('trigger', () => {
       },
     ]);
     expect((await line.gantry('trigger job/report')).err).toContain(
-      'only cron jobs and cron workflows can be triggered, not jobs',
+      'only cron jobs, cron workflows and workflow templates can be triggered, not jobs',
     );
   });
 });
