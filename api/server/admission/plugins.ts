@@ -4,11 +4,10 @@
  */
 
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { type KindNames, names } from '../../kinds/names.ts';
+import { type KindNames, kindsWith, names } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isTenant } from '../access/tenants.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { admitBackupFinalizer } from './backup-finalizer.ts';
 import { admitBackupUse } from './backup-permissions.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
@@ -78,11 +77,14 @@ export const mainResource = '';
 const main = [mainResource];
 const { Task, Job, Namespace, Secret, ConfigMap, Queue, Workflow, Ingress } = names;
 const { PersistentVolumeClaim: Claim, CertificateSigningRequest: SigningRequest } = names;
+const withTemplate = kindsWith(({ template }) => template);
+const withTemplateExceptTasks = kindsWith(({ template }) => template && template.type !== 'Task');
 const routes = [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute];
 const isPod = ({ group, plural }: AnyKind): boolean =>
   group === names.Pod.group && plural === names.Pod.plural;
 const isRbac = ({ group }: AnyKind): boolean => group === names.Role.group;
 
+/** A plugin that has its own table of fields for each kind, such as `admitSecretUse`, does not repeat the kinds here. */
 export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitWriteByNode },
   { run: admitCredentialRecord, kinds: [ConfigMap] },
@@ -93,29 +95,29 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitWorkflow, kinds: [Workflow], verb: 'create', subresources: main },
   { run: admitScheduledRun, kinds: [Workflow], verb: 'create', subresources: main },
   { run: admitWorkflowSchedule, kinds: [names.CronWorkflow, names.Backfill], subresources: main },
-  { run: admitQueue, subresources: main },
+  { run: admitQueue, kinds: withTemplate, subresources: main },
   { run: admitQueueParent, kinds: [Queue], subresources: main },
-  { run: admitPinnedRevisions, subresources: main },
-  { run: admitImages, subresources: main },
-  { run: admitPodTemplate, subresources: main },
+  { run: admitPinnedRevisions, kinds: withTemplate, subresources: main },
+  { run: admitImages, kinds: withTemplate, subresources: main },
+  { run: admitPodTemplate, kinds: withTemplate, subresources: main },
   { run: warnOfResourceNames, subresources: main },
   { run: warnOfLikelyMistakes, subresources: main },
   { run: admitClaimSize, kinds: [Claim], verb: 'update', subresources: main },
   { run: admitClaimTemplateSizes, kinds: [Job, names.StatefulSet], verb: 'update', subresources: main },
-  { run: admitDeploymentAnnotations },
+  { run: admitDeploymentAnnotations, kinds: kindsWith(({ workload }) => workload) },
   { run: admitSurplusClass },
-  { run: admitPriority },
+  { run: admitPriority, kinds: [...withTemplate, names.Reservation, names.ControllerRevision] },
   { run: preserveNamespaceFinalizer, kinds: [Namespace] },
   { run: warnOfDataLoss, kinds: [names.CustomResourceDefinition], verb: 'update' },
   { run: admitGrants, kinds: [isRbac] },
   { run: admitQueue, kinds: [Task], subresources: ['ephemeralcontainers'] },
   { run: admitNamespacePolicy, kinds: [Namespace], subresources: main },
-  { run: admitSecurity, subresources: [mainResource, 'ephemeralcontainers'] },
+  { run: admitSecurity, kinds: withTemplate, subresources: [mainResource, 'ephemeralcontainers'] },
   { run: admitPod, kinds: [isPod], verb: 'create' },
   { run: admitNewTask, kinds: [Task], verb: 'create' },
   { run: admitRuntimeClass, kinds: [Task], verb: 'create' },
   { run: admitDebugContainers, kinds: [Task], verb: 'update', subresources: ['ephemeralcontainers'] },
-  { run: warnOfRuntimeClass, kinds: [(kind) => kindId(kind) !== kindId(Task)], subresources: main },
+  { run: warnOfRuntimeClass, kinds: withTemplateExceptTasks, subresources: main },
   { run: admitStoredImages, kinds: [Task], exceptSubresources: ['status'] },
   { run: admitSigningRequest, kinds: [SigningRequest], verb: 'create' },
   { run: admitRequestChange, kinds: [SigningRequest], verb: 'update' },

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { AnyKind } from '../../../../api/kinds/define-kind.ts';
-import { type KindNames, names } from '../../../../api/kinds/names.ts';
+import { type KindNames, kindsWith, names } from '../../../../api/kinds/names.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import { pluginsFor } from '../../../../api/server/admission/admission.ts';
 import type { AdmissionVerb } from '../../../../api/server/admission/plugins.ts';
@@ -26,6 +26,14 @@ it('a Pod gets every plugin of a Task, and its own defaults before the check of 
   const ofPod = selected(names.Pod, 'create');
   expect(ofPod.filter((name) => name !== 'admitPod')).toEqual(selected(names.Task, 'create'));
   expect(ofPod[ofPod.indexOf('admitNewTask') - 1]).toBe('admitPod');
+});
+
+it('every kind with a template is checked for its queue, priority, security level and pinned Secrets', () => {
+  const guards = ['admitQueue', 'admitPriority', 'admitSecurity', 'admitPinnedRevisions'];
+  for (const kind of kindsWith(({ template }) => template))
+    for (const verb of ['create', 'update'] as const)
+      expect(selected(kind, verb), kind.kind).toEqual(expect.arrayContaining(guards));
+  expect(selected(names.ConfigMap, 'create')).not.toContain('admitSecurity');
 });
 
 it('an ephemeral container is checked for its queue, security level, runtime and image', () => {
