@@ -212,7 +212,7 @@ const writeRows: readonly CommandRow[] = [
       },
       {
         flags: '--no-rollback',
-        description: 'with --atomic --wait, wait only for gantry.dev Jobs and keep a failed release',
+        description: 'with --atomic --wait, keep a failed release',
       },
       {
         flags: '--server-side',
@@ -220,7 +220,7 @@ const writeRows: readonly CommandRow[] = [
       },
       { flags: '--force-conflicts', description: 'with --server-side, take ownership of conflicting fields' },
       { flags: '--field-manager <name>', description: 'name of the manager used to track field ownership' },
-      { flags: '--wait', description: 'wait until the jobs have rolled out or finished' },
+      { flags: '--wait', description: 'wait until the workloads have rolled out or finished' },
       { flags: '--timeout <duration>', description: 'maximum time to wait (default: no limit)' },
       dryRun,
       validate,

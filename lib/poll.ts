@@ -1,8 +1,9 @@
 /**
  * Waits for a condition that sends no notification, by checking it repeatedly. To wait for one API object, use
- * a watch instead (operations/objects/object-wait.ts). Periodic work that has no end is a `Loop`.
+ * a watch instead (operations/objects/object-wait.ts). A component's periodic work is a `Loop`.
  */
 import { type Clock, sleep } from './clock.ts';
+import { LinkedAbort } from './linked-abort.ts';
 
 export interface PollOptions {
   clock: Clock;
@@ -11,6 +12,8 @@ export interface PollOptions {
   /** Defaults to no limit. With 0, the condition is checked once. */
   timeoutMs?: number | undefined;
   signal?: AbortSignal | undefined;
+  /** Called as each pause begins. Calling `wake` ends that pause early. */
+  onPause?: ((wake: () => void) => void) | undefined;
 }
 
 type Falsy = false | 0 | '' | null | undefined;
@@ -24,7 +27,7 @@ type Falsy = false | 0 | '' | null | undefined;
  */
 export async function poll<T>(
   check: (isLast: boolean) => T | Falsy | Promise<T | Falsy>,
-  { clock, intervalMs, timeoutMs = Number.POSITIVE_INFINITY, signal }: PollOptions,
+  { clock, intervalMs, timeoutMs = Number.POSITIVE_INFINITY, signal, onPause }: PollOptions,
 ): Promise<T | undefined> {
   const startMs = clock.monotonicMs();
   for (;;) {
@@ -33,7 +36,22 @@ export async function poll<T>(
     if (result || isLast) return result || undefined;
     const waitedMs = clock.monotonicMs() - startMs;
     const pauseMs = typeof intervalMs === 'number' ? intervalMs : intervalMs(waitedMs);
-    await sleep(clock, Math.max(0, Math.min(pauseMs, Math.ceil(timeoutMs - waitedMs))), signal);
+    const pause = new LinkedAbort(signal);
+    onPause?.(() => pause.abort());
+    await sleep(clock, Math.max(0, Math.min(pauseMs, Math.ceil(timeoutMs - waitedMs))), pause.signal);
+    pause.release();
+  }
+}
+
+/** Calls `act` after each interval, until the signal aborts. Unlike a `Loop`, it ends when `act` throws. */
+export async function repeat(
+  act: () => unknown,
+  { clock, intervalMs, signal }: { clock: Clock; intervalMs: number; signal: AbortSignal },
+): Promise<void> {
+  for (;;) {
+    await sleep(clock, intervalMs, signal);
+    if (signal.aborted) return;
+    await act();
   }
 }
 

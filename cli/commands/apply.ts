@@ -12,7 +12,6 @@ import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { followApplied } from '../jobs/follow-applied.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
 import type { FileOptions } from '../manifests/manifest-files.ts';
@@ -49,9 +48,13 @@ export async function applyManifests(
   const wanted = order.objects;
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
-  const rollsBack = options.atomic && options.wait && options.rollback !== false;
+  const rollsBack = options.atomic && options.rollback !== false;
   // Loaded first, so that the import does not count towards the timeout.
-  const release = rollsBack && (await import('../jobs/follow-release.ts'));
+  const follow =
+    options.wait &&
+    (rollsBack
+      ? (await import('../jobs/follow-release.ts')).followRelease
+      : (await import('../jobs/follow-applied.ts')).followApplied);
   const deadlineMs = clock.monotonicMs() + parseTimeout(options.timeout);
   const applied: AppliedObject[] = [];
   const client = manifestClient(session, wanted, io);
@@ -80,12 +83,8 @@ export async function applyManifests(
       });
   if (format.type !== 'table' && applied.length > 0)
     await printObjects(io, applied, { format, single: applied.length === 1 });
-  if (!options.wait || dryRun !== 'none') return code;
-  if (release) {
-    const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
-    return Math.max(code, await release.followRelease(context, client, { applied, timeoutMs }));
-  }
-  return Math.max(code, await followApplied(context, client, { applied, deadlineMs }));
+  if (!follow || dryRun !== 'none') return code;
+  return Math.max(code, await follow(context, client, { applied, deadlineMs }));
 }
 
 function settingsOf(options: ApplyOptions): ApplySettings {

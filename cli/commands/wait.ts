@@ -1,10 +1,11 @@
 /** `gantry wait`: waits until every named or selected object meets a condition. */
 import { ApiError } from '../../api/meta/api-error.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
+import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
-import { firstMatch } from '../../operations/watch/object-states.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
@@ -45,18 +46,17 @@ async function waitForOne({ context, session, target, condition, deadlineMs }: W
   const { resource, key } = target;
   const shown = shownName(resource, key.name);
   // Fail immediately if the object does not exist, since the name is probably wrong.
-  if (!condition.mayBeAbsent) await session.client.get(resource, key);
-  let existed = false;
-  await firstMatch({ client: session.client, clock, signal }, target, {
-    predicate: (object) => {
-      if (object === undefined && existed && !condition.mayBeAbsent)
-        throw new ApiError('NotFound', `${shown} was deleted while waiting for ${condition.text}`);
-      existed ||= object !== undefined;
-      return condition.holds(object);
-    },
+  const found = condition.mayBeAbsent ? undefined : await session.client.get(resource, key);
+  const holds = (object: AnyObject | undefined): boolean => {
+    if (found && !object)
+      throw new ApiError('NotFound', `${shown} was deleted while waiting for ${condition.text}`);
+    return condition.holds(object);
+  };
+  await waitForObject(session.client, { resource, key: found?.metadata ?? key }, holds, {
+    clock,
+    signal,
     timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()),
     waitingFor: `${condition.text} of ${shown}`,
-  }).forEach(() => {
-    io.out(`${shown} ${condition.successMessage}\n`);
   });
+  io.out(`${shown} ${condition.successMessage}\n`);
 }

@@ -1,14 +1,12 @@
-/** `gantry apply --wait`: follows the applied jobs and FleetDeployments until they roll out, finish or fail. */
-import { isKind } from '../../api/kinds/health/related.ts';
-import { FleetDeployment } from '../../api/kinds/resources.ts';
-import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
+/** `gantry apply --wait`: follows the applied workloads until they roll out, finish or fail. */
+import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { awaitedNames, isGantryJob } from '../../operations/apply/job-order.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
-import { workloadProgress } from '../../operations/watch/workload-progress.ts';
+import { rollsOutUnattended } from '../../operations/progress/readers.ts';
 import type { CommandContext } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
-import { follow, followJob } from './follow-job.ts';
+import { printProgress } from './print-progress.ts';
 
 /**
  * Returns the exit code. Jobs that `spec.after` connects are followed concurrently, so that each shows what it
@@ -19,36 +17,31 @@ export async function followApplied(
   client: Client,
   { applied, deadlineMs }: { applied: readonly Fetched[]; deadlineMs: number },
 ): Promise<number> {
-  const objects = applied.map(({ object }) => object);
-  const jobs = new Map(objects.filter(isGantryJob).map((job) => [keyOf(job), job]));
+  const jobs = new Map(
+    applied.filter(({ object }) => isGantryJob(object)).map((job) => [keyOf(job.object), job]),
+  );
   const connected = new Set(
-    [...jobs].flatMap(([key, job]) =>
-      awaitedNames(job).flatMap((name) => [key, `${job.metadata.namespace}/${name}`]),
+    [...jobs].flatMap(([key, { object }]) =>
+      awaitedNames(object).flatMap((name) => [key, `${object.metadata.namespace}/${name}`]),
     ),
   );
-  const remainingMs = (): number => Math.max(0, deadlineMs - context.clock.monotonicMs());
   const followed = new Map<string, Promise<number>>();
-  const followEach = (some: readonly AnyObject[]): Promise<number> =>
-    eachReported(context, some, ({ metadata }) =>
-      followJob(context, client, {
+  const followEach = (some: readonly Fetched[]): Promise<number> =>
+    eachReported(context, some, ({ resource, object: { metadata } }) =>
+      printProgress(context, client, {
+        resource,
         key: metadata,
-        generation: metadata.generation,
-        timeoutMs: remainingMs(),
+        since: metadata.generation,
+        timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
+        concurrency: connected.size,
         followed,
         applied,
       }),
     );
   for (const [key, job] of jobs) if (connected.has(key)) followed.set(key, followEach([job]));
-  const others = followEach([...jobs.values()].filter((job) => !connected.has(keyOf(job))));
-  const fleets = eachReported(
-    context,
-    objects.filter((object) => isKind(object, FleetDeployment)),
-    ({ metadata }) =>
-      follow(context, client, {
-        name: `fleetdeployment/${metadata.name}`,
-        progress: async () => workloadProgress(await client.get(FleetDeployment, metadata)),
-        timeoutMs: remainingMs(),
-      }),
+  const otherJobs = followEach([...jobs.values()].filter(({ object }) => !connected.has(keyOf(object))));
+  const workloads = followEach(
+    applied.filter(({ object }) => !isGantryJob(object) && rollsOutUnattended(object)),
   );
-  return Math.max(...(await Promise.all([others, fleets, ...followed.values()])));
+  return Math.max(...(await Promise.all([otherJobs, workloads, ...followed.values()])));
 }

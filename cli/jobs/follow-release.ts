@@ -1,4 +1,5 @@
 /** `gantry apply --atomic --wait`: follows all applied workloads, and rolls them back together if one fails. */
+import { setMaxListeners } from 'node:events';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -6,22 +7,22 @@ import type { AppliedObject } from '../../operations/apply/decide-rollback.ts';
 import { rollBack, withExactOriginals } from '../../operations/apply/rollback.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { releaseUpdates } from '../../operations/watch/release-updates.ts';
-import { formatUpdate } from '../../operations/watch/rollout-updates.ts';
+import { type FollowOptions, followProgress } from '../../operations/progress/follow.ts';
+import { rollsOutUnattended } from '../../operations/progress/readers.ts';
+import type { WatchContext } from '../../operations/watch/streams.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 
-/** Returns the exit code. The rollback gets its own `timeoutMs`. */
+/** Returns the exit code. The rollback may take as long again as the release was given. */
 export async function followRelease(
   { io, clock, signal }: CommandContext,
   client: Client,
-  { applied, timeoutMs }: { applied: readonly AppliedObject[]; timeoutMs: number },
+  { applied, deadlineMs }: { applied: readonly AppliedObject[]; deadlineMs: number },
 ): Promise<number> {
+  const timeoutMs = Math.max(0, deadlineMs - clock.monotonicMs());
   const print = (line: string): void => io.out(printable(`${line}\n`, io));
   const follow = (objects: readonly Fetched[]): Promise<void> =>
-    releaseUpdates({ client, clock, signal }, objects, timeoutMs).forEach((update) => {
-      print(formatUpdate(update));
-    });
+    followTogether({ client, clock, signal }, objects, { timeoutMs, onUpdate: print });
   const release = await withExactOriginals(client, applied);
   try {
     await follow(release);
@@ -49,4 +50,29 @@ export async function followRelease(
     );
   }
   return exitCodes.failed;
+}
+
+/** Follows the workloads among `applied` concurrently, and fails as soon as one of them does. */
+async function followTogether(
+  context: WatchContext,
+  applied: readonly Fetched[],
+  { timeoutMs, onUpdate }: FollowOptions,
+): Promise<void> {
+  const workloads = applied.filter(({ object }) => rollsOutUnattended(object));
+  const ended = new AbortController();
+  const signal = AbortSignal.any([context.signal, ended.signal]);
+  setMaxListeners(0, signal);
+  const follow = ({ resource, object: { metadata: key } }: Fetched): Promise<void> =>
+    followProgress(
+      { ...context, signal },
+      { resource, key },
+      {
+        since: key.generation,
+        applied,
+        timeoutMs,
+        concurrency: workloads.length,
+        onUpdate: (text) => ended.signal.aborted || onUpdate(text),
+      },
+    );
+  await Promise.all(workloads.map(follow)).finally(() => ended.abort());
 }

@@ -3,8 +3,7 @@
  * workloads.
  */
 
-import { Deployment, type Resource } from '../../api/kinds/resources.ts';
-import { formatLabelSelector } from '../../api/meta/label-selector.ts';
+import { Deployment } from '../../api/kinds/resources.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
@@ -17,11 +16,10 @@ import {
 } from '../../operations/jobs/rollout.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { type Workload, workloadProgress } from '../../operations/watch/workload-progress.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { follow, followJob } from './follow-job.ts';
+import { printProgress } from './print-progress.ts';
 
 export interface RolloutStatusOptions {
   timeout?: string;
@@ -30,20 +28,12 @@ export interface RolloutStatusOptions {
 export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (context, args, { timeout }) => {
   const deadlineMs = context.clock.monotonicMs() + parseTimeout(timeout);
   const session = await context.session();
-  const { client } = session;
-  return eachReported(context, await rolloutTargets(args, session), async (located) => {
-    const { resource, key } = located;
-    const timeoutMs = Math.max(0, deadlineMs - context.clock.monotonicMs());
-    if (isJob(located)) return followJob(context, client, { key, timeoutMs });
-    const read = () => client.get(resource as Resource<Workload>, key);
-    const { selector } = (await read()).spec;
-    return follow(context, client, {
-      name: shownName(resource, key.name),
-      progress: async () => workloadProgress(await read()),
-      tasks: { namespace: key.namespace, labelSelector: formatLabelSelector(selector) },
-      timeoutMs,
-    });
-  });
+  return eachReported(context, await rolloutTargets(args, session), (located) =>
+    printProgress(context, session.client, {
+      ...located,
+      timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
+    }),
+  );
 };
 
 export const rolloutRestart: CommandFunction = async (context, args) => {

@@ -2,15 +2,14 @@
 import { Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { type Run, runName, runRollout } from '../../operations/jobs/run-progress.ts';
-import { triggerRun } from '../../operations/jobs/trigger.ts';
+import { type Run, resourceOfRun, runName, triggerRun } from '../../operations/jobs/trigger.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { submitWorkflow } from '../../operations/workflows/submit.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes, reportFailure } from '../output/failure.ts';
 import { oneObject } from '../workflows/one-object.ts';
 import { watchWorkflow } from '../workflows/watch.ts';
-import { follow } from './follow-job.ts';
+import { printProgress } from './print-progress.ts';
 
 export interface TriggerOptions {
   parameter?: string[];
@@ -52,7 +51,7 @@ export const trigger: CommandFunction<TriggerOptions> = async (context, args, op
   if (!wait && !watch) return code;
   const waitFor = async (run: Run): Promise<number> => {
     try {
-      await follow(context, client, await runRollout({ client, clock, signal }, run, timeoutMs));
+      await printProgress(context, client, { resource: resourceOfRun(run), key: run.metadata, timeoutMs });
       return exitCodes.ok;
     } catch (error) {
       const failed = reportFailure(error, io);

@@ -4,9 +4,10 @@ import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import { awaitsApproval, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { sleep } from '../../lib/clock.ts';
+import { repeat } from '../../lib/poll.ts';
 import { styled } from '../../lib/terminal/output.ts';
 import { type FanOutProgress, fanOutProgress } from '../../operations/workflows/fan-out-progress.ts';
+import { followWorkflow } from '../../operations/workflows/follow-workflow.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { graphLines, redrawText } from './graph.ts';
@@ -23,7 +24,6 @@ const redrawMs = 250;
 
 /** Returns the exit code: 0 if the workflow completed, 1 if it failed, and 130 after Ctrl-C. */
 export async function watchWorkflow(context: CommandContext, workflow: Workflow): Promise<number> {
-  const { workflowStates } = await import('../../operations/watch/workflow-states.ts');
   const { io, env } = context;
   const { client, namespaceFlag = '' } = await context.session();
   const reference = `workflow/${workflow.metadata.name}`;
@@ -35,13 +35,18 @@ export async function watchWorkflow(context: CommandContext, workflow: Workflow)
   let last = workflow;
   let progress: FanOutProgress = new Map();
   const ended = new AbortController();
-  const polling = repeatUntil({ clock: context.clock, signal: ended.signal }, view.progressMs, async () => {
+  const showProgress = async (): Promise<void> => {
     // The watch must also work during an outage, and for a user who may not list jobs.
     progress = await fanOutProgress({ client, signal: ended.signal }, last).catch(() => progress);
     view.show(last, progress);
+  };
+  const polling = repeat(showProgress, {
+    clock: context.clock,
+    intervalMs: view.progressMs,
+    signal: ended.signal,
   });
   try {
-    await workflowStates({ ...context, client }, workflow).forEach((state) => {
+    await followWorkflow({ ...context, client }, workflow, (state) => {
       last = state;
       view.show(state, progress);
     });
@@ -63,19 +68,6 @@ export async function watchWorkflow(context: CommandContext, workflow: Workflow)
     `${reference} failed: ${message}\nSee gantry logs ${target}, or resume it with: gantry retry ${target}\n`,
   );
   return exitCodes.failed;
-}
-
-/** Calls `act` after each interval, until the signal aborts. */
-async function repeatUntil(
-  { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
-  intervalMs: number,
-  act: () => void | Promise<void>,
-): Promise<void> {
-  for (;;) {
-    await sleep(clock, intervalMs, signal);
-    if (signal.aborted) return;
-    await act();
-  }
 }
 
 /** Prints a line when a step starts, progresses, ends, or cannot start. */
@@ -120,7 +112,7 @@ function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow, tar
     styled<'out'>(io).out(redrawText(drawn, lines, size.columns));
     drawn = lines;
   };
-  const drawing = repeatUntil({ clock, signal: closed.signal }, redrawMs, draw).then(draw);
+  const drawing = repeat(draw, { clock, intervalMs: redrawMs, signal: closed.signal }).then(draw);
   return {
     progressMs: 1000,
     show(state, items) {

@@ -4,8 +4,9 @@
  */
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { hasCode } from '../../lib/errors.ts';
+import { poll } from '../../lib/poll.ts';
 
 /**
  * Runs `act` while holding the lock. Throws ApiError Timeout if the lock does not become free within 5 s. A
@@ -26,15 +27,12 @@ export async function withFileLock<T>(
 }
 
 async function take(path: string, clock: Clock): Promise<void> {
-  for (let tries = 0; tries < 50; tries++) {
-    try {
-      await (await open(path, 'wx')).close();
-      return;
-    } catch (error) {
-      if (!hasCode(error, 'EEXIST')) throw error;
-    }
-    await sleep(clock, 100);
-  }
+  const create = () =>
+    open(path, 'wx').catch((error: unknown) =>
+      hasCode(error, 'EEXIST') ? undefined : Promise.reject(error),
+    );
+  const lock = await poll(create, { clock, intervalMs: 100, timeoutMs: 5000 });
+  if (lock) return lock.close();
   throw new ApiError(
     'Timeout',
     `timed out waiting for the lock file ${path}; another process holds the lock, or crashed and left it behind. If no gantry or kubectl command is running, delete the lock file and try again`,

@@ -15,8 +15,9 @@ import { ApiError, asApiError, undefinedIf, undefinedIfNotFound } from '../../ap
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client, WriteParameters } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { isJsonObject } from '../../lib/json.ts';
+import { poll } from '../../lib/poll.ts';
 import { waitError } from '../objects/object-wait.ts';
 import { type Json, sameJson } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
@@ -131,14 +132,14 @@ export async function deletePreviousRun(
   wait: RerunWait | undefined,
 ): Promise<void> {
   const { name } = job.metadata;
-  for (let polls = 0; !(await deleteIfIdle(client, job)); polls++) {
-    const advice = `to stop it, delete job/${name}`;
-    if (!wait) throw new ApiError('Timeout', `the previous run has not finished; ${advice}`);
-    if (wait.signal.aborted || wait.clock.monotonicMs() >= wait.deadlineMs)
-      throw waitError(`the previous run to finish; ${advice}`, wait.signal);
-    if (polls === 0) wait.onWait(name);
-    await sleep(wait.clock, pollMs, wait.signal);
-  }
+  if (await deleteIfIdle(client, job)) return;
+  const advice = `to stop it, delete job/${name}`;
+  if (!wait) throw new ApiError('Timeout', `the previous run has not finished; ${advice}`);
+  const { clock, signal, deadlineMs, onWait } = wait;
+  const timeoutMs = deadlineMs - clock.monotonicMs();
+  if (timeoutMs > 0 && !signal.aborted) onWait(name);
+  if (!(await poll(() => deleteIfIdle(client, job), { clock, intervalMs: pollMs, timeoutMs, signal })))
+    throw waitError(`the previous run to finish; ${advice}`, signal);
 }
 
 /** Returns whether the job is gone. */

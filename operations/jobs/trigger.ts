@@ -1,12 +1,31 @@
 /** Starts a run of a CronJob or CronWorkflow immediately, regardless of its schedule. */
-import { CronJob, type Resource } from '../../api/kinds/resources.ts';
+import { isKind } from '../../api/kinds/health/related.ts';
+import {
+  type BatchJob,
+  builtinResources,
+  CronJob,
+  type Job,
+  type Resource,
+  type Workflow,
+} from '../../api/kinds/resources.ts';
 import { runKindOf } from '../../api/kinds/resources-by-trait.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { shownName } from '../objects/resource-names.ts';
 import { getCronJob } from './cron-runs.ts';
 import { runDraft } from './run-draft.ts';
-import type { Run } from './run-progress.ts';
+
+export type Run = Job | BatchJob | Workflow;
+
+export function resourceOfRun(run: Run): Resource<KubeObject> {
+  return builtinResources.find((resource) => isKind<KubeObject>(run, resource))!;
+}
+
+/** Returns the name that commands accept, such as `job/report-x7k2p`. */
+export function runName(run: Run): string {
+  return shownName(resourceOfRun(run), run.metadata.name);
+}
 
 interface TriggerRequest {
   resource: Resource<KubeObject>;

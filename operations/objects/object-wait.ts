@@ -1,8 +1,8 @@
 /**
  * Waits until a predicate is true for one object. The predicate can also test that the object does not exist.
+ * It receives every state of the object, so a caller can also follow the object with it.
  *
- * This module does not use RxJS, so that commands such as `gantry delete` start fast. The RxJS equivalent is
- * ../watch/object-states.ts, which reuses this module's list and watch code.
+ * This module does not use RxJS, so that commands such as `gantry delete` start fast.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -12,11 +12,13 @@ import { type Clock, sleep } from '../../lib/clock.ts';
 
 export interface WaitOptions {
   clock: Clock;
-  /** The timeout. Infinity means no timeout. */
-  timeoutMs: number;
+  /** Defaults to no limit. */
+  timeoutMs?: number;
   signal: AbortSignal;
   /** Describes the awaited state in the timeout error, such as `condition Ready of job/web`. */
-  waitingFor: string;
+  waitingFor?: string;
+  /** Called when a request has failed and will be retried. */
+  onRetry?(error: ApiError): void;
 }
 
 /**
@@ -28,11 +30,12 @@ export type Predicate<T> = (object: T | undefined) => boolean;
 
 export interface WaitTarget<T extends KubeObject> {
   resource: Resource<T>;
-  key: ObjectKey;
+  /** If the key has a UID, another object with the same name counts as absent. */
+  key: ObjectKey & { uid?: string | undefined };
 }
 
 /** The delay after a watch ends, before the object is listed and watched again. */
-export const relistMs = 250;
+const relistMs = 250;
 
 /**
  * If a list or watch request fails with one of these error reasons, the wait continues with a new list and
@@ -50,20 +53,23 @@ export async function waitForObject<T extends KubeObject>(
   predicate: Predicate<T>,
   options: WaitOptions,
 ): Promise<T | undefined> {
-  const { clock, timeoutMs, signal, waitingFor } = options;
+  const { clock, timeoutMs = Infinity, signal, waitingFor = target.key.name, onRetry } = options;
   const deadline = new AbortController();
   const timer = Number.isFinite(timeoutMs) ? clock.after(timeoutMs, () => deadline.abort()) : undefined;
   const ended = AbortSignal.any([signal, deadline.signal]);
+  // The deadline does not abort the first list request, so that a timeout of 0 still checks the object once.
+  let list = signal;
   try {
     do {
       try {
-        // The deadline aborts only the watch and not the initial list request, so that a timeout of 0 still
-        // checks the object once.
-        for await (const object of listAndWatchObject(client, target, { list: signal, watch: ended }))
+        for await (const object of listAndWatchObject(client, target, { list, watch: ended }))
           if (predicate(object)) return object;
       } catch (error) {
-        if (!ended.aborted && !hasReason(error, ...transientReasons)) throw error;
+        if (signal.aborted) break;
+        if (hasReason(error, ...transientReasons)) onRetry?.(error);
+        else if (!ended.aborted || error instanceof ApiError) throw error;
       }
+      list = ended;
       await sleep(clock, relistMs, ended);
     } while (!ended.aborted);
   } finally {
@@ -84,22 +90,24 @@ export function waitError(waitingFor: string, signal: AbortSignal): ApiError {
  * Yields the current object, then each change until the watch ends. Yields `undefined` if the object does not
  * exist.
  */
-export async function* listAndWatchObject<T extends KubeObject>(
+async function* listAndWatchObject<T extends KubeObject>(
   client: Client,
   { resource, key }: WaitTarget<T>,
   signals: { list: AbortSignal; watch: AbortSignal },
 ): AsyncGenerator<T | undefined> {
   const selection = { namespace: key.namespace, fieldSelector: `metadata.name=${key.name}` };
+  const own = (object: T | undefined): T | undefined =>
+    key.uid === undefined || object?.metadata.uid === key.uid ? object : undefined;
   try {
     const { items, metadata } = await client.list(resource, { ...selection, signal: signals.list });
-    yield items[0];
+    yield own(items[0]);
     const { resourceVersion } = metadata;
     for await (const event of client.watch(resource, {
       ...selection,
       resourceVersion,
       signal: signals.watch,
     }))
-      if (event.type !== 'BOOKMARK') yield event.type === 'DELETED' ? undefined : event.object;
+      if (event.type !== 'BOOKMARK') yield event.type === 'DELETED' ? undefined : own(event.object);
   } catch (error) {
     // NotFound means that the kind itself was deleted, along with all of its objects.
     if (hasReason(error, 'NotFound')) yield undefined;

@@ -18,13 +18,13 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import type { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
-import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
-import { transientReasons } from '../objects/object-wait.ts';
-import { objectStates } from '../watch/object-states.ts';
+import { repeat } from '../../lib/poll.ts';
+import { transientReasons, waitForObject } from '../objects/object-wait.ts';
 import { aborted, reconnect, request, type WatchContext } from '../watch/streams.ts';
 import { outcomeOf, type RunOutcome, type TaskEnd, taskEndOf, whyWaiting } from './run-outcome.ts';
 import { copyOutput, type OutputStream } from './task-output.ts';
@@ -64,7 +64,6 @@ export async function followRun(
   const own = { ...context, signal: life.signal };
   const tasks = new RunTasks(own, submitted, listener);
   let job: Job | undefined = submitted;
-  const states = jobStates(own, submitted, listener).pipe(tap((state) => (job = state)));
   const until = <T>(stream: Observable<T>) =>
     firstValueFrom(stream.pipe(takeUntil(aborted(life.signal))), { defaultValue: undefined });
   void reportWaits(
@@ -73,7 +72,12 @@ export async function followRun(
     listener,
   );
   try {
-    const finished = states.pipe(filter((state) => !state || isFinished(state)));
+    const finished = request((signal) =>
+      followJob({ ...own, signal }, submitted, {
+        onEvent: (event) => listener.onEvent(event),
+        onState: (state) => (job = state),
+      }),
+    );
     await until(merge(tasks.changes().pipe(ignoreElements()), finished));
     // The job may be reported as finished before its last tasks are. The watch also goes on while tasks stop.
     await until(tasks.changes().pipe(filter(() => tasks.live.length === 0)));
@@ -85,27 +89,26 @@ export async function followRun(
   }
 }
 
-function jobStates(
-  context: WatchContext,
+/** Resolves when the job has finished or is gone. Reports each state, and each loss and return of the connection. */
+function followJob(
+  { client, clock, signal }: WatchContext,
   { metadata }: Job,
-  { onEvent }: RunListener,
-): Observable<Job | undefined> {
+  { onEvent, onState }: Pick<RunListener, 'onEvent'> & { onState(job: Job | undefined): void },
+): Promise<unknown> {
   let isConnected = true;
-  return objectStates(context, { resource: Job, key: metadata }).pipe(
-    tap((state) => {
-      if (isConnected === (state.type === 'state')) return;
-      // A watch that is too old to resume is routine.
-      if (state.type === 'disconnected' && state.error.reason === 'Expired') return;
-      isConnected = !isConnected;
-      onEvent(
-        state.type === 'state'
-          ? { type: 'reconnected' }
-          : { type: 'disconnected', reason: state.error.message },
-      );
-    }),
-    filter((state) => state.type === 'state'),
-    map(({ object }) => (object?.metadata.uid === metadata.uid ? object : undefined)),
-  );
+  const hasEnded = (job: Job | undefined): boolean => {
+    if (!isConnected) onEvent({ type: 'reconnected' });
+    isConnected = true;
+    onState(job);
+    return !job || isFinished(job);
+  };
+  const onRetry = ({ reason, message }: ApiError): void => {
+    // A watch that is too old to resume is routine.
+    if (!isConnected || reason === 'Expired') return;
+    isConnected = false;
+    onEvent({ type: 'disconnected', reason: message });
+  };
+  return waitForObject(client, { resource: Job, key: metadata }, hasEnded, { clock, signal, onRetry });
 }
 
 async function reportWaits(
@@ -116,18 +119,17 @@ async function reportWaits(
   const shapeOf = (text: string): string => text.replace(/[\d.]+/g, '');
   let last = { reason: '', atMs: 0 };
   let previous: string | undefined;
-  for (;;) {
-    await sleep(clock, waitCheckMs, signal);
-    if (signal.aborted) return;
+  const report = (): void => {
     const reason = currentReason();
     const atMs = clock.monotonicMs();
     const isSteady = reason !== undefined && shapeOf(reason) === previous;
     previous = reason && shapeOf(reason);
-    if (!isSteady || reason === last.reason) continue;
-    if (shapeOf(reason) === shapeOf(last.reason) && atMs - last.atMs < sameReasonMs) continue;
+    if (!isSteady || reason === last.reason) return;
+    if (shapeOf(reason) === shapeOf(last.reason) && atMs - last.atMs < sameReasonMs) return;
     last = { reason, atMs };
     onEvent({ type: 'waiting', reason });
-  }
+  };
+  await repeat(report, { clock, intervalMs: waitCheckMs, signal });
 }
 
 interface LiveTask {

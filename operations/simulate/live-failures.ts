@@ -6,7 +6,8 @@ import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { repeat } from '../../lib/poll.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { failures } from './select-load.ts';
 
@@ -29,8 +30,10 @@ export async function failMachines(
 ): Promise<void> {
   const random = seededRandom(seed);
   const chance = 1 - Math.exp(-speed / failures.lifeSeconds);
-  for (await sleep(clock, 1000, signal); !signal.aborted; await sleep(clock, 1000, signal))
+  const failSome = async (): Promise<void> => {
     for (const { metadata } of nodes())
       if (metadata.labels?.[poolLabel] !== undefined && random.next() < chance)
         await client.delete(Node, { name: metadata.name }).catch(undefinedIfNotFound);
+  };
+  await repeat(failSome, { clock, intervalMs: 1000, signal });
 }

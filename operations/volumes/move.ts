@@ -3,7 +3,8 @@ import { VolumeMove } from '../../api/kinds/resources.ts';
 import { claimKeysOfMove, isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
 import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
 
 export interface MoveRequest {
   namespace: string;
@@ -27,13 +28,14 @@ export async function moveVolume(context: MoveContext, request: MoveRequest): Pr
   const { client, clock, signal, onProgress } = context;
   const { namespace, claim } = request;
   let move = await createMove(client, request);
-  while (!isMoveFinished(move)) {
-    onProgress(move);
-    await sleep(clock, pauseMs, signal);
-    const cancel = `gantry delete volumemove ${move.metadata.name} -n ${namespace}`;
+  const cancel = `gantry delete volumemove ${move.metadata.name} -n ${namespace}`;
+  const hasEnded = async (): Promise<boolean> => {
     if (signal.aborted) throw new ApiError('Timeout', `the move continues; to cancel it, run '${cancel}'`);
     move = await refreshMove(client, move);
-  }
+    if (!isMoveFinished(move)) onProgress(move);
+    return isMoveFinished(move);
+  };
+  await poll(hasEnded, { clock, intervalMs: pauseMs, signal });
   await deleteMove(client, move);
   if (move.status.phase === 'Succeeded') return move;
   throw new ApiError('Conflict', `the volume of claim ${claim} was not moved: ${move.status.message}`);

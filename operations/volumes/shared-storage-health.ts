@@ -11,8 +11,9 @@ import {
   reasonToKeep,
   type SharedHealth,
 } from '../../controllers/storage/shared-storage/spare-nodes.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { addToGroup } from '../../lib/group-by.ts';
+import { poll } from '../../lib/poll.ts';
 
 export { readSharedHealth, type SharedHealth };
 
@@ -106,12 +107,12 @@ export async function waitUntilSpare(
   const fieldSelector = `spec.nodeName=${node}`;
   const { items } = await client.list(Task, { namespace, labelSelector: roleLabel, fieldSelector });
   if (items.length === 0) return;
-  const endMs = clock.monotonicMs() + timeoutMs;
   let availableMs = clock.monotonicMs();
-  for (let previous = ''; ; await sleep(clock, pauseMs, signal)) {
+  let previous = '';
+  const isSpare = async (isLast: boolean): Promise<boolean> => {
     const health = await readSharedHealth(client, clock);
     const reason = health && reasonToKeep(node, health);
-    if (!health || reason === undefined) return;
+    if (!health || reason === undefined) return true;
     if (health.status?.isAvailable) availableMs = clock.monotonicMs();
     else {
       const absent = tooManyAbsentNodes(health);
@@ -120,8 +121,10 @@ export async function waitUntilSpare(
         throw new SharedStorageDownError(node, `it has not recovered in ${outageMs / 60_000} minutes`);
     }
     const message = `shared storage still needs node ${node}, because ${reason}; see 'gantry storage status'`;
-    if (signal.aborted || clock.monotonicMs() >= endMs) throw new ApiError('Timeout', message);
+    if (isLast) throw new ApiError('Timeout', message);
     if (reason !== previous) onWait(`waiting: ${message}`);
     previous = reason;
-  }
+    return false;
+  };
+  await poll(isSpare, { clock, intervalMs: pauseMs, timeoutMs, signal });
 }

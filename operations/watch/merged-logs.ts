@@ -17,9 +17,8 @@ import {
 } from 'rxjs';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { transientReasons } from '../objects/object-wait.ts';
+import { transientReasons, waitForObject } from '../objects/object-wait.ts';
 import { byName } from '../objects/task-name.ts';
-import { objectStates } from './object-states.ts';
 import { aborted, reconnect, request, type WatchContext } from './streams.ts';
 import {
   type LogQuery,
@@ -105,9 +104,12 @@ function selectedTasks(
   );
 }
 
-function jobEnded(context: WatchContext, key: { namespace: string; name: string }): Observable<unknown> {
-  return objectStates(context, { resource: Job, key }).pipe(
-    filter((state) => state.type === 'state' && (state.object === undefined || isFinished(state.object))),
+function jobEnded(
+  { client, clock }: WatchContext,
+  key: { namespace: string; name: string },
+): Observable<unknown> {
+  const hasEnded = (job: Job | undefined): boolean => !job || isFinished(job);
+  return request((signal) => waitForObject(client, { resource: Job, key }, hasEnded, { clock, signal })).pipe(
     // Ignore errors from watching the job. A user without that permission can still follow the logs of its
     // tasks.
     catchError(() => NEVER),

@@ -5,6 +5,7 @@ import { unknownName } from '../../api/kinds/workflows/values.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { WatchContext } from '../watch/streams.ts';
+import { followWorkflow } from './follow-workflow.ts';
 
 export interface StepJobsRequest {
   /** Limits the result to this step. */
@@ -52,8 +53,7 @@ export async function visitStepJobs(
   };
   try {
     if (!request.follow) visitNew(workflow);
-    else
-      await (await import('../watch/workflow-states.ts')).workflowStates(context, workflow).forEach(visitNew);
+    else await followWorkflow(context, workflow, visitNew);
   } finally {
     finished.abort();
     await Promise.all([inOrder, ...following]);

@@ -133,6 +133,24 @@ it('a release that changes only a ConfigMap waits for the jobs that follow it', 
   expect((await apply(release('v4', images), '--no-rollback')).err).toContain('to observe configmap/conf');
 });
 
+it.each([
+  ['Deployment', 'deployment.apps/web: 1 of 1 pods up to date, 1 available'],
+  // A ReplicaSet has no progress reader of its own, so its health decides.
+  ['ReplicaSet', 'replicaset.apps/web: Running: 1 of 1 tasks are ready'],
+])('apply --wait without --atomic succeeds only once a %s is ready', async (kind, done) => {
+  await apply(release('v1').split('---')[0]!);
+  const wait = (stdin: string) => line.gantry('apply -f - --wait 20s', { stdin });
+  expect(await wait(workload(kind, 'web', 'v1'))).toMatchObject({
+    code: 0,
+    out: expect.stringContaining(done),
+  });
+  expect(await wait(workload(kind, 'none', 'broken', 'replicas: 0'))).toMatchObject({ code: 0, err: '' });
+  expect(await wait(workload(kind, 'bad', 'broken'))).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/^error: .*\/bad: .* after 20 s/),
+  });
+});
+
 it('a Secret gets its earlier values back', async () => {
   const secret = (value: string): string =>
     `---\n{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {password: ${value}}}`;

@@ -45,6 +45,8 @@ export interface CommandLine {
   logs: Logs;
   /** Runs a command, such as `gantry('get jobs')`, and advances virtual time until it exits. */
   gantry(words: string | readonly string[], options?: RunOptions): Promise<CommandResult>;
+  /** Starts a command without advancing virtual time. */
+  start(words: string, options?: RunOptions): Promise<CommandResult>;
   stop(): Promise<void>;
 }
 
@@ -99,6 +101,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
     logs,
     gantry: (words, options = {}) =>
       onClock(cluster.clock, run(typeof words === 'string' ? words.split(' ') : words, options)),
+    start: (words, options = {}) => run(words.split(' '), options),
     stop: () => cluster.stop(),
   };
 }

@@ -9,7 +9,7 @@ import {
   StatefulSet,
 } from '../../api/kinds/resources.ts';
 import { type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
-import { workloadProgress } from '../../operations/watch/workload-progress.ts';
+import { workloadProgress } from '../../operations/progress/workload-progress.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;

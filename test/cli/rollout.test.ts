@@ -2,10 +2,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { followJob } from '../../cli/jobs/follow-job.ts';
+import { printProgress } from '../../cli/jobs/print-progress.ts';
 import type { Client } from '../../client/client.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
-import { notRunningReasons } from '../../operations/watch/job-progress.ts';
+import { aborted } from '../../lib/linked-abort.ts';
+import { notRunningReasons } from '../../operations/progress/job-progress.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -123,7 +124,11 @@ test('following a job ends with the rollout, without waiting for the next poll',
     if (lines.push(text) === 1) void report(2, 'NewTasksAvailable');
   };
   const io = { out, err: () => {}, isTerminal: false, colours: false };
-  await followJob({ io, clock, signal: new AbortController().signal }, client, { key, timeoutMs: 20_000 });
+  await printProgress({ io, clock, signal: new AbortController().signal }, client, {
+    resource: Job,
+    key,
+    timeoutMs: 20_000,
+  });
   expect(lines.at(-1)).toBe('job/web: 2 of 2 tasks up to date, 2 ready\n');
 });
 
@@ -138,7 +143,7 @@ test('following a job resumes when the API server is available again', async () 
   let told = '';
   const io = { out: (text: string) => (told += text), err: () => {}, isTerminal: false, colours: false };
   const context = { io, clock, signal: new AbortController().signal };
-  await onClock(clock, followJob(context, restarting, { key, timeoutMs: 20_000 }));
+  await onClock(clock, printProgress(context, restarting, { resource: Job, key, timeoutMs: 20_000 }));
   expect(told).toBe('job/web: the API server is not responding\njob/web: 2 of 2 tasks up to date, 2 ready\n');
 });
 
@@ -228,6 +233,30 @@ test('apply --wait fails when what it applied is rolled back', async () => {
   const stdin = manifest.replace('sleep', 'slep');
   const { code, err } = await line.gantry('apply -f - --wait', { stdin, onOut });
   expect({ code, err }).toMatchObject({ code: 1, err: expect.stringContaining('was rolled back') });
+});
+
+test.each([
+  ['rollout status job/web', 'deleted'],
+  ['rollout status job/web', 'replaced'],
+  ['apply -f - --wait', 'replaced'],
+])('%s fails if the job is %s', async (command, outcome) => {
+  const { client, clock } = line.cluster;
+  await line.gantry('apply -f -', { stdin: manifest });
+  await report(1, 'TasksUpdating');
+  const { spec } = await client.get(Job, key);
+  const change = async (): Promise<void> => {
+    await client.delete(Job, key);
+    if (outcome === 'deleted') return;
+    await client.create(Job, { metadata: key, spec });
+    await report(2, 'NewTasksAvailable');
+  };
+  // The clock stands still until the change is complete, so the command sees no state in between.
+  const shown = new AbortController();
+  const onOut = (soFar: string): void => void (soFar.endsWith('old\n') && shown.abort());
+  const running = line.start(command, { stdin: manifest, onOut });
+  await aborted(shown.signal);
+  await change();
+  expect(await onClock(clock, running)).toMatchObject({ code: 1, err: `error: job/web was ${outcome}\n` });
 });
 
 test('rollout rejects kinds that do not support rollouts', async () => {

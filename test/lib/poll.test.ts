@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
-import { doublingInterval, growingInterval, type PollOptions, poll } from '../../lib/poll.ts';
+import { doublingInterval, growingInterval, type PollOptions, poll, repeat } from '../../lib/poll.ts';
 
 /** Starts a poll whose check returns `resultAt(time)`, and records the time and `isLast` of each check. */
 function started<T>(options: Omit<PollOptions, 'clock'>, resultAt: (timeMs: number) => T) {
@@ -48,6 +48,17 @@ describe('poll', () => {
     expect(checks.at(-1)).toEqual([30, true]);
   });
 
+  it('checks again at once when a pause is ended early', async () => {
+    let wake = (): void => {};
+    const onPause = (end: () => void): void => {
+      wake = end;
+    };
+    const { clock, result } = started({ intervalMs: 100, onPause }, (timeMs) => timeMs);
+    await clock.advance(30);
+    wake();
+    expect(await result).toBe(30);
+  });
+
   it('ends with the error of a check', async () => {
     const { result } = started({ intervalMs: 100 }, () => Promise.reject(new Error('unreadable')));
     await expect(result).rejects.toThrow('unreadable');
@@ -62,4 +73,17 @@ it('a doubling interval doubles with each check, up to its limit', async () => {
   const { clock, checks } = started({ intervalMs: doublingInterval(50, 300), timeoutMs: 950 }, () => false);
   await clock.advance(1000);
   expect(checks.map(([timeMs]) => timeMs)).toEqual([0, 50, 150, 350, 650, 950]);
+});
+
+it('repeat acts after each interval, and not after the signal has aborted', async () => {
+  const [clock, stop, times] = [new VirtualClock(0), new AbortController(), [] as number[]];
+  const ended = repeat(() => times.push(clock.monotonicMs()), {
+    clock,
+    intervalMs: 100,
+    signal: stop.signal,
+  });
+  await clock.advance(250);
+  stop.abort();
+  await ended;
+  expect(times).toEqual([100, 200]);
 });

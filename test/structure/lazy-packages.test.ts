@@ -13,6 +13,8 @@ it.each([
   'cli/commands/get.ts',
   'cli/commands/apply.ts',
   'cli/commands/delete.ts',
+  'cli/commands/wait.ts',
+  'cli/jobs/follow-release.ts',
   'cli/tasks/logs.ts',
   'client/index.ts',
 ])('importing %s does not load rxjs', (file) => {
@@ -20,8 +22,8 @@ it.each([
   expect(loadedAtStart(file).filter(loadsRxjs)).toEqual([]);
 });
 
-it('importing the wait command loads rxjs', () => {
-  expect(loadedAtStart('cli/commands/wait.ts').some(loadsRxjs)).toBe(true);
+it('importing the stream of `get --watch` loads rxjs', () => {
+  expect(loadedAtStart('cli/commands/get-watch.ts').some(loadsRxjs)).toBe(true);
 });
 
 it('no source file imports @kubernetes/client-node, not even its types', () => {

@@ -7,14 +7,14 @@ import type { Client } from '../../../client/client.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
+import { aborted } from '../../../lib/linked-abort.ts';
+import { type WaitTarget, waitForObject } from '../../../operations/objects/object-wait.ts';
 import { mergedLogs } from '../../../operations/watch/merged-logs.ts';
-import { firstMatch } from '../../../operations/watch/object-states.ts';
 import type { WatchContext } from '../../../operations/watch/streams.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 
 const namespace = 'default';
 const target = { resource: ConfigMap, key: { namespace, name: 'settings' } };
-const exists = { predicate: (object: unknown) => object !== undefined, waitingFor: 'settings' };
 
 let line: CommandLine;
 let client: Client;
@@ -31,6 +31,13 @@ afterEach(() => line.stop());
 
 const contextWith = (used: Client): WatchContext => ({ client: used, clock, signal: interrupt.signal });
 
+const untilExists = (used: Client, timeoutMs: number, awaited: WaitTarget<ConfigMap> = target) =>
+  waitForObject(used, awaited, (object) => object !== undefined, {
+    clock,
+    signal: interrupt.signal,
+    timeoutMs,
+  });
+
 const unavailableWhile = (isDown: () => boolean): Client =>
   interceptClient(client, {
     call: (_call, proceed) =>
@@ -40,26 +47,42 @@ const unavailableWhile = (isDown: () => boolean): Client =>
 test('a wait reconnects after an outage, and cancels its deadline when it ends', async () => {
   let failures = 3;
   await client.create(ConfigMap, { metadata: target.key });
-  const context = contextWith(unavailableWhile(() => failures-- > 0));
   await onClock(
     clock,
-    firstMatch(context, target, { ...exists, timeoutMs: 60_000 }).forEach(() => {}),
+    untilExists(
+      unavailableWhile(() => failures-- > 0),
+      60_000,
+    ),
   );
   expect(clock.pendingTimers).toBe(0);
 });
 
 test('a wait times out while the API server is unavailable', async () => {
-  const waited = firstMatch(contextWith(unavailableWhile(() => true)), target, {
-    ...exists,
-    timeoutMs: 2000,
-  });
-  await expect(
-    onClock(
-      clock,
-      waited.forEach(() => {}),
-    ),
-  ).rejects.toThrow('timed out waiting for settings');
+  const waited = untilExists(
+    unavailableWhile(() => true),
+    2000,
+  );
+  await expect(onClock(clock, waited)).rejects.toThrow('timed out waiting for settings');
   expect(clock.pendingTimers).toBe(0);
+});
+
+test('a wait times out while a list request after an outage gets no response', async () => {
+  let lists = 0;
+  const silent: Client = {
+    ...interceptClient(client, {}),
+    async list(_resource, parameters) {
+      if (lists++ > 0) await aborted(parameters!.signal!);
+      throw new ApiError('ServiceUnavailable', 'restarting');
+    },
+  };
+  await expect(onClock(clock, untilExists(silent, 2000))).rejects.toThrow('timed out waiting for settings');
+});
+
+test('a wait for one object is not satisfied by another of the same name', async () => {
+  const { metadata: key } = await client.create(ConfigMap, { metadata: target.key });
+  await client.delete(ConfigMap, key);
+  await client.create(ConfigMap, { metadata: target.key });
+  await expect(onClock(clock, untilExists(client, 1000, { ...target, key }))).rejects.toThrow('timed out');
 });
 
 test('an interrupted wait aborts its watch', async () => {
@@ -72,8 +95,7 @@ test('an interrupted wait aborts its watch', async () => {
       return client.watch(resource, parameters);
     },
   };
-  const waited = firstMatch(contextWith(watched), target, { ...exists, timeoutMs: Infinity });
-  await expect(waited.forEach(() => {})).rejects.toThrow('interrupted while waiting for settings');
+  await expect(untilExists(watched, Infinity)).rejects.toThrow('interrupted while waiting for settings');
   expect(watchSignal?.aborted).toBe(true);
 });
 

@@ -15,7 +15,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { resizeAnnotation } from '../../../../api/kinds/workloads/deployment-annotations.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
-import { workloadProgress } from '../../../../operations/watch/workload-progress.ts';
+import { fleetProgress } from '../../../../operations/progress/workload-progress.ts';
 import { clientWith, key, SpreadFleet, selector, templateOf, webDraft } from './spread-fleet.ts';
 
 let fleet: SpreadFleet;
@@ -27,7 +27,7 @@ afterEach(() => fleet.stop());
 const create = (spec: object = {}) =>
   fleet.hub.client.create(FleetDeployment, webDraft({ failoverSeconds: 20, failbackSeconds: 20, ...spec }));
 const read = () => fleet.hub.client.get(FleetDeployment, key);
-const progress = async () => workloadProgress(await read()).state;
+const progress = async () => fleetProgress(await read()).state;
 
 async function health(): Promise<string> {
   const { state, reason, message } = healthOf(await read())!;

@@ -5,9 +5,10 @@ import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { DaemonSet, Deployment, FleetDeployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
-import { creationFailureText, type Progress } from './job-progress.ts';
+import { creationFailureText } from './job-progress.ts';
+import { type Progress, unobservedProgress } from './progress.ts';
 
-export type Workload = Deployment | StatefulSet | DaemonSet;
+type Workload = Deployment | StatefulSet | DaemonSet;
 
 interface Counts {
   wanted: number;
@@ -22,11 +23,12 @@ interface Counts {
 }
 
 /** `since` is the generation that the caller is watching. Automatic rollbacks of earlier ones are ignored. */
-export function workloadProgress(workload: Workload | FleetDeployment, since = 0): Progress {
+export function workloadProgress(
+  workload: Workload,
+  { since = 0 }: { since?: number | undefined } = {},
+): Progress {
   const { kind, metadata, status } = workload;
-  if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: `waiting for the ${kind} controller to observe the latest spec` };
-  if (isFleetDeployment(workload)) return fleetProgress(workload);
+  if (status.observedGeneration !== metadata.generation) return unobservedProgress(kind);
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (metadata.generation ?? 0) > since)
     return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
@@ -48,7 +50,8 @@ export function workloadProgress(workload: Workload | FleetDeployment, since = 0
     : { state: 'stuck', text: `${explained}; ${stop}` };
 }
 
-function fleetProgress(fleet: FleetDeployment): Progress {
+export function fleetProgress(fleet: FleetDeployment): Progress {
+  if (fleet.status.observedGeneration !== fleet.metadata.generation) return unobservedProgress(fleet.kind);
   const { status, reason, message: text = '' } = conditionOf(fleet.status.conditions, 'Progressing') ?? {};
   if (status === 'False') return { state: 'stuck', text };
   return { state: reason === rolloutCompleteReason ? 'done' : 'underway', text };
@@ -86,7 +89,5 @@ function whatStops(workload: Workload): string | undefined {
   return progressing?.status === 'False' ? progressing.message : undefined;
 }
 
-const isFleetDeployment = (workload: Workload | FleetDeployment): workload is FleetDeployment =>
-  workload.kind === 'FleetDeployment';
 const isDaemonSet = (workload: Workload): workload is DaemonSet => workload.kind === 'DaemonSet';
 const isStatefulSet = (workload: Workload): workload is StatefulSet => workload.kind === 'StatefulSet';

@@ -8,10 +8,10 @@ import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { WatchContext } from '../watch/streams.ts';
+import { type LogSource, logLines } from '../watch/task-logs.ts';
 import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from '../why/redaction.ts';
-import type { Progress } from './job-progress.ts';
-import type { WatchContext } from './streams.ts';
-import { type LogSource, logLines } from './task-logs.ts';
+import type { Progress } from './progress.ts';
 
 /** Enough to reach the message above an ordinary stack trace. */
 const tailLines = 30;

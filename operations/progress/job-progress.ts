@@ -5,35 +5,27 @@ import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import { isProblem } from '../../api/meta/health.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { withoutProgramText } from '../why/redaction.ts';
-
-export interface Progress {
-  text: string;
-  /** `stuck` means that the rollout will not progress without user action. */
-  state: 'underway' | 'done' | 'stuck';
-}
+import { finishedProgress, type Progress, unobservedProgress } from './progress.ts';
 
 /**
  * Returns the job's rollout progress. `since` identifies the job update that the caller is watching, by its
  * `metadata.generation`. Automatic rollbacks of earlier updates are ignored.
  */
-export function progressOf(
+export function jobProgress(
   job: Job,
   { since = 0, nowMs }: { since?: number | undefined; nowMs: number },
 ): Progress {
   const { metadata, spec, status } = job;
-  const failed = conditionOf(status.conditions, 'Failed');
-  if (failed?.status === 'True')
-    return { state: 'stuck', text: `failed: ${withoutProgramText(failed.message ?? '')}` };
-  if (isConditionTrue(status.conditions, 'Complete')) return { state: 'done', text: batchText(job) };
-  if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: 'waiting for the job controller to observe the latest spec' };
+  const finished = finishedProgress(status.conditions, batchText(job));
+  if (finished) return finished;
+  if (status.observedGeneration !== metadata.generation) return unobservedProgress('job');
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
   const dependency = dependencyWait(job);
   if (dependency)

@@ -1,0 +1,81 @@
+/**
+ * Reads the progress of an object of any kind. A kind that has no reader of its own is judged by the health that
+ * its traits declare, so a new workload kind needs no entry here.
+ */
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { traitsOf } from '../../api/kinds/names.ts';
+import type { Job } from '../../api/kinds/resources.ts';
+import { valueAt } from '../../api/meta/field-path.ts';
+import { causeText } from '../../api/meta/health.ts';
+import { formatLabelSelector } from '../../api/meta/label-selector.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { healthReader } from '../objects/health-reader.ts';
+import type { Fetched } from '../objects/object-source.ts';
+import type { WatchContext } from '../watch/streams.ts';
+import { withoutProgramText } from '../why/redaction.ts';
+import { explainStuck, type FollowedJobs } from './job-failure.ts';
+import { jobProgress } from './job-progress.ts';
+import { type Progress, unobservedProgress } from './progress.ts';
+import { batchJobProgress, workflowProgress } from './run-progress.ts';
+import { unobservedConfig } from './unobserved-config.ts';
+import { fleetProgress, workloadProgress } from './workload-progress.ts';
+
+export interface ReadContext extends WatchContext {
+  /** The generation that the caller is following. Automatic rollbacks of earlier ones are ignored. */
+  since?: number | undefined;
+  /** The objects that were applied with this one. A job must also roll out its ConfigMaps and Secrets among them. */
+  applied?: readonly Fetched[];
+  followed?: FollowedJobs;
+}
+
+type Reader = (object: never, context: ReadContext) => Progress | Promise<Progress>;
+
+const readers: Readonly<Record<string, Reader>> = {
+  'gantry.dev/v1 Job': readJob,
+  'gantry.dev/v1 Workflow': workflowProgress,
+  'gantry.dev/v1 FleetDeployment': fleetProgress,
+  'apps/v1 Deployment': workloadProgress,
+  'apps/v1 StatefulSet': workloadProgress,
+  'apps/v1 DaemonSet': workloadProgress,
+  'batch/v1 Job': batchJobProgress,
+};
+
+export async function readProgress(object: AnyObject, context: ReadContext): Promise<Progress> {
+  const read = readers[`${object.apiVersion} ${object.kind}`] ?? readHealth;
+  return { taskSelector: ownSelector(object), ...(await read(object as never, context)) };
+}
+
+/** Returns whether the object is a workload that does not wait for a user, as a paused or suspended one does. */
+export function rollsOutUnattended(object: AnyObject): boolean {
+  const isOnHold =
+    ['spec.suspend', 'spec.paused', 'spec.update.onDelete'].some((path) => valueAt(object, path) === true) ||
+    valueAt(object, 'spec.updateStrategy.type') === 'OnDelete';
+  return traitsOf(object).workload !== undefined && !isOnHold;
+}
+
+function ownSelector(object: AnyObject): string | undefined {
+  const type = traitsOf(object).workload?.type;
+  if (type === 'Job') return `${jobNameLabel}=${object.metadata.name}`;
+  return type === 'Fleet' ? undefined : formatLabelSelector(object.spec?.['selector'] ?? {});
+}
+
+async function readJob(job: Job, context: ReadContext): Promise<Progress> {
+  const { client, clock, since, applied = [], followed } = context;
+  const config = await unobservedConfig(client, job, applied);
+  if (config) return { state: 'underway', text: `waiting for the job controller to observe ${config}` };
+  const progress = jobProgress(job, { since, nowMs: clock.now() });
+  return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
+}
+
+/** A degraded or unavailable workload counts as underway, because it may recover by itself. */
+async function readHealth(object: AnyObject, { client, clock }: ReadContext): Promise<Progress> {
+  const observed = object.status?.['observedGeneration'];
+  const health = await healthReader(client, clock.now())(object);
+  if (!health || (typeof observed === 'number' && observed < (object.metadata.generation ?? 0)))
+    return unobservedProgress(object.kind);
+  const text = withoutProgramText(causeText(health));
+  const goal = traitsOf(object).workload?.type === 'Batch' ? 'Complete' : 'Healthy';
+  if ([goal, 'Complete'].includes(health.state) || health.reason === 'ScaledToZero')
+    return { state: 'done', text };
+  return { state: health.state === 'Failed' || health.state === 'Suspended' ? 'stuck' : 'underway', text };
+}
