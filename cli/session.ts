@@ -20,7 +20,7 @@ export interface Session extends ClusterAccess {
   namespaceFlag?: string;
   /** The server's address and TLS settings, without any user credentials. */
   cluster: ClusterAddress;
-  /** The same with the user's credentials, for programs that connect to the cluster themselves. */
+  /** The server's settings with the user's credentials, for programs that connect to the cluster themselves. */
   config: ClusterConfig;
   /** PEM of the certificate that the client authenticates with, if it has one. */
   clientCertificate?: string | undefined;

@@ -57,7 +57,7 @@ export function withNodeAnswers(report: RestoreReport, { paths }: NodeSurvey): R
   }
   const changes = report.changes.map((change) => {
     const { kind, name, detail } = change;
-    // The API server's note on such a claim only says that the node has yet to answer.
+    // Replace the API server's note on a claim, which only says that the claim's node has yet to answer.
     if (kind === 'PersistentVolumeClaim')
       return { ...change, detail: ofClaims.get(keyOf({ metadata: change })) ?? detail };
     const answer = kind === 'PersistentVolume' ? ofVolumes.get(name) : undefined;

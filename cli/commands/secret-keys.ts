@@ -68,7 +68,8 @@ export const addKeys: CommandFunction = async (context, [file = '']) => {
   const call = { method: 'POST', body, contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
   context.io.out(`Secrets encrypted with the added keys (${added.join(', ')}) can now be read\n`);
-  // After a recovery, the operator would otherwise take the file for the key of the new cluster's backups too.
+  // A recovered cluster can have a new key. Say so, or the operator assumes that this file also opens new
+  // backups.
   const [current] = ((await client.raw(path)) as KeysResponse).keys;
   if (current && !added.includes(current.id))
     context.io.out(

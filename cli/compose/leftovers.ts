@@ -23,7 +23,7 @@ export async function warnOfOrphans(
   }
 }
 
-/** Goes by labels instead of names, so it never returns an object of another project. Never returns a claim. */
+/** Returns the project's objects, except its claims. Selects by label, so that another project's objects are safe. */
 export async function objectsToDelete(context: CommandContext, project: Project): Promise<Located[]> {
   const session = await context.session();
   const live = await listProjectObjects(project, session);

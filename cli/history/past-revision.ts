@@ -60,7 +60,7 @@ async function timeAt(client: Client, revision: number): Promise<number | undefi
       resourceVersion: String(revision),
       resourceVersionMatch: 'Exact',
     });
-    // Users can write any time into the Leases of their own namespaces.
+    // Trust only the system's Leases, because users can set any renewTime on the Leases in their own namespaces.
     const trusted = items.filter(
       ({ metadata: { namespace } }) => namespace === nodeLeaseNamespace || namespace === systemNamespace,
     );

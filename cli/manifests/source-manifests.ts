@@ -21,7 +21,7 @@ export async function convertSources(
   return { manifests, conversion: await convertProject(project) };
 }
 
-/** For commands that change nothing. */
+/** Returns the manifests for a command that changes nothing, such as `diff`. Builds no Compose images. */
 export async function readManifests(context: CommandContext, options: FileOptions): Promise<Manifest[]> {
   const { manifests, conversion } = await convertSources(context, options);
   if (!conversion) return manifests;

@@ -97,7 +97,10 @@ export class RunInput {
     return name && `task ${name} got only a part of standard input, because the connection to it was lost`;
   }
 
-  /** A script may have inherited a pipe that nothing writes to or closes. A program that reads it would hang. */
+  /**
+   * Warns if standard input stays silent. A script may have inherited a pipe that nothing writes to or
+   * closes, and a program that reads it would hang.
+   */
   async #warnOfSilence(): Promise<void> {
     const { clock, warn } = this.#options;
     const { signal } = this.#finished;
@@ -113,7 +116,7 @@ export class RunInput {
 
   async #feed(attempt: Attempt): Promise<void> {
     const { task, ended } = attempt;
-    // Scripts often inherit a pipe that stays open and empty. Such a run needs no connection.
+    // Attach only when input arrives or ends, because scripts often inherit a pipe that stays open and empty.
     await this.#input.has(0);
     const stream = await this.#attach(attempt);
     if (!stream) return;

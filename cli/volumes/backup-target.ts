@@ -74,7 +74,7 @@ async function setUp(context: CommandContext, place: string, options: TargetOpti
   const { secret, newPassword } = await saveTarget(client, { name, location, values }, clock.now());
   const { status } = await untilChecked(client, name, { secret, clock, signal });
   const { status: ready, reason, message } = conditionOf(status.conditions, 'Ready') ?? {};
-  // The target has an ID once the password has opened it.
+  // Show a new password only once it has opened the target, which then has a repository ID.
   if (newPassword !== undefined && status.repositoryId) {
     io.out(
       `The backups are encrypted with this password:\n\n  ${newPassword}\n\nStore it outside the cluster now. Without it, nobody can read the backups once the cluster is lost.\n`,
@@ -97,7 +97,7 @@ async function setUp(context: CommandContext, place: string, options: TargetOpti
   return ready === 'True';
 }
 
-/** A session token belongs to its keys, so new keys without one remove it. */
+/** Reads the S3 credentials. New keys without a session token remove the stored token, which fits only the old keys. */
 function keysOf(env: CommandContext['env']): TargetRequest['values'] {
   const {
     AWS_ACCESS_KEY_ID: accessKeyId,

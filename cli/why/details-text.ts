@@ -15,7 +15,7 @@ export function detailsText(explanation: Details, cause: string, nowMs: number):
   switch (explanation.type) {
     case 'Autoscaler':
       return `${explanation.message.join('\n  ')}\n`;
-    // The diagnosis has stated these as its cause or health.
+    // Print nothing for these two, because the diagnosis already shows them as its cause or health.
     case 'ReplicaFailure':
     case 'TaskStatus':
       return '';

@@ -87,7 +87,7 @@ function edgeRows(steps: readonly StepSummary[]): string[] | undefined {
   const lastDependent = new Map(
     steps.flatMap(({ name, after }) => after.map((other) => [other, name] as const)),
   );
-  /** The step whose line each lane carries. */
+  /** For each column of the graph, the step from which its vertical line comes. */
   let lanes: (string | undefined)[] = [];
   const rows: string[] = [];
   for (const { name, after, phase } of steps) {

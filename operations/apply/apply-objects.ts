@@ -139,7 +139,10 @@ async function rerun(client: Client, { wanted, old }: Rerun, settings: ApplySett
   return (await executeSteps(client, [step], parameters))[0]!.object;
 }
 
-/** The API server checks the objects of a transaction separately, so a Workflow would run the old template. */
+/**
+ * Refuses a transaction that writes a WorkflowTemplate and creates a Workflow from it. The API server checks
+ * each object separately, so the Workflow would run the old template.
+ */
 async function requireStoredTemplates(client: Client, steps: readonly Step[]): Promise<void> {
   const isWritten = ({ write }: Step, { kind, group }: Resource<KubeObject>): boolean =>
     write?.resource.kind === kind && write.resource.group === group;

@@ -37,7 +37,10 @@ export function withExactOriginals(
   );
 }
 
-/** Throws ApiError Conflict if another client has changed an applied field, because it may rely on the rest. */
+/**
+ * Throws ApiError Conflict and reverts nothing if another client has changed an applied field, because that
+ * change may depend on the other applied objects.
+ */
 export async function rollBack(client: Client, applied: readonly AppliedObject[]): Promise<RollbackResult[]> {
   for (let attempt = 1; ; attempt++) {
     const steps = (await Promise.all(applied.map((one) => planStep(client, one)))).flatMap(

@@ -58,7 +58,8 @@ export async function buildStage(guarded: GuardedStage, outer: Workspace): Promi
       continue;
     }
     const imageId = await buildPart(part, guarded, workspace);
-    // A new FROM forgets the arguments, and that ENTRYPOINT has to keep the stage's own CMD.
+    // Repeat ARG and CMD in the next part: its FROM clears the arguments, and an ENTRYPOINT clears an inherited
+    // CMD.
     const repeated = part.steps.filter(({ keyword }) => keyword === 'ARG' || keyword === 'CMD');
     const run = await protectTargets(step, {
       runner: request,

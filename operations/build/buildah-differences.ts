@@ -60,7 +60,7 @@ interface Difference {
   behavior: string;
   /** The first minor version that agrees with BuildKit. Unset if 1.43 still differs. */
   fixedIn?: number;
-  /** A guard, or the file that keeps buildah from meeting the difference. */
+  /** The function that handles the difference, or the name of the source file that already avoids it. */
   guard: Guard | `${string}.ts`;
 }
 

@@ -23,7 +23,7 @@ export interface NodeImage {
   isPulled: boolean;
 }
 
-/** Firewalls often drop connections to agents. */
+/** Limits a request to a node agent, which would otherwise hang if a firewall drops the connection. */
 const agentTimeoutMs = 10_000;
 
 export function requireReference(text: string): ImageName {

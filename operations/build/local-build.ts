@@ -37,7 +37,7 @@ export async function buildLocally(request: LocalBuildRequest, files: BuildFiles
     generation: await generationOf(request),
   });
   const filter = { context: resolve(request.context), rules: files.ignoreRules, cacheDirectory, signal };
-  // A copy of the context can be too large for /tmp.
+  // Do not work in /tmp, which can be too small for a copy of the build context.
   return withPrivateDirectory(
     async (directory) => {
       const context = await prepareContext(stages, filter, join(directory, 'context'));

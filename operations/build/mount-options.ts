@@ -19,7 +19,7 @@ const optionsByType = new Map([
   ['ssh', ['id', 'required', 'ro', ...ownership]],
 ]);
 
-/** The value of a variable cannot add options. Throws Error. */
+/** Splits the options before it expands variables, so a comma in a variable cannot add an option. Throws Error. */
 export function parseMount(
   text: string,
   workdir: string,

@@ -14,7 +14,10 @@ export function passedArguments(steps: readonly Step[]): string[] {
   return steps.flatMap(({ keyword, words }) => (keyword === 'ARG' ? words.filter(isPassed) : []));
 }
 
-/** Newer versions ignore or reject a default value for the platform arguments. */
+/**
+ * Returns whether an argument must be on buildah's command line. Newer versions of buildah ignore or reject a
+ * default value for the platform arguments.
+ */
 function isPassed(word: string): boolean {
   return word.startsWith(`${newlineArgument}=`) || /^(TARGET|BUILD)(PLATFORM|OS|ARCH|VARIANT)=/.test(word);
 }

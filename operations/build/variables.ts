@@ -9,7 +9,7 @@ export interface Expansion {
 }
 
 const maxDepth = 32;
-/** A variable that repeats another doubles in length with each instruction. */
+/** Limits the length of an expanded word, which could otherwise double with each instruction, as in `ENV A=$A$A`. */
 const maxLength = 1024 ** 2;
 
 /** Throws Error if the word is malformed, or a required variable is missing. */

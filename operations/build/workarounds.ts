@@ -21,7 +21,7 @@ export const emptyContext = 'gantry-empty';
 
 const defaultShell = ['/bin/sh', '-c'];
 
-/** Returns the stage and those that it is built on, the first one first. */
+/** Returns the stages that `stage` is built on, in build order, followed by `stage` itself. */
 export function chainOf(stage: Stage): Stage[] {
   return isStage(stage.base) ? [...chainOf(stage.base), stage] : [stage];
 }

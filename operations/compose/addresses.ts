@@ -26,7 +26,7 @@ interface AddressRequest extends Destination {
   signal: AbortSignal;
 }
 
-/** Without a health check, a task is ready before its program listens. */
+/** How long to wait for the ports. A task without a health check is ready before its program listens. */
 const listenTimeoutMs = 30_000;
 /** A packet that is sent before the node has the Service's rules gets no answer, so the first attempts are short. */
 const connectTimeoutMs = { first: 100, most: 500 };

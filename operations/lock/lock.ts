@@ -37,10 +37,13 @@ export interface HeldLock {
   release(): Promise<void>;
 }
 
-/** Shares of the TTL. A holder gives up after `renewDeadline`, and its work must end within `grace` of that. */
+/**
+ * Fractions of the lock's TTL. A holder that cannot renew the lock gives up after `renewDeadline`, and its
+ * work must end within `grace` of that.
+ */
 export const lockTiming = { retry: 0.1, renewDeadline: 0.6, grace: 0.2 };
 
-/** Even the shortest timeout leaves the time to acquire a free lock. */
+/** The lower bound of a timeout, so that there is always time to acquire a free lock. */
 const minTimeoutMs = 1000;
 
 /** Throws ApiError Timeout if the wait ends first, or the API server's error if a retry cannot help. */
@@ -53,7 +56,7 @@ export async function acquireLock(request: LockRequest): Promise<HeldLock> {
   const bounded = { ...request, signal: AbortSignal.any([request.signal, deadline.signal]) };
   const checkWait = waitChecker(request);
   try {
-    // The campaign reports any error that persists.
+    // Ignore an error here. If it persists, `campaign` meets it too and reports it.
     await freeIfAbandoned(bounded).catch(ignore);
     return await campaign(bounded, (election, error) => {
       if (!hasReason(error, 'Conflict', 'AlreadyExists'))

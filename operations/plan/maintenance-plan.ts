@@ -85,7 +85,7 @@ export async function planMaintenance(
   };
 }
 
-/** The last choice has no chosen nodes, and lists those that remain blocked. */
+/** Returns the nodes to drain in each batch. The last entry chooses no node, and lists those that remain blocked. */
 async function chooseBatches(
   maintenance: NodeMaintenance,
   options: MaintenancePlanOptions,

@@ -13,7 +13,7 @@ import { type LogSource, logLines } from '../watch/task-logs.ts';
 import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from '../why/redaction.ts';
 import type { Progress } from './progress.ts';
 
-/** Enough to reach the message above an ordinary stack trace. */
+/** How many log lines to show. This is enough to include the error message above an ordinary stack trace. */
 const tailLines = 30;
 const logTimeoutMs = 5000;
 

@@ -50,7 +50,7 @@ const waitCheckMs = 1000;
 const quietAfterStartMs = 5000;
 /** A reason that differs only in its numbers, such as the progress of a pull, is repeated at most this often. */
 const sameReasonMs = 30_000;
-/** The output of further tasks waits on their nodes until one of these has ended. */
+/** How many tasks have their output streamed at once. The output of further tasks waits on their nodes. */
 const maxFollowedTasks = 200;
 
 /** Returns undefined if the signal aborts first. A lost connection is retried without limit. */
@@ -160,7 +160,7 @@ class RunTasks {
     return [...this.#live.values()].map(({ task }) => task);
   }
 
-  /** Between the short tasks of an array, none may be running although the job does not wait. */
+  /** Whether a task started recently. A gap between the short tasks of an array must not be reported as a wait. */
   get hasJustStartedOne(): boolean {
     return this.#context.clock.monotonicMs() - this.#lastStartMs < quietAfterStartMs;
   }

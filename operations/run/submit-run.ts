@@ -106,7 +106,7 @@ async function namespaceLabels({ client, namespace, signal }: RunContext): Promi
   }
 }
 
-/** A task with a misspelled claim would wait for ever. */
+/** Throws ApiError NotFound for a claim that does not exist, because the task would wait for it forever. */
 async function checkClaims({ client, namespace, signal }: RunContext, { claims }: RunRequest): Promise<void> {
   for (const { claimName: name } of claims)
     await client.get(PersistentVolumeClaim, { namespace, name }, { signal }).catch((error: unknown) => {

@@ -26,7 +26,10 @@ export interface OutputSource {
 }
 
 const retryMs = 1000;
-/** A log ends shortly before the task's status says so. If the status does not follow, the node ended it early. */
+/**
+ * How long to wait, after a log stream ends, for the task's status to show that the task has ended. If the
+ * status does not change, the node closed the stream early.
+ */
 const endReportMs = 10_000;
 /** How often to ask for the log of an ended task, whose node may be gone for good. */
 const maxLastTries = 10;
@@ -55,7 +58,7 @@ export async function copyOutput(context: WatchContext, source: OutputSource): P
       await sleep(clock, endReportMs, source.ended);
       if (isWhole && source.ended.aborted && position.bytes > rotatedBytes) return;
     } catch (error) {
-      // A node retains no empty log of a deleted task.
+      // The output is complete: a node keeps the log of a deleted task only if that log is not empty.
       if (isLast && isWhole && hasReason(error, 'NotFound')) return;
       isWhole = false;
       const isTransient = hasReason(error, ...transientReasons, 'TooManyRequests', 'InternalError');
@@ -79,7 +82,7 @@ async function copyOnce(
   const path = withQuery(objectPath(Task, task.metadata, 'log'), {
     container: containerName,
     stream: source.stream === 'stdout' ? 'Stdout' : 'Stderr',
-    // With these two, the node also serves the log of a deleted task.
+    // With the task's UID and node, the log is still served after the task has been deleted.
     uid: task.metadata.uid,
     node: task.spec.nodeName,
     ...resumption,

@@ -39,7 +39,7 @@ type Use<T> = (target: ExecTarget, path: string) => Promise<T>;
 const nobody: Owner = { uid: 65534, gid: 65534 };
 const startTimeoutMs = 120_000;
 const deleteTimeoutMs = 20_000;
-/** Each change of the user can reveal a deeper directory that belongs to yet another. */
+/** How many user IDs to try. Running as the owner of a directory can reveal a subdirectory with another owner. */
 const maxUsers = 4;
 
 export async function withClaimAccess<T>(request: AccessRequest, use: Use<T>): Promise<T> {
@@ -92,7 +92,10 @@ interface Choice {
   fallback: Owner;
 }
 
-/** Tenants need not be able to read their namespace's policy, so this learns it from the API server's refusal. */
+/**
+ * Creates the task, and adapts it if a policy of the namespace refuses it. The policy is learned from
+ * the refusal, because a tenant may not be allowed to read the namespace.
+ */
 async function createTask(
   claim: PersistentVolumeClaim,
   choice: Choice,

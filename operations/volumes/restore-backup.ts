@@ -91,7 +91,8 @@ export async function restoreAsNew(
   const annotations =
     node === undefined ? { [populateNowAnnotation]: 'true' } : { [selectedNodeAnnotation]: node };
   const { metadata } = await client.create(PersistentVolumeClaim, {
-    // With the labels, schedules select the claim as before. They must not select a copy.
+    // Keep the labels only under the original name, so that backup schedules select the claim again, but no
+    // copy.
     metadata: { name, namespace, annotations, labels: name === backup.spec.claimName ? labels : undefined },
     spec: {
       accessModes,

@@ -115,7 +115,10 @@ export async function restoreNamespaceVolumes(
   }
 }
 
-/** A claim that was put back without a volume may have got a new one already, so the report names those. */
+/**
+ * Returns whether the claim was restored without a volume. It may have been bound to a new, empty volume
+ * since, so the restore's report is checked too.
+ */
 function startsEmpty(
   claim: PersistentVolumeClaim,
   { unboundClaims = [] }: NamespaceVolumesRequest['report'],

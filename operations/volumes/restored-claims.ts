@@ -18,7 +18,7 @@ export interface ClaimOutcomes {
 }
 
 const pollMs = 250;
-/** An agent looks for its volumes as soon as it has listed them again. */
+/** A minute is enough, because an agent checks its volumes as soon as it has listed them after the restore. */
 const timeoutMs = 60_000;
 
 /** Waits only for nodes that are ready. Covers all namespaces if `namespace` is unset. */

@@ -10,7 +10,7 @@ import { quarantinedReason, releasedReason, repeatEventMs } from '../../client/q
 import type { Clock } from '../../lib/clock.ts';
 import type { Cause } from './causes/finding.ts';
 
-/** Returns the cause if one of `objects`, which share a namespace, is held. */
+/** Returns the cause if one of `objects` is quarantined. All of them must be in one namespace. */
 export async function quarantineCause(
   objects: readonly KubeObject[],
   { client, clock }: { client: Client; clock: Clock },

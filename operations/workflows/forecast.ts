@@ -85,7 +85,10 @@ export function forecast(steps: readonly StepSummary[], input: ForecastInput): F
   };
 }
 
-/** A service runs beside the steps that need it, and nothing predicts when a person approves. */
+/**
+ * Returns whether the step adds to the remaining time. A service does not, because it runs beside the steps
+ * that need it. An approval does not, because nothing predicts when a person approves.
+ */
 function takesTime(step: StepSummary): boolean {
   return !isOver(step) && step.type !== 'Service' && step.type !== 'Approval';
 }

@@ -6,7 +6,7 @@ import type { Content, Value } from './value.ts';
 
 const replacedLists = new Set(['command', 'entrypoint', 'test']);
 
-/** Both sides must have passed `withUniformSyntax`. */
+/** Merges `override` into `base`. Both must have been normalized by `withUniformSyntax`. */
 export function merge(base: Value | undefined, override: Value, key = ''): Value {
   const { content, origin } = override;
   const old = origin.tag === '!override' ? undefined : base;

@@ -38,7 +38,7 @@ export type BindSource =
 
 export type BindSources = ReadonlyMap<Mount, BindSource>;
 
-/** More than this would not be readable in a ConfigMap. */
+/** Limits on the bind-mounted files that go into a ConfigMap, which should stay small enough to read. */
 const maxInlineBytes = 128 * 1024;
 const maxInlineFiles = 32;
 
@@ -87,7 +87,7 @@ export function bindClaimName({ source }: Mount, { directory }: Project): string
   return objectName(relative(directory, source));
 }
 
-/** Docker would create a directory named nginx.conf, which is never what the author wanted. */
+/** Throws for a missing source that looks like a file, such as nginx.conf. Docker would create a directory there. */
 function refuseMissingFile(path: string): void {
   if (!/.\.[a-z]{2,10}$/i.test(basename(path))) return;
   const parent = join(path, '..');

@@ -35,7 +35,8 @@ export function claimsOf(project: Project, binds: BindSources): Claims {
 function volumeOf(mount: Mount, service: ComposeService, project: Project): VolumeDefinition | undefined {
   if (mount.type !== 'volume') return undefined;
   if (mount.source !== '') return project.definitions.volume(mount);
-  // As with /app/node_modules, such a volume only uncovers the image's files, so it must follow the image.
+  // An anonymous volume inside a bind mount, such as /app/node_modules, only uncovers the image's files. It gets
+  // no claim, so that a new image replaces those files.
   if (service.mounts.some((other) => other.type === 'bind' && isBelow(mount, other))) return undefined;
   if (service.deploy.replicas <= 1 && service.deploy.mode !== 'global')
     return { at: mount.at, name: `${service.name}${mount.target}`, isExternal: false };

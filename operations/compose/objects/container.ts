@@ -42,7 +42,7 @@ export function containerOf(service: ComposeService, parts: ContainerParts, warn
 function pullPolicyOf({ build, pullPolicy }: ComposeService, image: string): string | undefined {
   if (build) return undefined;
   if (pullPolicy !== 'missing') return pullPolicy === 'always' ? 'Always' : 'Never';
-  // Otherwise a restart could upgrade a database.
+  // Do not pull an untagged or `latest` image again, because a restart could then upgrade a database.
   return /:(?!latest$)[^/]+$/.test(image) ? undefined : 'IfNotPresent';
 }
 
@@ -54,7 +54,10 @@ function commandLineOf({ entrypoint, command, fields }: ComposeService, warn: Wa
   return { command: args };
 }
 
-/** A request defaults to the limit, but in Compose a limit reserves nothing. */
+/**
+ * Sets a request of 0 beside a limit. The request would default to the limit, but in Compose a limit reserves
+ * nothing.
+ */
 function resourcesOf({ limits, reservations, gpus }: Deploy): Json {
   const quantities = ({ cpus, memoryBytes }: Amounts): Json =>
     compact({

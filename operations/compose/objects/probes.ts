@@ -5,7 +5,7 @@
 import type { ComposeService, HealthCheck } from '../file/service.ts';
 import type { Json } from './compose-object.ts';
 
-/** So many that a long first import of data is not interrupted. */
+/** The startup probe's limit. It is high, so that the probe does not interrupt a long first import of data. */
 const startupAttempts = 86_400;
 
 /**
@@ -14,7 +14,7 @@ const startupAttempts = 86_400;
  */
 const findsTemporaryServer = /\b(mysql(admin)?|mariadb|mongo(sh)?|psql)\b/;
 
-/** PostgreSQL's temporary server does not listen on TCP. */
+/** Makes `pg_isready` connect over TCP, on which the temporary server that initializes PostgreSQL does not listen. */
 function overTcp(command: readonly string[]): string[] {
   if (/\s(-h|--host)/.test(command.join(' '))) return [...command];
   if (command[0]?.endsWith('pg_isready')) return command.toSpliced(1, 0, '-h', '127.0.0.1');

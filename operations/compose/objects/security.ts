@@ -51,7 +51,7 @@ export function taskSecurity({ fields }: ComposeService, warn: Warn): Json {
   return {
     hostPID,
     hostIPC: isHost(fields.ipc),
-    // Process 1 is then Gantry's own, which reaps orphans.
+    // Implements `init: true`: in a shared process namespace, process 1 is Gantry's own, which reaps orphans.
     shareProcessNamespace: (fields.init?.flag() && !hostPID) || undefined,
     securityContext: compact({
       supplementalGroups: groups,

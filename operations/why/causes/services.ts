@@ -41,7 +41,8 @@ function portCause(
   const start = `Service ${service.metadata.name} has targetPort ${JSON.stringify(targetPort)}, but task ${task.metadata.name}`;
   const field = new RegExp(`^/spec/ports/${service.spec.ports?.indexOf(port)}/targetPort$`);
   const remedies = new Remedies(service, graph);
-  // With several ports, the one that is open probably belongs to another of them.
+  // Suggest the task's open port only if the Service has one port. Otherwise, it probably serves another of
+  // them.
   const open = service.spec.ports?.length === 1 ? onlyOpenPort(task) : undefined;
   const number = targetPortNumber(task.spec, { targetPort, protocol });
   if (number === undefined) {

@@ -99,7 +99,7 @@ const exitCodeHints: Readonly<Record<number, string>> = {
   139: 'the process had a segmentation fault',
 };
 
-/** The message of the result adds to that of the task's health. */
+/** Returns advice for a failing container. Its message complements the message of the task's health. */
 function adviceFor(container: FailingContainer, reason: string, graph: ObjectGraph): Partial<Cause> {
   const { spec, status } = container;
   switch (reason) {
