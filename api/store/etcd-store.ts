@@ -8,9 +8,10 @@
 
 import { type CallOptions, setLogger } from '@grpc/grpc-js';
 import type { Etcd3, IRangeRequest, IRangeResponse, IRequestOp, IWatchRequest, IWatchResponse } from 'etcd3';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';
+import { poll } from '../../lib/poll.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../meta/api-error.ts';
 import { KeySpace } from './etcd-codec.ts';
@@ -72,7 +73,7 @@ const pageSize = 2000;
 const pageBytes = 16 * 1024 * 1024;
 const firstPageSize = 64;
 /** How many times to check for a NOSPACE alarm after etcd rejects a write. */
-const alarmTries = 20;
+const alarmTimeoutMs = 1000;
 const alarmPauseMs = 50;
 
 export class EtcdStore implements Store {
@@ -267,13 +268,12 @@ export class EtcdStore implements Store {
    * enough: when a write exceeds etcd's quota, etcd rejects the write first and raises the alarm shortly
    * afterwards.
    */
-  async #shortageSoon(): Promise<string | undefined> {
-    for (let tries = 1; tries < alarmTries; tries++) {
-      const shortage = await this.shortage();
-      if (shortage) return shortage;
-      await sleep(this.#clock, alarmPauseMs);
-    }
-    return this.shortage();
+  #shortageSoon(): Promise<string | undefined> {
+    return poll(() => this.shortage(), {
+      clock: this.#clock,
+      intervalMs: alarmPauseMs,
+      timeoutMs: alarmTimeoutMs,
+    });
   }
 
   async close(): Promise<void> {

@@ -11,7 +11,8 @@ import { VolumeAttachment } from '../../api/kinds/resources.ts';
 import { attachmentName, type CsiVolumeId } from '../../api/kinds/storage/csi-volumes.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { doublingInterval, poll } from '../../lib/poll.ts';
 import { withApiTimeout } from './api-timeout.ts';
 
 export interface CephfsOptions {
@@ -30,8 +31,8 @@ interface AttachedMount {
   signal: AbortSignal;
 }
 
-/** The pauses between reads of the attachment. After the last, the task reports why it is waiting. */
-const pausesMs = [100, 200, 400, 800, 1000, 1000, 1000, 1000, 2000, 2000];
+/** How to poll the attachment. After the timeout, the task reports why it is waiting. */
+const attachmentPolling = { intervalMs: doublingInterval(100, 1000), timeoutMs: 9500 };
 
 /** The directory that records an attachment. It is never a mount point, because no volume's name has an underscore. */
 const markerOf = (mountPoint: string): string => `${mountPoint}_attached`;
@@ -57,11 +58,11 @@ export async function mountWhileAttached(
   }
   // A previous task on this node has left a mount. End it, because the volume cannot be detached before that.
   if (uid === undefined && existsSync(marker)) await unmount();
-  for (const pauseMs of pausesMs) {
-    if (uid !== undefined || signal.aborted) break;
-    await sleep(options.clock, pauseMs, signal);
-    uid = await currentAttachment(volume, options);
-  }
+  uid ??= await poll(() => currentAttachment(volume, options), {
+    ...attachmentPolling,
+    clock: options.clock,
+    signal,
+  });
   if (uid === undefined)
     throw new Error(
       `the volume is not attached to node ${options.node} yet; shared storage first makes sure that its previous node cannot write to it`,

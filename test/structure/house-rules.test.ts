@@ -22,6 +22,23 @@ const injected: [what: RegExp, allowedIn: RegExp][] = [
   [/(?<!\{ default: yaml \} = await |typeof )import\('yaml'\)(?!\)\.default)/, /^never$/],
 ];
 
+/** A loop with a call of `sleep` in its header, or on one of the more deeply indented lines that follow. */
+const loopThatSleeps = /^( *)(?:for|while|do) (?:.*\n+\1[ )])*?.*\bsleep\(/m;
+
+/** The loops in these files sleep to pace their work or to reconnect, and not to wait for a condition. */
+const pacedLoops = [
+  'client/event-recorder.ts',
+  'client/testing/until.ts',
+  'client/transport/retry-after-transport.ts',
+  'controllers/add-controllers.ts',
+  'lib/poll.ts',
+  'lib/terminal/progress.ts',
+  'nodeagent/logs/archive/bucket-archive.ts',
+  'operations/objects/object-wait.ts',
+  'operations/run/task-output.ts',
+  'operations/simulate/live-trace.ts',
+];
+
 describe('the coding conventions', () => {
   it('forbid vague file names such as utils.ts', () => {
     expect(sourceFiles.filter((file) => sayNothing.test(basename(file)))).toEqual([]);
@@ -29,6 +46,11 @@ describe('the coding conventions', () => {
 
   it('require a doc comment at the top of every file', () => {
     expect(sourceFiles.filter((file) => !/^(#!.*\n)?\/\*\*/.test(textOf(file)))).toEqual([]);
+  });
+
+  it('require poll() for a loop that waits for a condition', () => {
+    const sleepers = sourceFiles.filter((file) => loopThatSleeps.test(withoutComments(textOf(file))));
+    expect(sleepers.filter((file) => !pacedLoops.includes(file))).toEqual([]);
   });
 
   it.each(injected)('restrict %s to the files that are allowed to use it', (what, allowedIn) => {

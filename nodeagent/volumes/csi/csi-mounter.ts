@@ -17,9 +17,10 @@ import {
   uniqueVolumeName,
 } from '../../../api/kinds/storage/csi-volumes.ts';
 import type { Client } from '../../../client/client.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
+import { doublingInterval, poll } from '../../../lib/poll.ts';
 import { isBrokenMount } from '../mount-probes.ts';
 import type { Mounted, Mounter, VolumeUse } from '../mounter.ts';
 import { capabilitiesOf, hasStatus, type Plugin } from './csi-api.ts';
@@ -56,8 +57,8 @@ interface Driver extends DriverTraits {
   plugin: Plugin;
 }
 
-/** The pauses between reads of a VolumeAttachment. After the last, the task reports why it is waiting. */
-const attachmentPausesMs = [100, 200, 400, 800, 1500, 2000, 2000, 2000];
+/** How to poll a VolumeAttachment. After the timeout, the task reports why it is waiting. */
+const attachmentPolling = { intervalMs: doublingInterval(100, 2000), timeoutMs: 9000 };
 
 export class CsiMounter implements Mounter {
   readonly #options: CsiMounterOptions;
@@ -122,7 +123,7 @@ export class CsiMounter implements Mounter {
     // Report first. The controller then cannot begin to detach the volume after the attachment was read.
     if (!use.isInline) await this.reportInUse();
     const isAttached = !use.isInline && needsAttachment(settings);
-    const publishContext = isAttached ? await this.#awaitAttachment(source, attachmentPausesMs, signal) : {};
+    const publishContext = isAttached ? await this.#awaitAttachment(source, signal) : {};
     signal.throwIfAborted();
     await this.#stageAndPublish(use, driver, publishContext);
     const target = targetPathOf(use);
@@ -173,17 +174,15 @@ export class CsiMounter implements Mounter {
   }
 
   /** Returns the publish context of the volume's attachment to this node. */
-  async #awaitAttachment(
-    volume: CsiVolumeId,
-    [pauseMs, ...later]: readonly number[],
-    signal: AbortSignal,
-  ): Promise<Record<string, string>> {
+  async #awaitAttachment(volume: CsiVolumeId, signal: AbortSignal): Promise<Record<string, string>> {
     const { client, node, clock } = this.#options;
-    const state = await readAttachment(client, volume, node);
-    if ('publishContext' in state) return state.publishContext;
-    if (pauseMs === undefined || state.hasFailed || signal.aborted) throw new Error(state.problem);
-    await sleep(clock, pauseMs, signal);
-    return this.#awaitAttachment(volume, later, signal);
+    const read = async (isLast: boolean): Promise<Record<string, string> | undefined> => {
+      const state = await readAttachment(client, volume, node);
+      if ('publishContext' in state) return state.publishContext;
+      if (isLast || state.hasFailed) throw new Error(state.problem);
+      return undefined;
+    };
+    return (await poll(read, { ...attachmentPolling, clock, signal }))!;
   }
 
   /**

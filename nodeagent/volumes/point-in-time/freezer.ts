@@ -5,7 +5,8 @@
  * closes or its time is up. The input also closes if the agent is killed.
  */
 import { writeFile } from 'node:fs/promises';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { toolOptions } from '../../command.ts';
 
@@ -46,8 +47,8 @@ export async function whileFrozen(
   const holder = execa('sh', ['-c', script, 'gantry-freezer', ...args], { ...toolOptions, detached: true });
   const ended = holder.finally(() => thawed.abort());
   const failure = await (async () => {
-    while (!thawed.signal.aborted && !freezers.every((freezer) => freezer.isFrozen()))
-      await sleep(clock, pollMs);
+    const areFrozen = (): boolean => thawed.signal.aborted || freezers.every((freezer) => freezer.isFrozen());
+    await poll(areFrozen, { clock, intervalMs: pollMs });
     thawed.signal.throwIfAborted();
     await work(thawed.signal);
   })().catch((error: unknown) => ({ error }));

@@ -7,8 +7,9 @@
 import type { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
-import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
+import { poll } from '../../../lib/poll.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { liveCid, type TaskRecord } from '../../task/task-record.ts';
 import { thaw, whileFrozen } from './freezer.ts';
@@ -21,7 +22,7 @@ export interface WriterPausesOptions {
 
 const maxPauseSeconds = 10;
 const startPollMs = 50;
-const startPolls = 100;
+const startTimeoutMs = 5000;
 
 export class WriterPauses {
   readonly #options: WriterPausesOptions;
@@ -63,10 +64,9 @@ export class WriterPauses {
     const { records, clock } = this.#options;
     const writers = (): TaskRecord[] => records().filter((record) => writesTo(record, volume));
     // A container runtime fails to create a container in a frozen cgroup.
-    for (let polls = 0; writers().some(isStarting); polls++) {
-      if (polls === startPolls) throw new Error('a task that writes to the volume is still starting');
-      await sleep(clock, startPollMs);
-    }
+    const polling = { clock, intervalMs: startPollMs, timeoutMs: startTimeoutMs };
+    if (!(await poll(() => !writers().some(isStarting), polling)))
+      throw new Error('a task that writes to the volume is still starting');
     const starts = new Map(writers().map((record) => [record.uid, startsOf(record)]));
     const running = writers().filter(({ containers }) => containers.some(liveCid));
     // Work on an idle volume has no time limit, so it must not make the pauses of other volumes wait.
