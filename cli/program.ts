@@ -130,7 +130,7 @@ function addCommand(
   });
 }
 
-/** Without `--`, Gantry would take those flags of the other program that it has itself. */
+/** Requires `--` before another program's command line. Without it, Gantry would consume flags such as `-n`. */
 function checkCommandLine(
   command: Command,
   words: readonly string[],

@@ -129,7 +129,7 @@ async function attach(
   following.release();
   const inputProblem = await input?.finish();
   if (!outcome) {
-    // This line stays the last one if the cluster does not respond before the process exits.
+    // Print the command first, so that the user has it if the process exits before the cluster responds.
     say(context, `cancelling, as with: gantry delete ${reference(job)}`);
     await cancelRun(client, job).then(
       () => say(context, `job/${name} cancelled`),

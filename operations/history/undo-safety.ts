@@ -197,7 +197,7 @@ async function scaledClaims(
   return retaining(claimsScaledAway(workload, items, target?.minReplicas));
 }
 
-/** An operator may derive any number of replicas from the earlier spec of its custom resource. */
+/** Checks the claims below a custom resource, because its operator may scale down after an undo of the spec. */
 async function operatorClaims(client: Client, rewind: Rewind): Promise<Consequences> {
   const {
     now,
