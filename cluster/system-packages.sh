@@ -32,6 +32,8 @@ installed() {
       done
       return 1
       ;;
+    # For a package that has no program of its own.
+    deb/*) [ "$(dpkg-query -W -f '${db:Status-Status}' "${1#deb/}" 2>/dev/null)" = installed ] ;;
     *) command -v "$1" >/dev/null 2>&1 ;;
   esac
 }
@@ -116,8 +118,9 @@ for set in "$@"; do
       need exportfs nfs-kernel-server "nfs-server nfs-kernel-server nfs-mountd nfs-blkmap nfsdcld"
       ;;
     release-test)
-      need pgbench postgresql postgresql
-      need mpicc "openmpi-bin libopenmpi-dev"
+      need deb/postgresql postgresql postgresql
+      need mpicc openmpi-bin
+      need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
     *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, test, release-test)" >&2; exit 2 ;;

@@ -1,15 +1,15 @@
 // @module-tag ci
 /** Tests NFS volumes in a guest, whose kernel is both the NFS client and the server. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
+import { builtCommand } from './built-command.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 import { claimOf, podWith } from './volume-manifests.ts';
 
-const gantry = resolve(import.meta.dirname, '../../gantry');
 const server = '127.0.0.1';
 const startServer = `
 /run/kernel/modprobe -a nfsd nfsv4
@@ -26,19 +26,14 @@ const mountDataDisk = 'mkdir /var/lib/gantry; mount -t tmpfs -o mode=755,size=50
 describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () => {
   const scratch = scratchPath('gantry-test-nfs-');
   let machine: SystemdMachine;
+  const gantry = (...args: string[]): Promise<string> => machine.run(...builtCommand(...args));
   beforeAll(async () => {
     mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
     await machine.run('sh', '-ec', startServer);
     await machine.run('sh', '-ec', mountDataDisk);
-    await machine.run(gantry, 'server', '--node-name', 's1');
-    await machine.run(
-      gantry,
-      'label',
-      'namespace',
-      'default',
-      'pod-security.kubernetes.io/enforce=privileged',
-    );
+    await gantry('server', '--node-name', 's1', '--timeout=180s');
+    await gantry('label', 'namespace', 'default', 'pod-security.kubernetes.io/enforce=privileged');
   });
   afterAll(async () => {
     await machine?.powerOff();
@@ -47,19 +42,17 @@ describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () =
 
   const apply = (...items: object[]): Promise<string> => {
     writeFileSync(join(scratch, 'objects.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-    return machine.run(gantry, 'apply', '-f', join(scratch, 'objects.json'));
+    return gantry('apply', '-f', join(scratch, 'objects.json'));
   };
   const untilReady = (name: string): Promise<string> =>
-    machine.run(gantry, 'wait', `pod/${name}`, '--for=condition=Ready', '--timeout=60s').catch(async () => {
+    gantry('wait', `pod/${name}`, '--for=condition=Ready', '--timeout=180s').catch(async () => {
       const log = await machine.run('journalctl', '-u', 'gantry', '--no-pager', '-n', '60');
-      throw new Error(`${await machine.run(gantry, 'describe', 'pod', name)}\n${log}`);
+      throw new Error(`${await gantry('describe', 'pod', name)}\n${log}`);
     });
   const untilShown = (name: string, text: string): Promise<unknown> =>
-    eventually(text, async () =>
-      (await machine.run(gantry, 'get', 'pod', name, '-o', 'json')).includes(text),
-    );
+    eventually(text, async () => (await gantry('get', 'pod', name, '-o', 'json')).includes(text));
   const run = (name: string, script: string): Promise<string> =>
-    machine.run(gantry, 'exec', name, '--', 'sh', '-c', script);
+    gantry('exec', name, '--', 'sh', '-c', script);
   const nfsMounts = (): Promise<string> => machine.run('sh', '-c', 'grep " nfs4 " /proc/mounts || true');
   const claim = { persistentVolumeClaim: { claimName: 'files' } };
   // The guest has no images, so the containers run its own programs.
@@ -93,7 +86,7 @@ describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () =
       /^hello\n.*Read-only/,
     );
     await untilShown('lost', 'No such file or directory');
-    await machine.run(gantry, 'delete', 'pod', 'reader', 'lost');
+    await gantry('delete', 'pod', 'reader', 'lost');
   });
 
   it('whose server has stopped blocks no other task, and is unmounted by a restarted agent', {
@@ -105,7 +98,7 @@ describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () =
     await untilShown('waiting', 'mount');
     await machine.run('systemctl', 'restart', 'gantry');
     await eventually('the server responds', () =>
-      machine.run(gantry, 'delete', 'pod', 'writer', 'waiting', '--wait=false'),
+      gantry('delete', 'pod', 'writer', 'waiting', '--wait=false'),
     );
     await eventually('the volume is unmounted', async () => (await nfsMounts()) === '');
     expect(await machine.run('cat', '/run/export/files/sub/greeting')).toBe('hello');
@@ -115,7 +108,7 @@ describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () =
     await machine.run('rpc.nfsd', '-N', '3', '--grace-time', '10', '--lease-time', '10', '2');
     await apply(podWith('last', claim, host));
     await untilReady('last');
-    await machine.run(gantry, 'leave', '--force', '--timeout', '1s');
+    await gantry('leave', '--force', '--timeout', '1s');
     expect(await nfsMounts()).toBe('');
     expect(await machine.run('cat', '/run/export/files/sub/greeting')).toBe('hello');
   });

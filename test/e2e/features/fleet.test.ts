@@ -75,6 +75,8 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
   const configOf = ({ environment }: LocalCluster) => loadClusterConfig([environment['KUBECONFIG']!]);
   const onHub = new TestNamespace(hub, namespace);
   const output = (words: string) => onHub.output(...words.split(' '));
+  /** Without a namespace, `why` also reports the problems of members. */
+  const problems = async () => (await hub.succeed('why')).stdout;
   const submit = (name: string, spec: object) =>
     client.create(Job, { metadata: { name }, spec: { placement: {}, ...spec } });
   const hasStatus = (name: string, status: object) =>
@@ -179,7 +181,7 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
     const metadata = { name: 'late', annotations: { 'gantry.dev/placement': '{"regions":["us"]}' } };
     await client.create(BatchJob, { metadata, spec: { template: template('true') } });
     for (const name of ['once', 'big']) await hasStatus(name, { problem: { reason: 'MemberUnavailable' } });
-    expect(await output('why')).toContain('membercluster/ohio');
+    expect(await problems()).toContain('membercluster/ohio');
     expect(await output('why job/once')).toContain('paris is not ready (Unreachable)');
     process.kill(hub.parts.parts['controllers']!.pid, 'SIGKILL');
 
@@ -288,7 +290,7 @@ describe('a hub with a Gantry and a Kubernetes member', needs(program('kube-apis
       await output('rollout status fd/web');
       await members['ohio']!.proxy.refuse();
       await eventuallyPasses(async () => expect(await running()).toBe('2×v2 3×v2'));
-      expect(await output('why')).toContain('fleetdeployment/web');
+      expect(await problems()).toContain('fleetdeployment/web');
       await members['ohio']!.proxy.accept();
       await eventuallyPasses(async () => expect(await running()).toBe('2×v2 1×v2'));
     });

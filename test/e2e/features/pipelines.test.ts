@@ -238,6 +238,7 @@ describe.concurrent(
           outputs: { all: 'steps.read.outputs.text' },
         });
         expect(status).toMatchObject({ phase: 'Complete', outputs: { all: 'weights' } });
+        expect(await inStore('find . -name file.txt')).toContain('/model/0/file.txt');
         await remove(name);
         expect(await inStore('find . -name file.txt')).toBe('');
       },

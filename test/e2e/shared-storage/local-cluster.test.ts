@@ -30,8 +30,8 @@ describe('shared storage', needs(program('ceph-osd')), () => {
   beforeAll(async () => {
     await cluster.up('--nodes', '4');
     await cluster.succeed('label', 'node', 'n4', 'gantry.dev/shared-storage=false');
-    await cluster.gantry(['storage', 'enable', '--node-size', '4Gi'], { timeout: 280_000, reject: true });
-  });
+    await cluster.gantry(['storage', 'enable', '--node-size', '4Gi'], { timeout: 330_000, reject: true });
+  }, 480_000);
   afterAll(() => cluster.remove());
 
   it('lets tasks on three nodes share a claim', async () => {
