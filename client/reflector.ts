@@ -140,7 +140,7 @@ export class Reflector<T extends KubeObject> {
       this.state = 'backoff';
       if (this.#clock.monotonicMs() - Math.max(startMs, this.#versionMs) >= slowFailureMs)
         await sleep(this.#clock, backoffMs(slowBackoff, ++this.#slowFailures, this.#random), signal);
-      // A watch that expires as it resumes has just waited for that delay.
+      // After Expired, skip the delay: the watch was resuming, so it has just waited.
       const delayMs = hasReason(error, 'Expired') ? 0 : this.#reconnectDelayMs();
       if (delayMs > 0) await sleep(this.#clock, delayMs, signal);
       throw error;
@@ -210,8 +210,8 @@ export class Reflector<T extends KubeObject> {
   }
 
   /**
-   * Returns how long an agent of a large cluster waits before it reconnects. All its watches wait equally long,
-   * because the first one opens their connection. The first sixth of the period is left to the lease renewals.
+   * Returns how long an agent of a large cluster waits before it reconnects. All watches of a client get the same
+   * delay, because they share a connection. The minimum, a sixth of the period, lets lease renewals go first.
    */
   #reconnectDelayMs(): number {
     const { client } = this.#options;

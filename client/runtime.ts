@@ -43,8 +43,8 @@ export interface RuntimeOptions {
    */
   shared?: SharedInformers;
   /**
-   * Set this if namespaces do not trust each other. They then share the process's time, and each controller
-   * with several workers gets a quarter more, which a namespace that occupies all others cannot use.
+   * Set this if namespaces do not trust each other. They then share the process's CPU time fairly, and each
+   * controller with several workers gets 25% more workers, so that one namespace cannot occupy them all.
    */
   turns?: FairTurns | undefined;
   /** Decides which objects to skip because they made a process hang or crash. By default, none. */

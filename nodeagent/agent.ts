@@ -67,7 +67,7 @@ export class NodeAgent {
   readonly bound = (): readonly Task[] => this.#tasks.cache.list();
   readonly #runners = new Map<string, TaskRunner>();
   readonly #startSlots = new InFlightLimit(parallelStarts);
-  /** A task's own kernel boots within the task's CPU limit, so it can hold a slot for many seconds. */
+  /** A separate start limit for sandboxed tasks (gVisor), which can take many seconds to boot under a low CPU limit. */
   readonly #bootSlots = new InFlightLimit(parallelStarts);
   readonly #reports: TaskReports;
   readonly #deferred: Loop;

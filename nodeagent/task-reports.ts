@@ -121,8 +121,8 @@ export class TaskReports {
     // failure. Also never change a terminal phase that was already reported.
     if (task.metadata.deletionTimestamp && isLast) return;
     if (isTerminal(task.status.phase) && task.status.phase !== status.phase) return;
-    // A phase cannot return to Pending, as it would on a node that has lost its record of a running task. The
-    // conditions and the containers' states then show that the task waits, as they do after a reboot.
+    // A node that lost its record of a running task computes Pending, but a phase must never go back. The conditions
+    // and the container states still show that the task is waiting, as they do after a reboot.
     if (task.status.phase === 'Running' && status.phase === 'Pending') status.phase = 'Running';
     const changes = statusPatch(task.status, status);
     if (!changes) return;
@@ -131,7 +131,7 @@ export class TaskReports {
     } catch (error) {
       if (!hasReason(error, 'Invalid')) throw error;
       logger.warn({ task: task.metadata.name, err: error }, 'the API server rejected the task status update');
-      // One invalid field must not leave a task Ready or Running that is not.
+      // Still report the phase and conditions, so that one invalid field does not leave a failed task shown as Ready.
       const { phase, conditions } = status;
       await this.#patchStatus(task, { phase, conditions });
     }

@@ -20,7 +20,7 @@ interface ClaimListeners {
 export class ClusterClaims {
   readonly table: ClaimTable;
   readonly #listeners: ClaimListeners;
-  /** The claims that a move or a restore has held, and that have not been usable since. */
+  /** The claims that a volume move or a restore has locked, until they are usable again. */
   readonly #held = new Set<string>();
 
   constructor(table: ClaimTable, listeners: ClaimListeners) {
@@ -38,7 +38,7 @@ export class ClusterClaims {
 
   setVolume(volume: PersistentVolume, isDeleted = false): void {
     const claim = isDeleted ? this.table.removeVolume(volume) : this.table.setVolume(volume);
-    // An available volume may match any claim.
+    // If the volume is available, `claim` is undefined and all pending claims are retried, because any may match.
     if (claim !== undefined || (!isDeleted && isAvailable(volume))) this.#announce(claim);
     if (isDeleted) this.#listeners.onFree(nodeOfVolume(volume) ?? '');
   }

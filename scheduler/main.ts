@@ -47,7 +47,7 @@ async function main(): Promise<void> {
     ...chosen,
     ...(record ? { record } : {}),
   });
-  // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.
+  // Keep a dedicated connection for lease renewals. Opening a new one can take too long while agents fail over.
   const leaseClient = connect(config, { maxConnections: 1, openTransport: multiplexed });
   const election = new LeaderElection({
     client: leaseClient,

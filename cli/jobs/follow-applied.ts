@@ -9,8 +9,8 @@ import { eachReported } from '../output/failure.ts';
 import { printProgress } from './print-progress.ts';
 
 /**
- * Returns the exit code. Jobs that `spec.after` connects are followed concurrently, so that each shows what it
- * waits for and a failure shows at once. The others take turns, which limits the requests for a large manifest.
+ * Waits for the applied objects and returns the exit code. Jobs linked by `spec.after` are followed concurrently, so
+ * that a failure shows at once. Other objects are followed in sequence, which limits the number of requests.
  */
 export async function followApplied(
   context: CommandContext,

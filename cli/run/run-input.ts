@@ -1,8 +1,8 @@
 /**
  * Sends the standard input of `gantry run` to the job's tasks. Each task, and each new attempt, gets all of it.
  *
- * Invariant: a task cannot tell a lost connection from the end of its input, so a run in which the last attempt of
- * a task got only a part has no result.
+ * Invariant: a run does not report a result if a task's last attempt got only part of the input, because the task
+ * cannot tell a lost connection from the end of its input.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -64,8 +64,8 @@ interface HeldWork {
 const reviewEveryMs = 10_000;
 const idleMs = 3600_000;
 /**
- * No work starts until the last failure is recorded. The obstacle can be a webhook that only that work would bring
- * back, so the quarantine gives up after this many attempts.
+ * Limits the attempts to record the previous process's failure, which block all work. Without a limit, a webhook that
+ * rejects the record and needs that work to recover would cause a deadlock.
  */
 const maxRecordAttempts = 3;
 
@@ -264,7 +264,7 @@ function culpritOf(work: Work): Culprit {
   return { id: idOf(work), worker, resource, key, version: versionOf(object) };
 }
 
-/** Cheaper than `contentOf`, because a trace describes every piece of work. */
+/** Identifies an object's version in a work trace. This runs for all work, so it is cheaper than `contentOf`. */
 function versionOf(object: KubeObject | undefined): string | undefined {
   return object && `${object.metadata.uid}/${object.metadata.generation ?? ''}`;
 }

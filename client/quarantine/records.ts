@@ -41,7 +41,7 @@ export interface QuarantineRecord {
   time: string;
 }
 
-/** The content of a key without an object. */
+/** The value of `contentOf` for a key that has no object. */
 const noObject = 'none';
 
 /** Returns a digest that changes when a user edits, deletes or recreates the object, but not with its status. */

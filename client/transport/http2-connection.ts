@@ -34,7 +34,7 @@ interface Read {
   type: ReadType;
 }
 
-/** Longer than the interval between bookmarks, and shorter than the time after which callers give up. */
+/** A connection that is silent for this long may be dead. Bookmarks arrive sooner, and callers time out later. */
 const silentMs = 25_000;
 /** With the default of 64 KiB, a page of a list would take many round trips. */
 const windowBytes = 4 * 1024 * 1024;
@@ -138,7 +138,7 @@ export class Http2Connection {
 
   get #isRefused(): boolean {
     if (this.#isClosedByClient) return false;
-    // The HTTP/1.1 transport reports when an expired certificate expired.
+    // With an expired certificate, fall back to HTTP/1.1, whose transport reports the expiry date.
     return (
       this.#phase === 'negotiating' ||
       /NO_APPLICATION_PROTOCOL|CERT_HAS_EXPIRED/.test(this.#failure?.code ?? '')

@@ -22,11 +22,11 @@ const quietMs = 1_000;
  * for the health check.
  */
 const quietStreamMs = 2_000;
-/** Without a second server there is no hurry, and the bookmarks of a watch, every 10 s, replace the probes. */
+/** The idle time before probing the only server. It exceeds the 10 s between bookmarks, which replace the probes. */
 const onlyServerQuietMs = 12_000;
 /** A server that has answered no request for this long may be one that the client has just failed over to. */
 const inUseMs = 60_000;
-/** With the 30 s before it, the probe of a silent server ends when an informer would give up its watch. */
+/** Together with the 30 s of silence before the probe, this equals an informer's watch timeout of 45 s. */
 const longestPatientProbeMs = 15_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
@@ -74,7 +74,7 @@ export class ServerLink {
     const streamMs = (): number => (probeTimeout.hasOneServer ? onlyServerQuietMs : quietStreamMs);
     this.#liveness = new LivenessMonitor({
       clock,
-      // In a large cluster, a probe would only queue up behind the first request, so that request replaces it.
+      // In a large cluster, skip the probe during the first request to a server. It would only queue behind it.
       probe: (signal) =>
         spreadMs() > 0 && this.#isConnecting()
           ? aborted(signal)
@@ -119,8 +119,8 @@ export class ServerLink {
   /** Returns how long an agent of a large cluster waits before a probe, and then for the probe's response. */
   #patienceMs(spreadMs: number): number {
     if (this.#waiting === 0) return spreadMs;
-    // A lease renewal must leave a frozen server in time. The next server, however, is slow because of the other
-    // agents' handshakes.
+    // Leave a frozen server before the node's lease expires. Wait longer for a new server, which is busy with the
+    // handshakes of the other agents.
     return spreadMs / (this.#isConnecting() ? 2 : 10);
   }
 

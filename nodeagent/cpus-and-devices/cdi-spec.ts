@@ -87,7 +87,7 @@ async function specFiles(directories: readonly string[]): Promise<string[]> {
   return files;
 }
 
-/** The kinds under which device plugins describe the devices that they offer as another resource. */
+/** Matches the CDI kinds that device plugins generate. Tasks request those devices by the plugin's resource name. */
 const pluginKind = /(^|\.)(device-plugin\.|cdi\.k8s\.io\/)/;
 
 /**

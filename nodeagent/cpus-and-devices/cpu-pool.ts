@@ -118,7 +118,7 @@ export class CpuPool {
   }
 }
 
-/** Returns the CPUs for each live container. If a task has its own kernel, its holder gets those of all. */
+/** Returns the cpuset of each live container. A sandboxed task (gVisor) gets one cpuset, the union of them all. */
 function cpusetsOf({ uid, task, containers }: TaskRecord, shared: string): { cid: string; wanted: string }[] {
   const live = containers.flatMap((container) => {
     const cid = liveCid(container);

@@ -64,8 +64,8 @@ export class DevicePool {
   }
 
   /**
-   * Returns the devices that several tasks can share, for reporting in the node's status. The scheduler adds up
-   * shares by name, so a device keeps the name under which a task has it.
+   * Returns the devices that several tasks can share, for the node's status. A device with several names is reported
+   * under the name that running tasks use, because the scheduler adds up shares by name.
    */
   shared(): NonNullable<NodeStatus['devices']> {
     if (this.#shared.length === 0) return [];

@@ -192,7 +192,7 @@ export class NodeDevices {
     const edits = await this.#assign(request);
     if (!Array.isArray(edits)) return edits;
     this.#waiting.delete(containerRecord);
-    // The devices of one CDI spec have the same object for the edits that they share.
+    // Remove duplicates: the devices of one CDI spec share the object that holds their common edits.
     return [...new Set(edits)];
   }
 

@@ -149,7 +149,7 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
     root === 'svc'
       ? service && serviceTargets(options, service)
       : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
-  // After NXDOMAIN, every resolver would try `db.internal` as the Service db of the namespace `internal`.
+  // Return an empty answer. After NXDOMAIN, resolvers would retry `db.internal` as Service db in namespace `internal`.
   if (composeName && all?.length === 0) return nothing;
   if (!all || (all.length === 0 && (!service || isHeadless(service)))) return unknown;
   const places =
@@ -222,7 +222,7 @@ function readyTargets(slices: readonly EndpointSlice[], random: Random): Target[
   return shuffled(targets, random);
 }
 
-/** An answer has no weights, so it lists only as many tasks of a new version as stay within their share. */
+/** Limits a staged release's new tasks to their share of the answer, because A and AAAA records have no weights. */
 function withinTrafficShares(targets: readonly Target[]): readonly Target[] {
   if (!targets.some(({ hints }) => hints)) return targets;
   const byFamily = groupBy(targets, ({ address }) => isIP(address));

@@ -38,7 +38,7 @@ export function taskCgroup(
   return `${cgroupParent}/${uid}`;
 }
 
-/** Returns the cgroup in which a container runs. With their own kernel, all containers share the holder's. */
+/** Returns the cgroup in which a container runs. In a sandbox (gVisor), all containers share the sandbox's cgroup. */
 export function containerCgroup(
   node: Pick<NodeFacts, 'cgroupParent'>,
   record: Pick<TaskRecord, 'uid' | 'task'>,

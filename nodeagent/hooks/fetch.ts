@@ -47,7 +47,7 @@ export const fetchHook: StartHook = async (start) => {
   return undefined;
 };
 
-/** Sets the variable through which the scripts of a volume move run their helper program, if they declare it. */
+/** Sets GANTRY_BLOCK_COPY, if the container declares it, to the command of the helper that volume moves use. */
 export const blockCopyHook: StartHook = async (start) => {
   const { container, node, spec } = start;
   const prefix = 'GANTRY_BLOCK_COPY=';
@@ -58,7 +58,7 @@ export const blockCopyHook: StartHook = async (start) => {
   return undefined;
 };
 
-/** Mounts Node.js and the programs, and returns the words that start `program` in the container. */
+/** Mounts Node.js and Gantry's helper programs, and returns the command line that runs `program` in the container. */
 export async function mountProgram(
   start: Start,
   { node, directory }: { node: string; directory: string },

@@ -9,7 +9,7 @@ import { isLoader, type SharedLibrary, sharedLibrariesOf } from '../shared-libra
 
 export interface NodeRuntime {
   mounts: BindMount[];
-  /** The words that start Node.js in the container. */
+  /** The command line that starts Node.js in the container. */
   command: string[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Replaces the mounts of volumes that have `pointInTime` with their views, and delays the start of a writer while
- * a view of its volume is being completed. Must run after the volumes hook.
+ * Mounts a point-in-time copy (a view) in place of each volume that has `pointInTime`. Delays the start of a
+ * container that writes to a volume while a view of it is being completed. Must run after the volumes hook.
  */
 import { messageOf } from '../../lib/errors.ts';
 import type { Postponement, StartHook } from './hook.ts';
@@ -24,7 +24,7 @@ export const pointInTimeHook: StartHook = async (start) => {
     try {
       if (!views) throw new Error('this node does not use cgroups, so it cannot pause tasks');
       if (subPath ?? subPathExpr) throw new Error('it cannot be mounted with a subPath');
-      // The mount of the container is made again at each attempt to start it, so the copy needs its own.
+      // Mount the volume separately for the copy, because the container's mount is recreated at each start attempt.
       const open = async (): Promise<string> =>
         (await volumes.mount(`view-${name}`, [{ name, mountPath, readOnly: true }]))[0]!.source;
       const view = views.request({ record, name, volume: source.name, open, wake, onEvent });

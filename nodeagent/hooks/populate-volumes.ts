@@ -17,7 +17,7 @@ export const populateVolumesHook: StartHook = async ({ record, container, root, 
     const volume = record.task.spec.volumes?.find((each) => each.name === name);
     if (!findPlugin(volume)?.plugin.acceptsImageFiles) continue;
     const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
-    // The agent writes as root, so it leaves alone the node's own directories and all that is read-only.
+    // The agent copies as root, so it must skip hostPath volumes and read-only mounts.
     if (!names.includes(name) || mount?.volume !== 'directory' || mount.readOnly) continue;
     const from = await followLinks(root.rootfs, mountPath);
     try {

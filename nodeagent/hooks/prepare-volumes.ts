@@ -11,7 +11,7 @@ import { imageOwner, loginsOf } from './image.ts';
 /** The end of the background work wakes the task, so this interval is only a fallback. */
 const checkMs = 10_000;
 
-/** No container has such a name, because a DNS label cannot contain a slash. */
+/** Names an `image` volume as the user of its image. The slash keeps the name distinct from container names. */
 export const volumeImageOwner = (uid: string, volume: string): string => imageOwner(uid, `volumes/${volume}`);
 
 export const prepareVolumesHook: StartHook = async (start) => {

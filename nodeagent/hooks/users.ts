@@ -10,7 +10,7 @@ import type { Start, StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async (start) => {
   const { node, record, container, root, spec, tasks } = start;
-  // A runtime with its own kernel has its own users too.
+  // A sandbox (gVisor) has its own user IDs, so it needs no user namespace.
   if (runtimeTypeOf(spec.handler?.name).hasOwnKernel) return undefined;
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;

@@ -29,7 +29,7 @@ export interface UnpackTarget {
 }
 
 interface BaseMeta {
-  /** Differs between two bases of the same layers. */
+  /** Distinguishes this base from a later one with the same layers, so that a copy can detect a replacement. */
   id: string;
   size: UnpackedSize;
 }
@@ -59,7 +59,7 @@ export async function restoreBase(
   return { layerCount: 0 };
 }
 
-/** Returns how many lower layers another stored image has too, or `cached` if a new base would add little. */
+/** Returns how many lower layers are shared with another stored image, or `cached` if caching more gains little. */
 export async function sharedLayerCount(
   directory: string,
   layers: readonly Layer[],
@@ -113,7 +113,7 @@ export async function removeBases(directory: string, keep = 0): Promise<number> 
   return freedBytes;
 }
 
-/** The name covers the blobs' digests, because a pull has proved its access to those, and not to the diff IDs. */
+/** The path includes the blob digests, because a pull proves its access to the blobs but not to the diff IDs. */
 function basePath(directory: string, layers: readonly Layer[]): string {
   const chain = JSON.stringify(layers.map(({ digest, diffId }) => [digest, diffId]));
   return join(directory, 'bases', sha256(Buffer.from(chain)).slice('sha256:'.length));

@@ -28,7 +28,8 @@ export async function reusableBlobs(user: BlobUser): Promise<ReadonlySet<string>
     if (name.startsWith(prefixOf(user))) reusable.add(`sha256:${name.slice(prefixOf(user).length)}`);
   for (const hex of await namesIn('images')) {
     const digest = `sha256:${hex}`;
-    // A private image that has just been removed has no access list, and must not pass as public.
+    // Check that the image still exists. A private image that was just removed has no access list, and would look
+    // public.
     if (isAllowed(await readAccess(directory, digest), fingerprint) && (await imageAt(directory, digest)))
       for (const blob of await blobsOf(directory, digest)) reusable.add(blob);
   }

@@ -128,7 +128,7 @@ async function removeLeftovers(directory: string, nowMs: number): Promise<void> 
   };
   for (const name of await readdir(join(directory, 'tmp')).catch(() => [])) {
     const path = join(directory, 'tmp', name);
-    // A long download changes only a file in its directory.
+    // Check the files too, because a long download does not update its directory's modification time.
     const files = (await readdir(path).catch(() => [])).map((file) => join(path, file));
     if ((await Promise.all([path, ...files].map(isOld))).every(Boolean))
       await rm(path, { recursive: true, force: true });

@@ -72,11 +72,11 @@ export async function fetchImage(
   await inScratch(directory, async (scratch) => {
     try {
       await pinBlobs(scratch, [manifest.digest, ...digests]);
-      // Until they were pinned, garbage collection could delete the blobs that this image shares with another.
+      // Look for missing blobs again: garbage collection may have deleted shared ones before they were pinned.
       wanted = await find();
       await fetchBlobs(image, wanted, { ...options, scratch });
       await addBlob(directory, manifest.bytes, manifest.digest);
-      // Access comes after the blobs, which prove it, and before the image, which would otherwise be public.
+      // Grant access after the download has proved the credential, and before unpacking, or the image would be public.
       if (fingerprint !== undefined) await grantPrivateAccess(directory, manifest.digest, fingerprint);
       report(`unpacking ${formatMebibytes(sizeOf(layers))}`);
       await unpackImage(directory, manifest.digest, scratch);

@@ -126,8 +126,8 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Access is by manifest digest, whichever registry served the manifest. It must therefore come after the
-    // download, which proves that the registry has the layers too.
+    // Make the image public only after the download. Access is recorded by manifest digest, and a registry could
+    // serve a private image's manifest without having its layers.
     if (print === undefined) await makePublic(directory, digest);
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))
       await writeName(directory, each, { digest, origin: 'pulled' });

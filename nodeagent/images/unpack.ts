@@ -57,7 +57,7 @@ async function buildRootfs(layers: readonly Layer[], target: UnpackTarget): Prom
   if (shared > layerCount) {
     size = await applyLayers(layers.slice(layerCount, shared), target, size);
     const { uid, gid } = await stat(target.rootfs);
-    // Each run of umoci gives the top directory to root, so such an image must be unpacked in one run.
+    // Each umoci run resets the owner of `/` to root, so an image with another owner must be unpacked in one run.
     if (uid !== 0 || gid !== 0) {
       await rm(target.rootfs, { recursive: true });
       return applyLayers(layers, target);

@@ -64,7 +64,7 @@ export class LogRequests {
       metadata.name === task &&
       (!uid || uid === held) &&
       (notBeforeMs === undefined || Date.parse(metadata.creationTimestamp ?? '') >= notBeforeMs);
-    // A task moves from the agent's records to the retained ones, so they are searched in that order.
+    // Search the active tasks before the retained logs, so that a task that is moving between the two is not missed.
     const held = this.#options.records().find(isMeant);
     const record = held ?? (uid ? await this.#options.keptLogs?.find(uid) : undefined);
     if (!record || !isMeant(record))

@@ -69,8 +69,8 @@ export class NodeNetwork {
   readonly #options: NodeNetworkOptions;
   #dns: readonly DnsServer[] = [];
   /**
-   * The addresses on which the node serves DNS. They count from the start, before the server listens, so that
-   * a restart of the agent does not make the `kube-dns` Service refuse queries.
+   * The addresses on which the node serves DNS. They are set before the server listens, so that the `kube-dns`
+   * Service keeps its endpoint while the agent restarts.
    */
   #dnsAddresses: readonly string[];
   #resolution: TaskResolution | undefined;

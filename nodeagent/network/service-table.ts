@@ -91,7 +91,7 @@ export function serviceTable(
       // Mark traffic from outside the cluster for masquerading, so that replies return through this node.
       ...(serviceRange ? [`iifname != "${taskBridge}" ${nft} daddr ${serviceRange} ${markFromNode}`] : []),
       'jump sources',
-      // A translation ends this chain, so only the connections that a Service translates keep the mark.
+      // Mark every connection first. DNAT ends this chain, so only connections to a Service keep the mark.
       `ct mark set ct mark or ${serviceConnectionMark}`,
       `iifname != "${taskBridge}" jump outside`,
       'jump services',
@@ -231,7 +231,7 @@ function translation({ targets, limited = [], clients, fromNode, ...rule }: Serv
           .map((id) => `${match} ${nft} saddr @clients_${id} goto endpoint_${id}`),
       ]
     : [];
-  // Each rule sees only the connections that the rules before it have left.
+  // Each rule sees only the connections that earlier rules did not match, so its probability is relative to those.
   let remaining = 100;
   for (const { members, percent } of limited) {
     rules.push(`${match} numgen random mod ${remaining} < ${percent}${choiceAmong(members)}`);

@@ -106,8 +106,8 @@ export class NodeLease {
     const step = async (): Promise<number> => {
       const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
-      // An attempt times out when the next one is due. In a large cluster, it must also outlast the queue of
-      // TLS handshakes after a failover. Otherwise, the server would only complete abandoned handshakes.
+      // An attempt times out when the next one is due. In a large cluster, the timeout must also cover the backlog of
+      // TLS handshakes after a failover, or every agent would give up before the server completes its handshake.
       const isRetry = this.#lease === undefined;
       const timeoutMs = Math.max(
         pauseMs,

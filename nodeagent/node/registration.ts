@@ -119,7 +119,7 @@ export class Registration {
     }
     const node = this.#node.cache.get(identity.name) ?? (await this.#register());
     const state = await observe();
-    // Labels come before the status, so that no task gets a GPU by the labels of an earlier one.
+    // Update the labels before the status, so that no task is scheduled onto a GPU because of outdated GPU labels.
     await this.#mark(node, state);
     const changes = changedStatus(node.status, nodeStatus(identity, state, node.status, this.#clock.now()));
     if (!changes) return undefined;

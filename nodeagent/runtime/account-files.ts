@@ -17,7 +17,7 @@ export function accountFilesFor(
   { uid, gid }: { uid: number; gid: number },
   supplementalGroups: readonly number[],
 ): Partial<AccountFiles> {
-  // A replacement is read-only, and root must remain able to add accounts.
+  // Root keeps the default files. Generated ones are mounted read-only, and root must be able to add accounts.
   if (uid === 0) return {};
   const groups = [...new Set([gid, ...supplementalGroups])]
     .filter(needsEntry)

@@ -27,7 +27,7 @@ const writesAtOnce = 100;
 const resource = Node as Resource<KubeObject>;
 const capacity = { cpu: '32', memory: '128Gi', pods: '250', 'ephemeral-storage': '1Ti' };
 const conditions = [{ type: 'Ready', status: 'True' }];
-/** A simulated node claims to mount the volumes in a task's spec. It has no disk for an ephemeral volume's claim. */
+/** The volume types that a simulated node reports as supported. Ephemeral volumes would need a real disk. */
 const volumeTypes = [...inlineTypes]
   .flatMap(([name, type]) => (type.needsNodeSupport && !type.listedAs && name !== 'ephemeral' ? name : []))
   .sort();

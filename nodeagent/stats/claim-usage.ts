@@ -104,7 +104,7 @@ function ofFileSystem(fileSystem: FileSystemUsage): Amounts {
   return { ...fileSystem, usedBytes: capacityBytes - availableBytes, inodesUsed: inodes - inodesFree };
 }
 
-/** An image is larger than its volume's capacity by what its file system needs for itself. That is left out. */
+/** Returns the usage of a volume in a disk image. The file system's own overhead does not count as capacity. */
 export function imageUsage(fileSystem: FileSystemUsage, capacityBytes: number): Amounts {
   const availableBytes = Math.min(fileSystem.availableBytes, capacityBytes);
   return ofFileSystem({ ...fileSystem, capacityBytes, availableBytes });

@@ -261,7 +261,7 @@ export class UsageSampler {
         const { life } = container;
         if (life.state !== 'running') continue;
         const { cid, startedAtMs: beganAtMs } = life;
-        // If the containers share one cgroup, as under gVisor, the first one gets its usage too.
+        // If all containers share one cgroup, as under gVisor, report its usage under the first container.
         const path = container === first ? containerCgroup(this.#options, record, cid) : `${group}/${cid}`;
         const part = { key: cid, group: path, beganAtMs };
         this.#measure(containers, this.#containers, part, container === first ? network : {});

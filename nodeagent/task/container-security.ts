@@ -40,7 +40,7 @@ const defaultCapabilities: readonly string[] = [
   'KILL',
 ];
 
-/** What tools for debugging a node also need: `chroot` into its file system, and raw sockets. */
+/** Extra capabilities with hostPID, for node debugging tools: `chroot` into the node's files, and raw sockets. */
 const hostPIDCapabilities: readonly string[] = ['SYS_CHROOT', 'NET_RAW'];
 
 export function containerSecurity(

@@ -86,7 +86,7 @@ export class ContainerTerminator {
   async abandon(container: ContainerRecord): Promise<void> {
     const { clock, save } = this.#options;
     const termination = container.last ?? failedToStart('', { reason: 'ContainerNotStarted' }, clock.now());
-    // A podFailurePolicy must see only the exit code of the container that failed.
+    // A container that was skipped after another failed gets exit code 0, so that podFailurePolicy ignores it.
     if (isForfeited(this.#record, container)) termination.exitCode = 0;
     container.life = { state: 'ended', termination };
     await save();

@@ -27,7 +27,7 @@ export async function dataTaskLimits(
   const volumes = [...dataTaskVolumes(record.task), ...(await pathsOf(node, record))];
   const stateful = tasks.filter((other) => other.containers.some(liveCid) && volumesOf(other).length > 0);
   const served = stateful.filter((other) => volumesOf(other).some((volume) => volumes.includes(volume)));
-  // No workload waits for a backup. One that reads a snapshot's copy may serve any task that has a volume.
+  // A backup of a snapshot shares no volume with a workload, so it takes its weight from all tasks with volumes.
   const isBackup = record.task.metadata.labels?.[dataTaskLabel]?.startsWith('backup');
   const weights = (served.length === 0 && isBackup ? stateful : served).map(
     ({ task }) => wholeTaskLimits(task.spec, node.memoryBytes).cpuShares,

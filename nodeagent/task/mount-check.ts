@@ -52,7 +52,7 @@ export class MountCheck {
       if (life.state !== 'running' || life.stop) continue;
       const check = this.#checks.get(life);
       if (check?.problems) await this.#apply(container, check.problems);
-      // The start of a container includes a check of its volumes.
+      // Before the first check, count from the container's start, which has also checked the volumes.
       const ageMs = check ? clock.monotonicMs() - check.startedMs : Math.abs(clock.now() - life.startedAtMs);
       const isDue = (!check || check.problems) && ageMs >= intervalMs;
       if (isDue && !life.stop) this.#checks.set(life, this.#begin(container, life.cid, volumes));

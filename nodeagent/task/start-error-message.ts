@@ -27,7 +27,7 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
 
 const maxMessageLength = 4096;
 
-/** A runtime's error can repeat a command of any length. Its cause is at the end. */
+/** Cuts the middle of a long runtime error, which can quote a whole command and states the cause at its end. */
 function shortened(message: string): string {
   const half = maxMessageLength / 2;
   return message.length > maxMessageLength ? `${message.slice(0, half)}…${message.slice(-half)}` : message;

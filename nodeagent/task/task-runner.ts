@@ -173,7 +173,7 @@ export class TaskRunner {
   async fence(message: string): Promise<void> {
     this.#fence(message);
     const { isClaimed, fenced } = this.record;
-    // The file does not count as behind during the sync loop's own write, although that write may still fail.
+    // `isBehind` is false while the sync loop is writing the record, but that write may still fail.
     const mayBeUnsaved = this.#file.isBehind || (fenced !== undefined && !this.#isFenceSaved);
     if (!isClaimed || !mayBeUnsaved) return;
     await this.#file.write();
@@ -200,7 +200,8 @@ export class TaskRunner {
    */
   async forget(): Promise<void> {
     const { keptLogs, podLogs, logDirectory, apiAccess } = this.#context.node;
-    // The agent no longer lists the task, so retention starts at once. Otherwise a request for its log would fail.
+    // Start retaining the logs before `halt` returns. The task is no longer listed, so a log request would otherwise
+    // fail.
     await allDone([keptLogs?.keep(this.record) ?? Promise.resolve(), this.halt()]);
     apiAccess?.forget(this.record.uid);
     await podLogs?.withdraw(this.record);

@@ -24,7 +24,7 @@ export function applyTaskUpdate(
   // A label change can alter which network policies select the task.
   if (!isDeepStrictEqual(task.metadata.labels, before.metadata.labels)) policies?.wake();
   retryWithNewImages(record, before);
-  // A task can wait for an annotation in a downward API volume, as the sender of a volume move does.
+  // Sync on annotation changes too, because a task may be waiting for one in a downward API volume.
   const isAnnotated = !isDeepStrictEqual(task.metadata.annotations, before.metadata.annotations);
   if (isAnnotated || !isDeepStrictEqual(spec, before.spec)) runner.wake();
 }

@@ -126,7 +126,7 @@ function needsHostUsers(
     added.some(
       (name) => nodeCapabilities.includes(name) || (hostNetwork && networkCapabilities.includes(name)),
     ) ||
-    // Only recent kernels let the root of a user namespace set these.
+    // Only recent kernels allow IPC sysctls to be set from within a user namespace.
     (common?.sysctls ?? []).some(({ name = '' }) => sysctlNamespace(name) === 'ipc')
   );
 }

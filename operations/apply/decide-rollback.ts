@@ -91,8 +91,8 @@ function protectedFields({ applied, live }: Versions<AnyObject>): string[] {
 }
 
 /**
- * The job controller records new ConfigMap revisions after the apply. They count as part of it, so that the job
- * returns to its exact earlier template and its old tasks keep running. Mutates `applied`.
+ * Copies into `applied` the ConfigMap revisions that the job controller pinned after the apply. The rollback then
+ * reverts them too, so the job returns to its exact earlier template and its old tasks keep running.
  */
 function adoptConfigPins(applied: AnyObject, live: AnyObject): void {
   const templateOf = (job: AnyObject): AnyObject => job.spec!['template'] as AnyObject;

@@ -47,8 +47,8 @@ export async function storedDefinition(
 }
 
 /**
- * Returns the endings of the "not found" warnings that are false, because `objects` define the template. A warning
- * does not name a namespace, so the template must be defined in each namespace in which the objects use it.
+ * Returns the suffixes of the "template not found" warnings to suppress, because `objects` define the template. A
+ * warning names no namespace, so the template must be defined in every namespace in which the objects use it.
  */
 export function falseTemplateWarnings(objects: readonly AnyObject[]): string[] {
   const isTemplate = ({ apiVersion, kind }: AnyObject): boolean =>

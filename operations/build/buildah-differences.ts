@@ -231,8 +231,8 @@ const differences: readonly Difference[] = [
     guard: ({ steps }, { generation }) => {
       const index = steps.findIndex(({ keyword }) => keyword === 'RUN');
       const run = steps[index];
-      // This mount replaces buildah's --no-cache: a secret that is neither given nor required mounts nothing, but is
-      // part of the cache key. The steps before the first RUN give the same layers each time, and need no such mark.
+      // Invalidate the cache with an optional secret mount instead of --no-cache: it mounts nothing, but its ID is
+      // part of the cache key. The steps before the first RUN always give the same layers, so they stay cached.
       const mark = { type: 'secret', options: { id: `generation-${generation}` } };
       if (run && generation) steps[index] = { ...run, mounts: [...(run.mounts ?? []), mark] };
     },

@@ -33,8 +33,8 @@ export interface LiveObject {
 const resources: readonly Resource<KubeObject>[] = [Job, Service, ConfigMap, Secret, PersistentVolumeClaim];
 
 /**
- * Returns the objects to apply, such that none damages what exists: a claim keeps a larger size, and a claim of no
- * project is used as it is. Throws if any other name is taken by an object outside the project.
+ * Adapts the objects to the namespace: an existing claim keeps its size if that is larger, and a claim that belongs
+ * to no project is used unchanged. Throws if an object outside the project has any other name.
  */
 export async function fitToNamespace(
   objects: readonly ComposeObject[],

@@ -1,6 +1,6 @@
 /**
- * Names the ephemeral volumes that an undo or a rollback ends. They belong to their tasks, so every update deletes
- * them, and they are not kept: a retained volume would outlive its claim, and so escape the namespace's quota.
+ * Lists the ephemeral volumes that an undo or a rollback deletes by replacing their tasks. They are not retained,
+ * because a volume that outlives its claim would not count against the namespace's quota.
  */
 import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
 import { ConfigMap, HorizontalPodAutoscaler, Job, Secret } from '../../api/kinds/resources.ts';

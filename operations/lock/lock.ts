@@ -19,8 +19,8 @@ export interface LockRequest {
   identity: string;
   ttlMs: number;
   /**
-   * How long to wait. 0 ends the wait as soon as the holder proves to be alive, which gives the Lease of a dead
-   * holder the time to expire.
+   * How long to wait for the lock. With 0, the wait ends as soon as the holder renews its Lease. If the holder has
+   * crashed, the wait continues until the Lease expires.
    */
   timeoutMs: number;
   /** Cancels the wait. */

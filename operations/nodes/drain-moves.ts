@@ -39,8 +39,8 @@ const movesAtOnce = 2;
 const reportMs = 10_000;
 
 /**
- * When a drain stops: after a move that started and `failed`, or whenever a volume stays `unmoved`, for example
- * because no node can take it. If unset, the drain continues in both cases.
+ * When to abort a drain: `failed` if a volume move fails, and `unmoved` if any volume stays on the node, for example
+ * because no other node has room. If unset, the drain continues in both cases.
  */
 export type StopRule = 'failed' | 'unmoved' | undefined;
 

@@ -14,8 +14,8 @@ const options = { ignorecase: false, allowRelativePaths: true };
 export function parseIgnoreRules(text: string, { base, file }: { base: string; file: string }): IgnoreRules {
   const lines = text.normalize().split(/\r\n?|\n/);
   const patterns = ignore(options).add(lines.map((pattern, at) => ({ pattern, mark: `${file}:${at + 1}` })));
-  // The package also excludes a path whose parent it excludes, but another file may have included that parent
-  // again. So each matcher ends with patterns that include all parents: `!/*/`, `!/*/*/` and so on.
+  // The `ignore` package excludes every path below an excluded directory, but another ignore file may have included
+  // that directory again. So each matcher ends with patterns that include all parents: `!/*/`, `!/*/*/` and so on.
   const byDepth = [patterns];
   const matcherAt = (depth: number): Ignore =>
     (byDepth[depth] ??= ignore(options).add([matcherAt(depth - 1), `!/${'*/'.repeat(depth)}`]));

@@ -73,8 +73,8 @@ export async function submitRun(
   signal.throwIfAborted();
   // An interrupt does not abort this request, because the caller needs the job's name to cancel it.
   const job = await client.create(Job, run.job, { fieldManager, fieldValidation: 'Strict' });
-  // A part from an earlier run may have expired just before the job came to use it. A failure here must not
-  // hide that the job exists; its tasks report a missing part.
+  // Upload again, because a part reused from an earlier run may have expired just before the job was created. Ignore
+  // errors: the caller must learn that the job exists, and its tasks report a missing part.
   if (packed) await sendUpload({ client, namespace }, packed).catch(() => {});
   return { job, sentBytes };
 }

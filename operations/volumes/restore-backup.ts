@@ -91,8 +91,7 @@ export async function restoreAsNew(
   const annotations =
     node === undefined ? { [populateNowAnnotation]: 'true' } : { [selectedNodeAnnotation]: node };
   const { metadata } = await client.create(PersistentVolumeClaim, {
-    // Keep the labels only under the original name, so that backup schedules select the claim again, but no
-    // copy.
+    // Copy the labels only if the claim has its original name, so that backup schedules do not select copies.
     metadata: { name, namespace, annotations, labels: name === backup.spec.claimName ? labels : undefined },
     spec: {
       accessModes,

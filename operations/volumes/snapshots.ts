@@ -118,8 +118,8 @@ async function snapshotModel(name: string, { client, namespace }: CopyScope): Pr
 }
 
 /**
- * Returns the claim once it is filled, or unfinished if an external provisioner serves it, which may wait for a
- * task. Throws at the first problem, although the controller tries again.
+ * Waits until a cloned claim has its data. Returns early for an external provisioner, which may wait for the first
+ * consumer. Throws at the first problem, although the controller keeps retrying.
  */
 export async function untilCloned(
   name: string,

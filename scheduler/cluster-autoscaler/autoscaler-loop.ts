@@ -160,7 +160,7 @@ export class AutoscalerLoop {
       informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
     const jobs = informers.find(({ resource }) => resource.kind === Job.kind)?.cache.list() as Job[];
     const moves = this.#options.moves?.cache.list() ?? [];
-    // A node in maintenance is empty only for a while, so its pool keeps it like a node with data.
+    // Do not scale down a node in maintenance, which is only temporarily empty.
     const inMaintenance = [...nodesInMaintenance(this.#options.maintenances?.cache.list() ?? []).keys()];
     const nodesOf = (isKept: (volume: PersistentVolume) => boolean): Set<string> =>
       new Set(

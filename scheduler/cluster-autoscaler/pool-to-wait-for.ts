@@ -1,4 +1,4 @@
-/** Tells batch work that waits for a new machine from work that can never run, for the task's health. Pure. */
+/** Finds out whether a pending batch task waits for the cluster autoscaler or can never run. Pure functions. */
 import { nodeFit } from '../../api/kinds/jobs/node-fit.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -7,7 +7,7 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Explanation } from '../core/explain.ts';
 import { newMachine } from './new-machine.ts';
 
-/** Returns a pool whose machines have the labels, taints and size that the task needs, if no existing node has. */
+/** Returns a node pool whose new machines could run the task, if no existing node could even when empty. */
 export function poolToWaitFor(
   { spec }: Task,
   { closest, tooLarge, rejected }: Pick<Explanation, 'closest' | 'tooLarge' | 'rejected'>,

@@ -114,7 +114,7 @@ export class DrainPlanner {
     return this.#moves.get(node) ?? [];
   }
 
-  /** The budgets with the most evictions ahead determine the length of the round, so their nodes come first. */
+  /** Sorts the nodes so that those whose disruption budgets have the most pending evictions are drained first. */
   #inOrder({ candidates }: DrainRequest): string[] {
     const nodes = candidates.map((name) => ({ name, budgets: budgetsOf(this.#movesFrom(name)) }));
     const ahead = groupBy(
@@ -128,11 +128,11 @@ export class DrainPlanner {
       .map(({ name }) => name);
   }
 
-  /** Returns an obstacle that shows without a simulation. */
+  /** Returns a reason why the node cannot be drained now, from the checks that need no simulation. */
   #obstacle(name: string, { drain, inProgress }: DrainRequest): string | undefined {
     if (inProgress.has(name)) return `nodemaintenance/${inProgress.get(name)} has not finished with it`;
     const node = this.#nodes.get(name);
-    // A maintenance would cancel the removal, and the pool would then uncordon the node during its update.
+    // Skip a node that its pool is removing. The pool would cancel the removal and uncordon it during the maintenance.
     if (node?.metadata.annotations?.[leavingAnnotation] !== undefined) return 'its node pool is removing it';
     if (!isConditionTrue(node?.status.conditions, 'Ready'))
       return 'it is not ready; repair it, or exclude it with spec.nodeSelector';
@@ -140,7 +140,7 @@ export class DrainPlanner {
     const bare = !drain.force && moves.find(({ task }) => needsForce(task));
     if (bare)
       return `no controller would recreate task ${keyOf(bare.task)}; set spec.drain.force to evict it`;
-    // Tasks that restart elsewhere can leave one after another, so one disruption is enough for all of them.
+    // These tasks can be evicted one at a time, so each disruption budget needs to allow only one disruption.
     return this.#exceededBudget(
       moves.filter(({ surges }) => !surges),
       1,
@@ -201,7 +201,7 @@ export class DrainPlanner {
     for (const { move, node } of placements) {
       if (node === undefined || !move.surges)
         for (const { name } of move.budgets) this.#used.set(name, (this.#used.get(name) ?? 0) + 1);
-      // The move has been charged to its budgets, even if it is displaced again.
+      // Clear the budgets, so that the task is not charged twice if its new node is drained too.
       if (node !== undefined)
         this.#arrivals.set(node, [...(this.#arrivals.get(node) ?? []), { ...move, budgets: [] }]);
     }

@@ -120,7 +120,7 @@ function splitRows(text: string, { index, delimiter }: Header, file: string): Te
 /** Describes a row that is meant for people, or returns undefined for a row of data. */
 function remarkIn({ cells }: TextRow, isLast: boolean): string | undefined {
   const first = cells.find(Boolean) ?? '';
-  // Names are in lower case, so `sum` can be a task.
+  // Task names are lowercase, so a row that starts with `sum` may be a task, unlike one that starts with `Sum`.
   if (totalLabel.test(first) && (first !== first.toLowerCase() || (isLast && first === 'total')))
     return `the summary row ${quoted(first)}`;
   const isAlone = cells.findIndex(Boolean) === cells.findLastIndex(Boolean);

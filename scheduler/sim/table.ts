@@ -167,7 +167,7 @@ export class Table {
       if (this.has(column)) for (const row of this.rows) yield this.text(row, column) ?? '';
   }
 
-  /** A majority decides, so that one mistyped amount is an error and does not hide its whole column. */
+  /** Returns whether most cells are quantities. One mistyped amount then causes an error, not an ignored column. */
   #holdsAmounts(column: string): boolean {
     if (!/^[\w./-]+$/.test(column)) return false;
     const texts = this.rows.flatMap((row) => this.text(row, column) || []);

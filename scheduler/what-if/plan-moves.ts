@@ -17,7 +17,7 @@ export interface WantedMove {
   claims: readonly string[];
   /** The target node, if it is fixed. */
   node?: string | undefined;
-  /** The nodes that must not be chosen otherwise. */
+  /** The nodes to exclude, unless the target node is fixed. */
   avoid: readonly string[];
   /** Whether the new volumes exist already, and so need no more disk space. */
   hasVolumes?: boolean;
@@ -122,7 +122,7 @@ function restricted(task: Task, { node, avoid }: WantedMove): Task {
   return { ...task, spec: { ...task.spec, affinity: { ...affinity, nodeAffinity } } };
 }
 
-/** Turns the moving claims into new claims. Their volumes keep their disk space. */
+/** Replaces the moving claims with unbound ones. Their old volumes still take up disk space. */
 function withoutVolumes({ claims, volumes, classes }: StorageObjects, move: WantedMove): StorageObjects {
   const renewed = ({ metadata, spec, ...claim }: PersistentVolumeClaim): PersistentVolumeClaim => {
     const volume = volumes.find((one) => one.metadata.name === spec.volumeName);

@@ -132,7 +132,7 @@ const controllerRules: readonly Rule[] = [
   },
   // Each Gateway is exposed through a Service in kube-system.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
-  // A hub submits the objects that it sends to member clusters to its own admission.
+  // A fleet's hub checks objects with a dry run against its own admission before it sends them to member clusters.
   { verbs: ['create'], group: '', resources: ['pods', 'services'], dryRun: true },
   { verbs: ['create'], group: 'apps', resources: ['deployments'], dryRun: true },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },

@@ -1,12 +1,12 @@
 /**
- * Decides for whom the API server computes when it handles a request, so that tenants share its time
+ * Decides which tenant is charged for the CPU time of a request, so that tenants share the API server fairly
  * (lib/fair-turns.ts).
  */
 import type { FairTurns } from '../../../lib/fair-turns.ts';
 import { isAdmin, type User } from '../user.ts';
 import { isSystemComponent, tenantOf } from './tenants.ts';
 
-/** What a system component does with an object of this size counts for the object's namespace. */
+/** If a system component handles an object of at least this size, the object's namespace is charged for the time. */
 const largeObjectBytes = 64 * 1024;
 
 export interface Work {
@@ -16,7 +16,7 @@ export interface Work {
   bytes: number;
 }
 
-/** Returns what to await before a computation, or undefined if the computation may start at once. */
+/** Returns a promise that resolves when the tenant may use the event loop, or undefined if it need not wait. */
 export function turnFor(
   turns: FairTurns | undefined,
   { user, namespace, bytes }: Work,

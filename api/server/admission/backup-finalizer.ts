@@ -1,6 +1,6 @@
 /**
- * Keeps a deleted VolumeBackup until its data has left the target. Without the object, no quota would count that
- * data, and nothing would ever delete it.
+ * Keeps a deleted VolumeBackup until its data has been removed from the backup target. Without the object, no quota
+ * would count that data, and nothing would ever delete it.
  */
 import { backupFinalizer } from '../../kinds/backups/backup-names.ts';
 import { forbidden } from '../../kinds/causes.ts';

@@ -1,8 +1,8 @@
 /**
  * Admits changes to the size of a PersistentVolumeClaim, and of the claim templates of a Job or StatefulSet. A
- * request may grow if the claim's StorageClass allows expansion. It may be lowered only to withdraw an expansion
- * that has not happened, because volumes cannot shrink. A manifest that automatic growth has overtaken is accepted
- * with a warning, and leaves the size as it is.
+ * request may grow if the claim's StorageClass allows expansion. It may be lowered only to withdraw an expansion that
+ * has not happened, because volumes cannot shrink. If the claim has grown automatically beyond the size in a
+ * manifest, applying that manifest gives a warning and keeps the larger size.
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { claimNameOf } from '../../kinds/jobs/claim-names.ts';
@@ -43,7 +43,7 @@ export function admitClaimSize(call: Call, object: AnyObject, stored: AnyObject)
     throw new ApiError('Forbidden', message, { kind: plural, name });
   }
   admitLimits(call, claim);
-  // The user has now chosen the size, so a smaller one is a request to shrink again.
+  // A user chose this size, so forget the automatic growth. A smaller size is then refused as an attempt to shrink.
   if (call.user.name !== componentNames.controllers && claim.metadata.annotations) {
     const { [grownFromAnnotation]: _from, ...annotations } = claim.metadata.annotations;
     claim.metadata.annotations = annotations;

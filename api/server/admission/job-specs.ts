@@ -29,7 +29,7 @@ function locate<T>(type: TemplateTrait['type'], kind: string, object: AnyObject)
   const template = templates.get(kind);
   if (template?.type !== type) return [];
   const { path } = template;
-  // Every write of a task comes here several times, so the usual path is not parsed.
+  // This runs several times for each write of a task, so skip parsing the path in the common case.
   return [{ spec: ((path === 'spec' ? object.spec : valueAt(object, path)) ?? {}) as T, path }];
 }
 
@@ -59,7 +59,7 @@ export function definitionsOf(
   ];
 }
 
-/** Returns what decides the code that a job runs from `template`. A distributed job adds a launcher and variables. */
+/** Returns the fields that determine which code a job runs, including a distributed job's launcher and leader. */
 export function codeOf({ distributed }: Job['spec'], template: { spec: object }): unknown {
   return [template.spec, distributed?.launcher, distributed?.leader];
 }

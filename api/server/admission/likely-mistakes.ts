@@ -41,7 +41,7 @@ export function warnOfLikelyMistakes(call: Call, object: AnyObject, old?: AnyObj
   });
 }
 
-/** Visits the strings that the schema describes. Of the maps, it enters only those of quantities. */
+/** Visits every string field that the schema describes. Skips maps, except for maps of resource quantities. */
 function visitStrings({ path, name, value, schema }: Field, visit: (field: Field<string>) => void): void {
   if (!schema) return;
   if (typeof value === 'string') visit({ path, name, value, schema });

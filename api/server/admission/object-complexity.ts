@@ -14,13 +14,13 @@ import { invalidError } from '../schema/field-errors.ts';
 interface Limit {
   what: string;
   max: number;
-  /** Returns the function that is called for each field of one object, and returns what the field adds. */
+  /** Creates a counter for one object. The counter is called for each field, and returns how much that field counts. */
   counter(kind: string): (field: string, value: object) => number;
 }
 
 const requirementFields = new Set(['matchLabels', 'matchExpressions', 'matchFields', 'nodeSelector']);
 const resourceFields = new Set(['requests', 'limits', 'overhead']);
-/** The fields whose keys have no such meaning: a workflow's values, and the schema in a CustomResourceDefinition. */
+/** These fields hold arbitrary data, which is not counted: a workflow's values, and the schema in a CRD. */
 const dataFields = new Set(['arguments', 'default', 'openAPIV3Schema']);
 
 const limits: readonly Limit[] = [

@@ -84,7 +84,7 @@ const isPod = ({ group, plural }: AnyKind): boolean =>
   group === names.Pod.group && plural === names.Pod.plural;
 const isRbac = ({ group }: AnyKind): boolean => group === names.Role.group;
 
-/** A plugin that has its own table of fields for each kind, such as `admitSecretUse`, does not repeat the kinds here. */
+/** A plugin that selects its kinds itself, such as `admitSecretUse`, has no `kinds` in this table. */
 export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitWriteByNode },
   { run: admitCredentialRecord, kinds: [ConfigMap] },

@@ -210,7 +210,7 @@ function chooseQueue(
   { object, old, own }: { object: AnyObject; old: AnyObject | undefined; own: string | undefined },
 ): void {
   const spec = (object.spec ??= {});
-  // Such a job uses no resources of this cluster. It joins the queue of its namespace in the member cluster.
+  // A job with `spec.placement` runs in a member cluster of the fleet, and joins its namespace's queue there.
   if (spec['placement']) return;
   const queue = old ? old.spec?.['queue'] : own;
   if (spec['queue'] === undefined && queue !== undefined) spec['queue'] = queue;

@@ -1,7 +1,7 @@
 /**
- * Holds everyone who shapes a run to the guards on queues, priority classes and Secrets: the user who starts it, and
- * the authors of its schedule, backfill and templates. A controller creates the jobs with its own permissions, and
- * whoever can change an expression, an argument or a call decides what those jobs run.
+ * Checks that every user who contributes to a workflow may use its queues, priority classes and Secrets: the user who
+ * starts it, and the authors of its schedule, backfill and templates. A controller creates the jobs with its own
+ * permissions, so any of these users could otherwise gain access by changing an expression or an argument.
  */
 import { backfillLabel } from '../../kinds/jobs/job-labels.ts';
 import { type KindNames, names } from '../../kinds/names.ts';

@@ -27,7 +27,7 @@ import { componentNames } from '../user.ts';
 import { recordAuthor, recordRunAuthors, requireMayCall, requireMayUse } from './workflow-authors.ts';
 
 const maxTemplates = 100;
-/** The room that the status needs later: for each step besides its name, and for messages and outputs. */
+/** The bytes to reserve for the status: `perStep` in addition to each step's name, `fixed` for messages and outputs. */
 const statusBytes = { perStep: 150, fixed: 128 * 1024 };
 
 /** Throws ApiError Invalid or Forbidden. */

@@ -59,7 +59,7 @@ export async function handleMemberRequest(
   const { name, apiPath, target } = parse(path);
   requireReadable(target);
   const cluster = usableMember(backend, name, target.namespace);
-  // The member must not interpret the parameter differently than authorization did.
+  // Normalize `watch`, so that the member cluster cannot treat a request that was authorized as a list as a watch.
   const forwarded = new URLSearchParams(query);
   forwarded.delete('watch');
   if (target.name === undefined && flagOf(query, 'watch')) forwarded.set('watch', 'true');

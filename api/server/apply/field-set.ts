@@ -125,7 +125,7 @@ function combineNodes(
 
 const withoutSelf = new WeakSet<FieldSet>();
 
-/** One set is combined with that of each manager, and V8 lists all keys of a large object to find its first. */
+/** Memoized, because one set is compared with every manager's, and V8 lists all keys of an object to find the first. */
 function hasSelfMemoized(node: FieldSet): boolean {
   if (withoutSelf.has(node)) return false;
   if (hasSelf(node)) return true;

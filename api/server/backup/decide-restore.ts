@@ -81,7 +81,7 @@ export function decideRestore(
   return plan;
 }
 
-/** Returns the namespace that an object is, is in, or holds the data of. */
+/** Returns the namespace that an object belongs to. For a volume or snapshot content, that of its claim or snapshot. */
 function namespaceOf({ kindId: kind, object }: Item, saved: RegistryState): string | undefined {
   if (kind === namespaces) return object.metadata.name;
   if (kind === kindId(names.VolumeSnapshotContent))
@@ -111,8 +111,8 @@ function requireNamespace(saved: RegistryState, name: string): void {
 }
 
 /**
- * Gives a namespace of the backup the UID of its present namesake, if data is stored under that UID. Returns the UIDs
- * that those namespaces had in the backup, by store key.
+ * If a namespace exists both in the backup and now, and data is stored under its current UID, gives the backup's copy
+ * that UID. Returns the UIDs that those namespaces had in the backup, by store key.
  */
 function keepNamespaceUids(
   saved: RegistryState,
@@ -169,7 +169,7 @@ function whyUnusable(
 /** Reports whether the object would repeat a backup, a move or a restore, and so overwrite newer data. */
 function isVolumeWork(item: Item, saved: RegistryState, isNewCluster: boolean): boolean {
   const { kindId: kind, object } = item;
-  // A new cluster terminates such a task instead, because a node may still run it.
+  // A restore into a new cluster keeps a data task in order to terminate it, because a node may still be running it.
   if (kind === tasks) return isDataTask(object) && !isNewCluster;
   if (kind === kindId(names.VolumeMove)) return !isMoveFinished(object as VolumeMove);
   if (kind === volumeRestores && !isNewCluster) return true;

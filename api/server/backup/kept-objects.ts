@@ -32,7 +32,7 @@ const dataKinds = new Set([
   targets,
   images,
 ]);
-/** Their staging claims and new volumes are kept, so the operations must be able to finish and clean up. */
+/** A restore keeps these operations, so that they can finish and clean up their staging claims and new volumes. */
 const operationKinds = new Set([names.VolumeMove, names.VolumeRestore].map(kindId));
 
 const systemSecret = (name: string): string => storeKey(names.Secret, `${systemNamespace}/${name}`);

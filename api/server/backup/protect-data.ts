@@ -189,7 +189,7 @@ function exemptBackupsFromRetention(plan: RestorePlan): void {
     const own = backupsBeside(next).filter(
       ({ metadata }) => metadata.labels?.[scheduleLabel] === next.metadata.name,
     );
-    // Backups that all come from the file were within this retention when the file was written.
+    // If all of the schedule's volume backups come from the restored file, they already satisfy the restored retention.
     if (!own.some(({ metadata }) => plan.now.withUid(metadata.uid ?? ''))) continue;
     const present = plan.now.objects.get(key)?.object as VolumeBackupSchedule | undefined;
     for (const backup of backupsAtRisk({ present, next }, own)) {
@@ -246,8 +246,8 @@ function keepArtifacts(plan: RestorePlan): void {
 }
 
 /**
- * Reports whether a terminating claim or backup is wanted again. A backup that is deleted with its namespace keeps
- * its data only as long as that namespace is terminating.
+ * Reports whether the restore should cancel the deletion of a terminating claim or VolumeBackup. A VolumeBackup that
+ * is deleted together with its namespace keeps its data only while that namespace is terminating.
  */
 function isDeletionUndone(item: Item, saved: RegistryState, plan: RestorePlan): boolean {
   const { namespace = '', uid, deletionTimestamp } = item.object.metadata;

@@ -30,7 +30,7 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
   // The restore replaces the records of the nodes' resources, so no task of this cluster can stay.
   const isKept = (item: Item): boolean =>
     (kept.has(item) && item.kindId !== tasks) || item.kindId === serviceRanges;
-  // A namespace that was terminating in the backup must not replace a namesake that holds data.
+  // A namespace that was terminating in the backup must not replace a current one of the same name that holds data.
   const isSpared = (key: string): boolean => {
     const [old, item] = [saved.objects.get(key), now.objects.get(key)];
     return !!old && !!item && isTerminating(old) && kept.isInUse(item);

@@ -33,8 +33,8 @@ const volumeKey = (name = ''): string => storeKey(names.PersistentVolume, name);
 
 interface Circumstances {
   /**
-   * Says why an object of the backup is absent. In the backup's own cluster it was deleted, and so was its data if
-   * its policy said so.
+   * Whether the backup comes from another cluster. If not, an object that is missing now was deleted, and its data
+   * may have been deleted with it.
    */
   isNewCluster: boolean;
   nowMs: number;
@@ -64,7 +64,8 @@ function followPresentVolume(
   const { metadata, spec } = claim;
   if (!present) {
     if (spec.volumeName !== undefined || !dataSourceOf(claim)) return;
-    // A volume is named after its claim's UID, and is emptied before it is filled. A node may still hold that volume.
+    // Change the UID, which names the claim's volume. A node may still hold the old volume, and populating would
+    // erase it.
     const uid = derivedUid(metadata.uid);
     plan.amend(key, { ...claim, metadata: { ...metadata, uid } });
     return;
@@ -91,7 +92,7 @@ function derivedUid(uid = ''): string {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
 }
 
-/** With a UID that no claim has, a volume is Released. */
+/** Returns the volume with a `claimRef` UID that no claim has, so that its phase becomes Released. */
 function released(volume: PersistentVolume): PersistentVolume {
   const { claimRef } = volume.spec;
   return {

@@ -38,7 +38,7 @@ function unconfirmedTask(task: Task, { nowMs }: Facts): Task {
   const { spec, status } = task;
   // The placeholder of a Reservation has no agent that would confirm it.
   if (spec.nodeName === undefined || spec.reservation !== undefined || isTerminal(status.phase)) return task;
-  // The countdown to a replacement starts again if the node stays away.
+  // Remove the disconnected condition, so that the timeout for replacing the task restarts if the node is unreachable.
   const before = status.conditions?.filter(({ type }) => type !== disconnectedCondition);
   const unready = status.containerStatuses?.map((container) => ({ ...container, ready: false }));
   return {

@@ -124,7 +124,7 @@ export interface TaskClaims {
   paths: Record<string, string>;
   /** The volumes that are not a path on one node, keyed by claim name. Stored in `spec.claimVolumes`. */
   volumes: Record<string, ClaimVolume>;
-  /** The task as a user of its single-node claims in `volumes`, keyed by each claim's `namespace/name`. */
+  /** Records that the task uses each of its single-node claims in `volumes`, by the claim's `namespace/name`. */
   users: Map<string, VolumeUser>;
   /**
    * The `namespace/name` of each PersistentVolumeClaim that the task uses. They are saved in the node's

@@ -70,7 +70,7 @@ function volumePlacement(volume: PersistentVolume): Placement | undefined {
   return {
     node,
     take: (allocation, host) => {
-      // The volume exists already, and the transaction fails for that reason.
+      // The volume already exists, so do not allocate its space twice. The create then fails as a duplicate.
       if (allocation.volumes?.[name] !== undefined) return allocation;
       const space = { allocation, used: sumOf(allocation), ...host.fact(nodeSupplyOf) };
       const why = whyNotFitting(space, { requests: { [diskResource]: bytes }, ports: [] });

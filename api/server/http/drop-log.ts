@@ -48,7 +48,7 @@ export class DropLog {
   watch(server: Server): void {
     server.on('tlsClientError', (error, socket) => this.#report(error, 'handshake', peerOf(socket)));
     server.on('secureConnection', (socket) => socket.on('error', this.reporter(socket)));
-    // WebSocket and SPDY sessions destroy their socket without an error, so the state of the socket must tell.
+    // WebSocket and SPDY sessions destroy their socket without an error, so detect a drop from the socket's state.
     server.on('upgrade', (_request: unknown, socket: TLSSocket) => {
       const report = this.reporter(socket);
       socket.once('close', (hadError) => {

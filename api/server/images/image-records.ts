@@ -64,7 +64,7 @@ export async function changeVersions(
       if (!hasReason(error, 'AlreadyExists')) throw error;
     }
   }
-  // The guard runs after each decision, and has to see the object on which that decision was based.
+  // The quota guard runs after `decide`, and reads from here the object that `decide` last saw.
   const update = { kind, old: empty as AnyObject, object: empty as AnyObject };
   const decide = (current: CachedObject): Change => {
     update.old = current.parse();
@@ -75,7 +75,7 @@ export async function changeVersions(
 }
 
 /**
- * Pins the version in tasks that were created before it was pushed, and have not got an image of its name.
+ * Sets the pushed image's digest in tasks that were created before the push, and are still waiting for that image.
  * Admission policies and validating webhooks see each change as an update by the user who pushed.
  */
 export async function pinWaitingTasks(

@@ -12,7 +12,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import type { QuotaLimit } from '../writes/quota-guard.ts';
 import { measureSpace, type SpaceOwner } from './namespace-space.ts';
 
-/** The last measurement of a namespace's space, plus the bytes that this server has passed on since it began. */
+/** A namespace's disk usage in the registry: the last measurement, plus the bytes forwarded since it started. */
 class Usage {
   bytes = 0;
   #measuring: Promise<void> | undefined;
@@ -30,7 +30,7 @@ class Usage {
   }
 }
 
-/** The key is the cached Namespace, so that an entry ends with it. */
+/** Keyed by the cached Namespace object, so that an entry is garbage-collected together with it. */
 const usages = new WeakMap<CachedObject, Usage>();
 
 function usageOf({ backend, namespace }: SpaceOwner): Usage {

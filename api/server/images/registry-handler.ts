@@ -84,7 +84,7 @@ export async function handleRegistry(backend: Backend, asked: RegistryRequest): 
   }
 }
 
-/** A collection makes the namespace's pushes in progress fail, so only a namespace that has a quota gets one. */
+/** Garbage collection makes the namespace's running pushes fail, so it is offered only to namespaces with a quota. */
 async function collectGarbage(backend: Backend, namespace: string): Promise<ApiResponse> {
   await backend.cache.waitUntilCurrent();
   const namespaceUid = namespaceUidOf(backend.cache, namespace);
@@ -190,7 +190,7 @@ async function requireUncollected(
   { blobs }: PushedManifest,
 ): Promise<void> {
   const paths = [`manifests/${digest}`];
-  // The collection of one namespace does not stop the registry, and so can remove layers after their manifest arrived.
+  // A namespace's garbage collection runs concurrently with pushes, so it may have removed layers of this manifest.
   if (hasImageQuota(call)) {
     await waitForCollection(call);
     paths.push(...new Set(blobs.map((blob) => `blobs/${blob}`)));

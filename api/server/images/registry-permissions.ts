@@ -40,7 +40,7 @@ export function registryPermission(
   const target = parseRegistryPath(method, path);
   if (target.endpoint === 'blobs/uploads' || method === 'PUT') {
     const push = contentPermission(user, 'create', target);
-    // A stored image with such a name would pass an admission policy that trusts the registry in the name.
+    // A name with a registry host needs its own permission, because it would pass a policy that trusts that registry.
     return hasRegistryHost(target) ? { ...push, subresource: 'qualified' } : push;
   }
   if (method === 'DELETE') return contentPermission(user, 'delete', target);

@@ -41,13 +41,13 @@ interface TaskFacts {
   share: Share;
 }
 
-/** What a task adds to which totals. The tasks of a job mostly have equal shares, and use one object. */
+/** A task's contribution to the totals of its namespace, queue and job. Tasks with equal values share one object. */
 interface Share {
   /** The task's namespace, queue and job. Example: `[['namespace', 'prod'], ['job', 'prod/web']]`. */
   groups: [MeasurementScope, string][];
   /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
   held: Measured;
-  /** The same, with a count of one for the task's phase and readiness. */
+  /** The requests and limits, plus a count of one for the task's phase and readiness. */
   counted: Measured;
 }
 

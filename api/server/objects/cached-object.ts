@@ -32,7 +32,7 @@ interface SelectableMeta {
 /** Derives a value from an object. It must not modify the object, and callers must not modify the value. */
 type Reader<T> = (object: AnyObject) => T;
 
-/** A linked list, because most objects have one or two facts, for which a Map is five times as large. */
+/** A cached value derived from an object. Most objects have only one or two, so a linked list is smaller than a Map. */
 interface Fact {
   read: Reader<unknown>;
   value: unknown;
@@ -46,7 +46,7 @@ interface PendingWrite {
 }
 
 const mebibyte = 1024 * 1024;
-/** By object key. The sizes of all three caches are bytes of JSON. */
+/** Writes in flight, by object key. The limits of these three caches are in bytes of JSON. */
 const pendingWrites = new SizedCache<string, PendingWrite>(mebibyte);
 const recentlyWritten = new SizedCache<CachedObject, AnyObject>(mebibyte);
 const recentlyShown = new SizedCache<CachedObject, { view: View; shown: CachedObject }>(12 * mebibyte);

@@ -65,7 +65,7 @@ export function kindPrefix(kind: StoredNames): string {
   return `${registryPrefix}${kindId(kind)}/`;
 }
 
-/** The records of the past. They are numerous, and the API server rarely reads them from the store. */
+/** The key prefixes of history and timeline records. They are numerous, and the API server rarely reads them. */
 export const diskOnlyPrefixes: readonly string[] = [
   versionPrefix,
   journalPrefix,

@@ -93,7 +93,7 @@ export class CustomKinds {
   }
 
   #observe(name: string, definition: CustomResourceDefinition | undefined): void {
-    // The former competitors may now get a name that this CRD has released.
+    // Recheck the CRDs that competed with this one for a name, because the name may now be free.
     for (const key of this.#names.withCompetitors([name])) this.#pending.add(key);
     this.#names.set(name, definition);
     this.#serve(name, definition);

@@ -64,7 +64,7 @@ function hintOf(error: ErrorObject): string {
   return hint === undefined ? '' : `; ${hint}`;
 }
 
-/** Converts a value such as `periodSeconds: 5m`. */
+/** Returns a hint for a duration in a field that takes seconds, such as `periodSeconds: 5m`. */
 function secondsHint({ instancePath, data }: ErrorObject): string | undefined {
   if (typeof data !== 'string' || data.length > maxShownValue || !/Seconds\w*$/.test(instancePath))
     return undefined;

@@ -79,8 +79,8 @@ const objectsAtOnce = 250;
 export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGenerator<Buffer> {
   for (const metrics of kindMetrics) {
     const objects = [...cache.kind(metrics.kind).list()];
-    // Prometheus requires all series of a family to be contiguous, so their text has to wait. It is kept
-    // compressed, because it takes several kilobytes per Pod.
+    // Prometheus requires all series of a family to be contiguous, so buffer the text of each family. The buffers are
+    // compressed, because the text takes several kilobytes per Pod.
     const pieces = metrics.families.map((): Buffer[] => []);
     for (let from = 0; from < objects.length; from += objectsAtOnce) {
       for (const [at, text] of textsOf(metrics, objects.slice(from, from + objectsAtOnce)).entries())

@@ -82,7 +82,7 @@ function applyTo(call: Call, configuration: AnyObject): Promise<Changed> {
     checkPreconditions(kind, live, configuration.metadata);
     const view = appliedView(kind, copyJson(configuration) as AnyObject, call.path.subresource);
     const merged = mergeInto(schema.json, live, view);
-    // Nothing records what the manager applied to these fields before, so a merge would keep what it removed.
+    // These fields have no managedFields entries, so a merge would keep items that the manager removed. Replace them.
     const applied = view['spec'] as AnyObject['spec'];
     for (const name of kind.strategy.untrackedSpecFields?.(live) ?? [])
       if (applied?.[name] !== undefined) merged.spec![name] = applied[name];

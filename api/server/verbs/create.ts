@@ -63,7 +63,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const wanted = review ? await changedBy(review, call, draft) : draft;
   for (let attempt = 1; ; attempt++) {
-    // Any wait above, for the cache or a webhook, has ended the request's first turn.
+    // Queue for the tenant's share of the event loop again, because waiting for the cache or a webhook gave it up.
     const { backend, user, path, request } = call;
     const turn = turnFor(backend.turns, { user, namespace: path.namespace, bytes: request.body.length });
     if (turn) await turn;

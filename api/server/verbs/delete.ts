@@ -82,7 +82,7 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
 /** Each object is parsed several times, so a portion of this size takes a few hundredths of a second. */
 const portionBytes = 512 * 1024;
 
-/** Visits the objects in portions, each in a turn of its own. */
+/** Visits the objects in batches, and lets other tenants' requests run between the batches. */
 async function inPortions(
   { backend, user, path: { namespace } }: Call,
   objects: readonly CachedObject[],

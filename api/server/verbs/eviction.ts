@@ -118,7 +118,7 @@ function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: Evi
     (asking) => asking?.annotations?.[surgeAnnotation] === replacementFirst,
   );
   if (!isAsked || task?.spec.job === undefined) return undefined;
-  // A replacement cannot start while one of its claims is held.
+  // A replacement cannot start while an operation, such as a volume move, holds one of the task's claims.
   const claims = claimKeysOf(task).flatMap((key) => cache.kind(names.PersistentVolumeClaim).get(key) ?? []);
   if (claims.some((claim) => holderOf(claim.parse()) !== undefined)) return undefined;
   const job = cache.kind(names.Job).get(`${path.namespace}/${task.spec.job}`)?.parse() as Job | undefined;

@@ -26,14 +26,14 @@ import { WatchQueue } from './watch-queue.ts';
  */
 const shortestBatchMs = 5;
 const longestBatchMs = 60;
-/** Raises the longest interval for a large group, such as all agents' watches of EndpointSlices. */
+/** The longest batching interval grows by this much per watcher, for large groups such as all agents. */
 const batchMsPerWatcher = 0.1;
 /**
- * A sparse watch gets a bookmark in every twelfth round, or sooner after this many events of its kind. The cache
- * keeps four times as many events, so the watch can still resume.
+ * A watch with sparse bookmarks gets one in every twelfth round of bookmarks, or sooner after this many events of its
+ * kind. The cache keeps four times as many events, so the watch can still resume.
  */
 const sparseAfter = { rounds: 12, events: 250 };
-/** Each bookmark is a write to a socket. */
+/** The number of bookmarks to send per turn of the event loop. Each is a write to a socket. */
 const bookmarksPerTurn = 100;
 
 export type Bookmarks = 'none' | 'regular' | 'sparse';

@@ -56,7 +56,7 @@ const totals: readonly Total[] = [
   { kinds: [names.Service], field: 'spec.ports', what: 'Service ports', max: 10_000, countOf: servicePorts },
 ];
 
-/** How long an admitted write counts although the cache does not show it. */
+/** How long an admitted write is counted toward the limit while it has not reached the cache. */
 const pendingMs = 5000;
 
 export class NamespaceTotals {

@@ -315,7 +315,7 @@ export class ObjectStore {
     );
   }
 
-  /** A change is computed after waiting for a lock or the store, when the request's first turn has ended. */
+  /** Queues for the tenant's share of the event loop again, because waiting for a lock or the store gave it up. */
   #turnFor({ key, bytes }: CachedObject, { user }: ChangeOptions): Promise<void> | undefined {
     return (
       this.#turns && turnFor(this.#turns, { user, namespace: splitKey(key).namespace, bytes: bytes.length })

@@ -59,7 +59,7 @@ interface QuotaGuardParts {
 interface Addition {
   kind: ServedKind['kind'];
   object: AnyObject;
-  /** The object that it replaces. Only the growth then counts. */
+  /** The object that an update replaces. If set, only the increase in usage counts against the quota. */
   old?: AnyObject | undefined;
 }
 

@@ -67,7 +67,7 @@ export function hasHistory(kind: AnyKind): boolean {
 
 /** The kinds whose objects run to completion. Clusters create and delete them without end. */
 export const runKinds = [names.Job, names.BatchJob, names.Workflow];
-/** Follows the uid in the key of the record that a finished run was deleted. */
+/** Appears after the UID in the key of a history record for the deletion of a finished job or workflow. */
 const finishedMark = '-finished-';
 
 function isFinishedRun(kind: AnyKind, object: AnyObject): boolean {

@@ -166,7 +166,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
     return false;
   };
   const desired = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
-  // Members of a cluster use such a Service to find each other, so it must list all of them.
+  // Peers, such as database replicas, find each other through such a Service, so a staged release must not hide any.
   const listsPeers = service.spec.clusterIP === 'None' && service.spec.publishNotReadyAddresses;
   const groups = listsPeers ? desired : withTrafficShares(desired, tasks, { cache, service });
   if (problem !== undefined)

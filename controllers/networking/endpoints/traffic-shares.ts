@@ -16,7 +16,7 @@ const limitOf = (job: Job): TrafficLimit | undefined => trafficLimitOf(releasedV
 export const whenTrafficLimitChanges: Predicate<Job> = (change) =>
   !sameJson(limitFactsOf(change.object), change.type === 'updated' ? limitFactsOf(change.old) : undefined);
 
-/** A Service that does not select the stable tasks learns of their return from the number of ready replicas. */
+/** Returns what endpoints depend on. `readyReplicas` tracks the stable tasks, which a Service may not select. */
 function limitFactsOf(job: Job): unknown {
   const limit = limitOf(job);
   return limit?.isStrict && limit.isTrying ? [limit, job.status.readyReplicas] : limit;
@@ -59,15 +59,16 @@ export function withTrafficShares(
 }
 
 /**
- * Returns a test for whether a new task serves a Service, or a port of it, that the job's stable tasks are no part
- * of. A strict share would leave that Service or port without any endpoint.
+ * Returns a predicate: whether a new task serves a Service, or one of its ports, that no stable task serves.
+ * Enforcing the release's traffic share would leave that Service or port without any endpoint.
  */
 function servesAloneIn(service: Service, stable: readonly Task[]): (task: Task) => boolean {
   if (stable.length === 0) return () => false;
   const members = stable.filter((task) => isMember(service, task));
   if (members.length === 0) return () => true;
   const stablePorts = new Set(members.flatMap((task) => portsOf(service, task).map(({ name }) => name)));
-  // One hint covers all ports of an endpoint, so only a ready stable task keeps the common ports within the share.
+  // The exemption applies to all ports of an endpoint, so a task with shared ports gets it only if a stable task
+  // serves.
   const { internalTrafficPolicy, externalTrafficPolicy } = service.spec;
   const keepsShare =
     members.some(isServing) && internalTrafficPolicy !== 'Local' && externalTrafficPolicy !== 'Local';

@@ -112,7 +112,7 @@ export function resolveMirror(
   return {
     copies: {
       servers: servers
-        // The proxy cannot keep a new version within its share of mirrored requests.
+        // Do not mirror to the new tasks of a staged release, because the proxy cannot limit their share.
         .filter(({ share }) => share === undefined)
         .slice(0, maxMirrorEndpoints)
         .map(({ address, port }) => `${isIPv6(address) ? `[${address}]` : address}:${port}`),

@@ -33,7 +33,7 @@ export interface GatewayClusterState {
   secret(key: string): Secret | undefined;
   /** Returns the EndpointSlices of the Service with this key. */
   slices(key: string): readonly EndpointSlice[];
-  /** Returns why none of these servers accepts connections. Only the controller provides it. */
+  /** Reports if none of these servers accepts connections. Set in the Gateway controller, but not in the proxies. */
   closedPort?(namespace: string, servers: ReadonlyMap<string, Server>): Problem | undefined;
 }
 

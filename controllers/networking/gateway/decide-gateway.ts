@@ -179,8 +179,8 @@ class GatewayRoutesBuilder {
       .filter(({ route }) => hasRules(route) && this.#read(route).served.some(Boolean))
       .flatMap((attachment) => this.#claimsOf(attachment))
       .sort((left, right) => left.claimedMs - right.claimedMs);
-    // Two hosts overlap if one covers the other. A claim is therefore filed as being `at` its host and `under`
-    // each pattern that covers the host. Each list is in the order of the claims.
+    // Two hosts overlap if one covers the other. So index each claim by its host (`at`), and by each wildcard that
+    // covers the host (`under`). Each list is sorted oldest first.
     const held = new Map<string, VirtualHostClaim[]>();
     const firstIn = (key: string): VirtualHostClaim[] => {
       const list = held.get(key) ?? [];

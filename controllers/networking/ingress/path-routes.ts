@@ -131,7 +131,7 @@ export class PathRoutes {
       );
     const { externalAuth } = this.#draft.annotated.settingsOf(ingress);
     if (!externalAuth || externalAuth.url.host !== undefined) return this.#route(`=${fallback}`, anyHostPlan);
-    // This backend also gets requests for the hosts of other namespaces, which would then decide who may use it.
+    // A default backend also serves other namespaces' hosts. With `$host` in auth-url, they would control its access.
     this.#draft.report(
       ingress,
       'BadAuthUrl',

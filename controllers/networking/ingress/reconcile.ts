@@ -185,7 +185,7 @@ async function reportMissingClasses(
     await ignoringChanges(() =>
       client.patch(Ingress, { namespace, name }, { type: 'merge', body }, { subresource: 'status' }),
     ).catch((error: unknown) => {
-      // The event still reports the problem.
+      // If the patch is rejected, the event still reports the problem.
       if (!isApiRejection(error)) throw error;
     });
   }

@@ -35,7 +35,7 @@ export interface IngressClusterState {
    * method is optional. Only the ingress controller provides it, in order to warn users about such policies.
    */
   blockingPolicies?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
-  /** Returns why none of these servers accepts connections. Only the ingress controller provides it. */
+  /** Reports if none of these servers accepts connections. Set in the ingress controller, but not in the proxies. */
   closedPort?(namespace: string, servers: ReadonlyMap<string, Server>): Problem | undefined;
 }
 

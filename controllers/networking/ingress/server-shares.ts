@@ -11,7 +11,8 @@ export interface NamedServer extends Pick<Endpoint, 'hints'> {
 /** Returns the servers that get requests, by name. Those of a new version have a `share`. */
 export function serversWithShares(candidates: readonly NamedServer[]): ReadonlyMap<string, Server> {
   const { limited, others } = splitTraffic(candidates);
-  // An even split can be within the limit, but only while no other server fails. It is therefore fixed too.
+  // Set explicit shares even if an even split is within the limit, because it would exceed it once a stable server
+  // fails.
   const fixesEvenShare = limited.length === 0 && others.some((candidate) => !trafficShareOf(candidate));
   const servers = new Map<string, Server>();
   for (const { members, percent } of limited)

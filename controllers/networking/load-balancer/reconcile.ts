@@ -123,7 +123,7 @@ function endpointNodes(service: Service, { cache }: Caches): Set<string> {
   const ready = slices.flatMap(({ endpoints }) =>
     endpoints.filter(({ conditions }) => conditions.ready !== false),
   );
-  // A node that has only tasks of a new version may have to refuse the traffic, because it cannot divide it.
+  // Leave out a node that has only the new tasks of a staged release, because it could not limit their traffic share.
   const byNode = groupBy(ready, ({ nodeName }) => nodeName);
   return new Set([...byNode].flatMap(([node, own]) => (node && withTraffic(own).length > 0 ? [node] : [])));
 }

@@ -11,7 +11,7 @@ import { canonicalAddress } from '../../../lib/ip-address.ts';
 /** MetalLB's annotation, in its current and its older spelling. */
 const sharingAnnotations = ['metallb.io/allow-shared-ip', 'metallb.universe.tf/allow-shared-ip'];
 
-/** Each Service on an address is compared with all others. */
+/** Limits the Services on one address, because each is compared with all others. */
 const maxSharing = 100;
 
 /** Returns the value that Services have in common if they ask to share an address. */

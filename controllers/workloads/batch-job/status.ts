@@ -89,7 +89,7 @@ function conditionsOf(
     if (replicas + terminating === 0) set({ type: end.type, ...outcome });
   } else if (spec.suspend)
     set({ type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' });
-  // A short job can finish before the first status after it was resumed.
+  // Also clear Suspended on a finished job: a short job can finish before its resumption has been reported.
   if (!spec.suspend && isConditionTrue(known, 'Suspended'))
     set({ type: 'Suspended', status: 'False', reason: 'JobResumed', message: 'Job resumed' });
   return known;

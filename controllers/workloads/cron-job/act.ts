@@ -23,7 +23,7 @@ export const longestWaitMs = 600_000;
 
 type Scheduled = KubeObject & { status: { lastScheduleTime?: string } };
 
-/** A kind that has a schedule, and the kind of its runs. */
+/** Describes a scheduled kind, such as CronJob, and the kind of the runs that it creates, such as Job. */
 export interface CronKind<C extends Scheduled, J extends ScheduledJob> {
   schedules: Resource<C>;
   runs: Resource<J>;

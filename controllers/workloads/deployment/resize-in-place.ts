@@ -1,7 +1,7 @@
 /**
- * Lets a Deployment with `gantry.dev/resize: InPlace` keep its pods when only their resources change. The
- * ReplicaSet that has the pods exchanges revisions with the new, empty one, and the job controller then resizes
- * the pods. Pure functions.
+ * Lets a Deployment with `gantry.dev/resize: InPlace` keep its pods when only their resources change. The ReplicaSet
+ * that has the pods swaps its pod spec and revision number with the new, empty ReplicaSet. The job controller then
+ * resizes the pods. Pure functions.
  */
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Deployment, Job, ReplicaSet, Task } from '../../../api/kinds/resources.ts';

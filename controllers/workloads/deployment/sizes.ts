@@ -8,13 +8,13 @@ import { sumBy } from '../../../lib/sum.ts';
 
 /** The Deployment's `spec.replicas` at the time when it last scaled the ReplicaSet. */
 export const desiredReplicasAnnotation = 'deployment.kubernetes.io/desired-replicas';
-/** The same number plus maxSurge. */
+/** The Deployment's `spec.replicas` plus maxSurge, at the time when it last scaled the ReplicaSet. */
 export const maxReplicasAnnotation = 'deployment.kubernetes.io/max-replicas';
 
 export interface ReplicaSets {
   /** The ReplicaSet with the Deployment's template, unless it has not been created yet. */
   current: ReplicaSet | undefined;
-  /** All others, oldest first. */
+  /** The ReplicaSets with other templates, oldest first. */
   old: readonly ReplicaSet[];
 }
 
@@ -113,7 +113,7 @@ function fewestAvailable(deployment: Deployment, admitted: number): number {
   return Math.max(0, replicas - Math.max(unavailable, Math.min(1, limitsOf(deployment).unavailable)));
 }
 
-/** Returns the size that the current ReplicaSet may grow to. It may not exist yet. */
+/** Returns the size that the current ReplicaSet may grow to, even if that ReplicaSet does not exist yet. */
 export function grownSize(deployment: Deployment, sets: ReplicaSets): number {
   const { replicas, strategy } = deployment.spec;
   if (strategy.type === 'Recreate') return replicas;
@@ -152,8 +152,8 @@ export function rollForward(
 }
 
 /**
- * Moves toward `replicas` pods in the current ReplicaSet and the rest in the stable one, within maxSurge and
- * maxUnavailable. The result includes the unchanged sizes, so that their annotations follow a scaled Deployment.
+ * Scales toward a step of a staged release: `replicas` pods in the current ReplicaSet and the rest in the stable one,
+ * within maxSurge and maxUnavailable. Unchanged sizes are returned too, to keep their annotations up to date.
  */
 export function rollToStage(
   deployment: Deployment,

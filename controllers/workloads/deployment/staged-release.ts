@@ -15,11 +15,11 @@ import { withoutHash } from './revisions.ts';
 import type { ReplicaSets } from './sizes.ts';
 
 export interface Stage {
-  /** The ReplicaSet that runs the pods that the release has not reached. */
+  /** The ReplicaSet of the previous version, which runs the pods that have not been updated yet. */
   stable: ReplicaSet;
   /** The size that the current ReplicaSet should have. */
   replicas: number;
-  /** Whether the stable ReplicaSet needs a pod for the rest of the traffic, even beyond `spec.replicas`. */
+  /** Whether the stable ReplicaSet must keep a pod to serve its share of traffic, even beyond `spec.replicas`. */
   keepsStable: boolean;
   release: ReleaseStatus | undefined;
 }
@@ -36,7 +36,7 @@ export function stageOf(
   const stable = old.find((set) => set.metadata.name === stableName);
   const version = current?.metadata.name ?? '';
   const release = activeRelease(job, version);
-  // A new start time or first step may arrive together with the template, and reaches the job a moment later.
+  // The job gets a changed release plan a moment after the Deployment. Until then, start no pod under the old plan.
   const isKnown = release !== undefined || sameJson(plan, job.spec.update.release);
   return (
     stable && {
@@ -61,7 +61,7 @@ export function rolledBack(deployment: Deployment, { stable }: Stage): Deploymen
   };
 }
 
-/** Returns the condition Releasing, or Reverted from a rollback until the Deployment's spec changes again. */
+/** Returns the Releasing condition during a release. After a rollback, returns Reverted until the spec changes. */
 export function releaseCondition(
   { metadata: { generation = 0 } }: Deployment,
   stage: Stage | undefined,

@@ -48,7 +48,7 @@ const deletesAtOnce = 16;
  * exceeded quota or an invalid template fails after one request instead of thousands.
  */
 const createsAtOnce = 100;
-/** Runs one batch of the writes for `tasks` tasks. A job that changes few tasks never waits. */
+/** Runs one batch of writes. The batch is throttled only if the whole change, of `tasks` tasks, is large. */
 function inBulk<T>(
   { job, tasks }: { job: Job; tasks: number },
   { bulk }: ActContext,

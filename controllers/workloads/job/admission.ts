@@ -161,8 +161,8 @@ export function admittedCondition(job: Job): NewCondition | undefined {
 export type Unschedulable = NonNullable<NonNullable<Job['status']['admission']>['unschedulable']>;
 
 /**
- * Returns whether tasks of the job's current template have found no node in time. The queue may then take their
- * capacity away, but the template is to blame for that wait, so the progress deadline keeps running.
+ * Returns whether tasks of the current template exceeded the queue's placement timeout. The queue may then revoke
+ * their admission. The progress deadline keeps running, because the template caused that wait.
  */
 export function hasPlacementTimedOut(job: Job): boolean {
   const { unschedulable } = job.status.admission ?? {};

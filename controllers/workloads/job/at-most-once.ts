@@ -25,7 +25,7 @@ export function enforceAtMostOnce(
   actions: readonly Action[],
   facts: readonly TaskFacts[],
 ): Action[] {
-  // The plan of a distributed job has both invariants already, and all members share one attempt number.
+  // plan-distributed.ts already enforces this policy, and gives all members the same attempt number.
   if (job.spec.runPolicy !== 'AtMostOnce' || job.spec.distributed) return [...actions];
   const taken = new Set(facts.filter(({ mayRun }) => mayRun).map(({ index }) => index));
   const lowest = (job.status.highestAttempt ?? -1) + 1;

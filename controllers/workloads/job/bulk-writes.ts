@@ -11,9 +11,9 @@ import type { CreateTask } from './plan.ts';
 /** With two batches, the controller can prepare one while the API server stores the other. */
 const batchesPerNamespace = 2;
 
-/** For this long after a job of another namespace was reconciled, its tasks may still wait for the scheduler. */
+/** Another namespace counts as busy for this long after one of its jobs was reconciled. */
 const contendedMs = 2000;
-/** A smaller change is over too soon to hold anyone up. */
+/** A change of fewer tasks never pauses, because it ends before it can delay other namespaces noticeably. */
 const minTasksToPause = 5000;
 const maxPauseMs = 2000;
 
@@ -71,7 +71,7 @@ export class BulkWrites {
 
 /** The API server parses and stores a whole batch before it does anything else. */
 const maxBatchBytes = 512 * 1024;
-/** The size of a container's reference to one variable of its index. */
+/** The estimated bytes that each `spec.indexEnv` variable adds to a container's spec. */
 const referenceBytes = 150;
 
 /** Returns the first of `creations`, and as many of the following ones as fit into one batch. */

@@ -14,7 +14,7 @@ import { type Action, taskName } from './plan.ts';
 /** More tasks than this are created in growing batches, so that a refused template fails cheaply. */
 const maxFirstTasks = 10;
 const maxRemembered = 10_000;
-/** The cache may never show the expected tasks, because others delete tasks too. */
+/** The wait for the cache is limited, because an expected task never appears if another client deletes it first. */
 const maxWaitMs = 500;
 
 export interface JobAndTasks {

@@ -14,7 +14,7 @@ import { stableVersionOf, versionOf } from './release-step.ts';
 export interface Staging {
   /** The job, with `update.release` and `status.release` in place of a canary update that has not been promoted. */
   staged: Job;
-  /** The number of tasks that the versions share, if it is not the job's number of replicas. */
+  /** The number of tasks to divide between the old and the new version. The default is the job's replicas. */
   total?: number;
   /** If set, the step's share of traffic limits only the tasks with a lower index. */
   belowIndex?: number;
@@ -37,11 +37,12 @@ export function stagingOf(job: Job): Staging {
     step: 1,
     reason: phase,
     message: '',
-    // Canaries get their exact share of traffic at once, as the tasks of a step do once its pause has begun.
+    // With this field set, traffic-limit.ts gives the canaries their exact share of traffic from the start.
     pauseStartTime: status.lastProgressTime ?? '',
   };
   const update = { ...spec.update, release: { steps } };
-  // The first `canary` indexes are canaries whatever the job's size, unless a service needs a stable task.
+  // The first `canary` indexes are canaries even if the job has no others, unless traffic is split with the old
+  // version.
   const needsStableTask = traffic !== undefined && spec.type === 'Service';
   return {
     staged: { ...job, spec: { ...spec, update }, status: { ...status, release } },

@@ -44,7 +44,7 @@ export interface JobObservation {
 }
 
 export function decideJob(job: Job, observation: JobObservation, nowMs: number): JobDecision {
-  // The spec is newer than the cache. Its watch event triggers a reconcile, which checks the dependencies first.
+  // The live spec is newer than the cached one. Wait for its watch event, whose reconcile checks `spec.after` first.
   if (!isReleaseDecided(job)) return { actions: [], status: job.status };
   const decision = decideReleased(releasedVersion(job), observation, nowMs);
   const { released } = job.status;

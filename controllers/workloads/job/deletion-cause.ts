@@ -21,7 +21,7 @@ export function deletionCause(job: Job, { task, reason }: DeleteTask): Terminati
   if (!isSurplus) return causes[reason];
   if (job.spec.suspend) return 'Suspended';
   if (admittedTasks(job) < concurrencyIgnoringQueue(job)) return 'Preempted';
-  // A Deployment updates its pods by scaling down their ReplicaSet. Only an old one has its own template.
+  // A Deployment's rollout looks like a scale-down of an old ReplicaSet. Only old ones have a `template` in this list.
   const { replicaSets } = job.spec.update;
   const isCurrent =
     replicaSets?.some(({ name, template }) => name === workloadNameOf(task) && !template) ?? true;

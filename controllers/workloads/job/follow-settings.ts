@@ -130,8 +130,8 @@ function isNamed({ spec, status }: Job, name: string): boolean {
 }
 
 /**
- * Returns a ConfigMap or Secret of the job. A new spec is often written together with them, and the cache may
- * see the job first. Its tasks would then start twice, so the controller asks the API server for a new spec.
+ * Returns a ConfigMap or Secret that the job uses. If the job's spec is new, it reads from the API server: both are
+ * often applied together, and a stale cached value would make the tasks start and then restart at once.
  */
 async function settingNamed(job: Job, name: string, context: ReconcileContext): Promise<Setting | undefined> {
   const isNewSpec = job.status.observedGeneration !== job.metadata.generation;

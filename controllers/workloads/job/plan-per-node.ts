@@ -19,7 +19,7 @@ export function planPerNode(
   const indexes = new Set([...nodes.keys()].slice(0, admitted));
   const cared = facts.filter(({ index }) => !left.has(index));
   const { actions, ...plan } = planIndexes(job, cared, { indexes, isTied: true, nowMs });
-  // With maxSurge, the job accepts that a new task runs beside an old one.
+  // If maxSurge is set, a new task need not wait for the old task on its node to terminate.
   const maySurge = updateLimits(job, indexes.size).maxSurge > 0;
   const ending = endingIndexes(maySurge ? [] : cared, actions);
   return {

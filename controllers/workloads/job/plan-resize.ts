@@ -58,8 +58,8 @@ export function planResizes(
       (fact) => !fact.updated && !fact.isLastStable && canResize(jobFor(job, fact.index), fact, nowMs),
     ),
   );
-  // A new size that breaks tasks must not reach all of them, so replacements and unavailable new tasks count too.
-  // An unscheduled task does not, because it may be waiting for the capacity that the resizes free.
+  // Replaced and unavailable new tasks also count toward the limit, so that a bad size does not reach all tasks.
+  // Unscheduled tasks do not count, because they may be waiting for the capacity that the resizes free.
   const isBusy = (fact: TaskFacts): boolean =>
     resizable.has(fact)
       ? markOf(fact.task) !== undefined

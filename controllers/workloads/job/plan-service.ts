@@ -210,7 +210,7 @@ function planUpdate(
   );
   if (outdated.length === 0) return { deletions, retries };
   if (job.spec.identity) outdated.reverse();
-  // The last stable task keeps its surge task waiting, so the tasks that can relieve it get the budget first.
+  // The last task of the stable version cannot be stopped yet, so let the other tasks use the update budget first.
   outdated.sort(
     (left, right) => Number(left.old?.isLastStable ?? false) - Number(right.old?.isLastStable ?? false),
   );

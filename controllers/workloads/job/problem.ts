@@ -41,7 +41,7 @@ export function withProblem(observed: Observed): Status {
   if (!cause) return outages ? { ...status, outages } : status;
   const state = (isBatch ? status.running : status.readyReplicas) ? 'Degraded' : 'Unavailable';
   const { problem: before } = job.status;
-  // A job that keeps going down alternates between the two states, but has one continuous problem.
+  // Keep `since` if a job keeps crashing. It alternates between Degraded and Unavailable, but the problem is the same.
   const continues = before && (before.state === state || repeatedCause(outages) || hasCrashLoop(observed));
   const since = continues ? before.since : timestamp(time.nowMs);
   const { reason, message } = cause;
@@ -60,7 +60,7 @@ function queueProblem({ job, status, time }: Observed): Explanation | undefined 
   const admitted = conditionOf(status.conditions, 'Admitted');
   if (admitted?.status !== 'False') return undefined;
   const { admission } = job.status;
-  // A job that gives way has no pending task that could show the problem.
+  // The queue has revoked the admission of an unschedulable job, so no pending task is left to report the problem.
   if (admission?.unschedulable && admitted.reason === admission.unschedulable.reason)
     return { reason: 'Unschedulable', message: admission.unschedulable.message };
   if (admission) return undefined;
@@ -88,7 +88,7 @@ function serviceProblem(observed: Observed): { cause?: Explanation | undefined; 
   return { cause: current ?? repeated ?? (isShort ? lastingCause(job, ready) : undefined), outages };
 }
 
-/** A problem lasts until the tasks are ready, except that a task which has found a node is simply starting. */
+/** Returns the earlier problem, which lasts until the tasks are ready. A scheduling problem ends with placement. */
 function lastingCause(job: Job, ready: number): Explanation | undefined {
   const { problem, outages } = job.status;
   if (problem?.reason === notQueuedReason) return undefined;
@@ -110,7 +110,7 @@ function isRollingOut({ metadata, status }: Job): boolean {
   return status.observedGeneration !== metadata.generation || (status.phase === 'Updating' && isUnderway);
 }
 
-/** Describes the unhealthy task with the lowest index, so that the text does not follow every other task. */
+/** Describes the unhealthy task with the lowest index, so that the message stays stable while other tasks change. */
 function taskProblem({ job, facts, time }: Observed): Explanation | undefined {
   const replaced = new Set(
     facts.filter(({ live, succeeded }) => live || succeeded).map(({ index }) => index),

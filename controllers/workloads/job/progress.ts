@@ -59,7 +59,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
   const isLate = nowMs >= Date.parse(lastProgressTime) + progressSeconds(job) * 1000;
   const keepsFailing = counts.latest.failing > 0 && nowMs >= (failedRepeatedlyAtMs(job, record) ?? never);
-  // Beside a surge task, the old task keeps its index available although the canary may never start.
+  // Check the canaries themselves. With surge, the old task keeps an index available even if its canary never starts.
   const areCanariesReady = counts.latest.ready >= updatedReplicas && !waitsToSurge(job);
   const isTriedOut =
     !isReleasing && available === wanted && haveCanaries(job, updatedReplicas) && areCanariesReady;

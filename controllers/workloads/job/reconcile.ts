@@ -63,7 +63,7 @@ import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
 
 const followAgainMs = 30_000;
-/** The controllers do nothing else while they parse a page. */
+/** Limits the size of a list response, because parsing one blocks all controllers in the process. */
 const tasksPerPage = 5000;
 
 /** What the controller remembers between reconciles, only to save requests. */
@@ -97,7 +97,7 @@ export function jobController(turns?: FairTurns): ControllerDefinition {
     .reads(Namespace)
     .options({ name: 'job', concurrency: 16 })
     .reconcile(async (job, context) => {
-      // Such a job runs in a member cluster (controllers/fleet/jobs).
+      // A job with `spec.placement` runs in a member cluster of the fleet (controllers/fleet/jobs).
       if (job.spec.placement) return undefined;
       if (await joinQueue(job, context)) return undefined;
       const followed = await follow(job, context, recent);
@@ -164,7 +164,7 @@ export async function reconcileJob(
   return result;
 }
 
-/** If this throws, the status must not count the tasks as succeeded, so it only gains the reason. */
+/** Saves the tasks' outputs. On failure, reports the error in the status without counting the tasks as succeeded. */
 async function saveOutputsOrReport(
   { job, tasks }: { job: Job; tasks: readonly Task[] },
   context: ReconcileContext,
@@ -182,8 +182,8 @@ async function saveOutputsOrReport(
 }
 
 /**
- * Returns whether a decision can be stored although it was made from the cache. A member that the cache does
- * not show yet must not restart a distributed job.
+ * Returns whether a decision that was made from the cache may be stored without a live read. The restart of a
+ * distributed job may not, because a member that seems lost may only be missing from the cache.
  */
 export function isSafeFromCache(job: Job, { actions, status }: JobDecision): boolean {
   const isRestart = restartsOf(status) > restartsOf(job.status);
@@ -220,11 +220,11 @@ async function actOnCached(
 ): Promise<Decided | undefined> {
   const { job, decision } = cached;
   const { uid, resourceVersion = '' } = job.metadata;
-  // The decision did not consider the names that released pods and those of an earlier job still use.
+  // Pods that the job does not own, such as those of an earlier job, may hold the task names that the decision chose.
   if (cached.tasks.some((task) => controllerOf(task)?.uid !== uid)) return undefined;
   if (memory.expectedTasks.allows(cached, decision.actions)) return execute(cached, context, memory);
   if (!isFirstStep(cached, decision.actions)) return undefined;
-  // If the cause of a failure lasts, `actOnLive` meets it again and reports it.
+  // Ignore an error here. If it persists, `actOnLive` gets the same error and reports it.
   const started = await startJob(job, await withIndexVariables(job, decision, context), context).catch(
     () => undefined,
   );
@@ -245,7 +245,7 @@ async function actOnLive(
 ): Promise<Decided | undefined> {
   const live = await readLive(cached, context.client);
   if (!live) return undefined;
-  // The reads have ended the namespace's turn, and deciding about 100,000 tasks takes long.
+  // Let other namespaces run first (lib/fair-turns.ts), because deciding about 100,000 tasks blocks the process.
   await memory.turns?.take(live.job.metadata.namespace ?? '');
   const nodes = nodesFor(live.job, context);
   const decision = decideJob(live.job, { tasks: live.tasks, nodes }, context.clock.now());
@@ -323,7 +323,7 @@ async function conclude(
   return result;
 }
 
-/** Returns whether the new status holds nothing that must be saved at once, or that a rollout waits for. */
+/** Returns whether the status write may be postponed, because it only reports progress that no rollout waits for. */
 export function isOnlyProgress(job: Job, status: Job['status']): boolean {
   const { spec, status: before } = job;
   const ownConditions = ({ conditions = [] }: Job['status']): Condition[] =>

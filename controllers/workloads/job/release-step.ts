@@ -46,7 +46,7 @@ export function stepOf({ steps }: ReleasePlan, step: number): ReleaseStep {
   return steps[Math.min(step, steps.length) - 1] ?? {};
 }
 
-/** Returns the highest share of traffic that a step gives the new version. A number of tasks sets no limit. */
+/** Returns the highest percentage of traffic that a step gives the new version: 100 if it only sets a task count. */
 export function percentOf({ traffic, replicas }: ReleaseStep): number {
   return Number.parseInt(traffic ?? (typeof replicas === 'string' ? replicas : '100'), 10);
 }
@@ -59,7 +59,7 @@ export function currentStep(job: Job, version = versionOf(job)): ReleaseStep | u
   return phase === 'Scheduled' || phase === 'RollingBack' ? undefined : stepOf(plan, step);
 }
 
-/** Returns the number of replicas that the versions share. A Deployment divides all of its replicas. */
+/** Returns the number of replicas to divide between the versions. For a Deployment, the queue does not limit it. */
 export function sharedReplicas(job: Job): number {
   const desired = desiredTaskCount(job);
   return job.spec.update.replicaSets ? desired : Math.min(desired, admittedTasks(job));
@@ -70,7 +70,7 @@ export function stagedReplicas(job: Job, total = sharedReplicas(job), version = 
   const step = currentStep(job, version);
   if (!step) return 0;
   const { replicas, traffic = 1 } = step;
-  // Tasks that are derived from a share of traffic must be enough to carry it.
+  // Round up if the count is derived from `traffic`, so that the new tasks can handle that share.
   const count = resolveCount(replicas ?? traffic, total, replicas === undefined ? 'up' : 'down');
   return Math.min(Math.max(1, count), mostNewTasks(job, total, percentOf(step)));
 }

@@ -11,7 +11,7 @@ import { isBackToStable } from './revert.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
 
-/** From this number of setbacks on, the tasks of a new version count as failing repeatedly. */
+/** A setback is a ready task of the new version failing. After this many, the version counts as failing repeatedly. */
 const minSetbacks = 3;
 const forgetSetbacksMs = 3_600_000;
 
@@ -55,7 +55,8 @@ export function nextRecord(
   const atLeast = (peak: number, count: number): number => (isRestart ? count : Math.max(peak, count));
   const isStableFailing = isSharedFailure(job, counts);
   const setbacks = isStableFailing ? undefined : nextSetbacks(job, { before, latest, nowMs });
-  // An autoscaler restarts the deadline with every change, which must not make a recovery look like progress.
+  // Keep this peak when the deadline restarts. Otherwise each change by an autoscaler would turn a recovery into
+  // progress.
   const mostUpdatedReady = Math.max(before.mostUpdatedReady, latest.ready);
   return {
     record: {
@@ -111,10 +112,10 @@ function nextSetbacks(
   const now = timestamp(nowMs);
   const isRecent = nowMs - Date.parse(before.setbacks?.lastTime ?? '') < forgetSetbacksMs;
   const known = isRecent ? before.setbacks : undefined;
-  // An evicted task is no longer ready either, and `failing` includes tasks that are merely starting.
+  // Count a setback only if a task stopped being ready without being removed, for example by an eviction.
   if (latest.ready + latest.removed < before.updatedReady && latest.failing > 0)
     return { count: (known?.count ?? 0) + 1, since: known?.since ?? now, lastTime: now };
-  // A large rollout may lose a task now and then while it advances.
+  // Reset the count when the rollout advances, because a large rollout may lose a task now and then.
   return known && latest.ready > before.mostUpdatedReady ? { ...known, count: 1, since: now } : known;
 }
 

@@ -31,7 +31,7 @@ export function keepingStableTask(job: Job, { indexes: wanted, facts }: IndexedT
     indexes.has(index) && updated && !leaving;
   const staying = stable.filter(isStaying);
   if (staying.some(({ available }) => available)) return { indexes, facts };
-  // In a queue, a task beyond the wanted indexes must leave room for a surge task, or its successor never starts.
+  // Keep an extra stable task only if the queue also has room for a surge task. Otherwise the update could not proceed.
   const hasSpareRoom = admittedTasks(job) > indexes.size + 1;
   const candidates = stable.filter((fact) => !isStaying(fact) && (hasSpareRoom || indexes.has(fact.index)));
   const rankOf = ({ mayServe, index }: TaskFacts): number =>

@@ -1,6 +1,6 @@
 /**
- * Implements `spec.surplus`. The lowest of the wanted indexes are the core, and the others run with the surplus
- * PriorityClass. A task's priority is immutable, so a task on the wrong side is replaced. Pure functions.
+ * Implements `spec.surplus`. The lowest desired indexes are the core replicas, and the others run with the surplus
+ * PriorityClass. Priority is immutable, so a task that changes between the two groups is replaced. Pure functions.
  */
 import { surplusLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
@@ -17,7 +17,7 @@ export function surplusClasses(
   );
 }
 
-/** Marks a task as outdated if it has the wrong priority for its index. */
+/** Marks a task as outdated if its PriorityClass (core or surplus) does not match its index. */
 export function checkedForSurplus(fact: TaskFacts, classes: ReadonlyMap<number, string>): TaskFacts {
   return fact.task.metadata.labels?.[surplusLabel] === classes.get(fact.index)
     ? fact

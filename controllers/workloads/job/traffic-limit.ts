@@ -18,12 +18,12 @@ import {
   versionOfTask,
 } from './release-step.ts';
 
-/** Applies to all tasks that do not have the stable version. */
+/** The traffic limit for all tasks of a job that do not run the stable version. */
 export interface TrafficLimit extends Omit<TrafficShare, 'job'> {
   stableVersion: string;
-  /** The version that is being tried, or was last. Only its tasks get a strict share. */
+  /** The version of the current or the latest release. `isStrict` applies only to its tasks. */
   newVersion: string;
-  /** Whether the job wants tasks of the new version, as opposed to waiting for its start or rolling back. */
+  /** Whether the release is in progress, as opposed to waiting for its start time or rolling back. */
   isTrying: boolean;
   /** If set, only the tasks with a lower index are limited. */
   belowIndex?: number;
@@ -40,7 +40,7 @@ export function shareOfTask(job: Job, task: Task, limit: TrafficLimit): TrafficS
   const { stableVersion, newVersion, percent, isExact, belowIndex = Number.POSITIVE_INFINITY } = limit;
   const version = versionOfTask(job, task);
   if (version === stableVersion || (task.spec.index ?? 0) >= belowIndex) return undefined;
-  // A superseded version may have replaced every stable task, and must serve until some are back.
+  // Tasks of an abandoned release get no strict limit, because they may have replaced every stable task.
   return { job: job.metadata.name, percent, isExact, isStrict: limit.isStrict && version === newVersion };
 }
 
@@ -58,7 +58,7 @@ function releaseLimitOf(job: Job): TrafficLimit | undefined {
   const last = job.status.release;
   const isUndone = last?.phase !== 'Promoted' && last?.previousVersion === stableVersion;
   if (!isStaged(job) && !isUndone) return undefined;
-  // Without its ReplicaSet, the stable version gets no task that could take the rest.
+  // If the stable version's ReplicaSet is gone, no task could serve the remaining traffic, so set no limit.
   if (job.spec.update.replicaSets?.every(({ name }) => name !== stableVersion)) return undefined;
   const release = isStaged(job) ? activeRelease(job) : last;
   const step = stepOf(plan, release?.step ?? 1);
@@ -70,7 +70,7 @@ function releaseLimitOf(job: Job): TrafficLimit | undefined {
     stableVersion,
     newVersion: release?.version ?? versionOf(job),
     percent,
-    // Until all tasks of the step are available, the first ones must not get the traffic that is meant for all.
+    // Enforce the exact share only once all tasks of the step are available, so that the first ones are not overloaded.
     isExact: step.traffic !== undefined && isTrying && release.pauseStartTime !== undefined,
     isStrict: step.traffic !== undefined && percent < 100 && job.spec.type === 'Service',
     isTrying,

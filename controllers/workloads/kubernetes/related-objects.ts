@@ -19,7 +19,7 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
   };
 }
 
-/** The name of a cache index that holds, under its own name, the nodes that can give tasks their own network. */
+/** A cache index of the nodes that can give tasks their own network namespace. Its only key is this name. */
 export const networksIndex = 'task networks';
 export const networksOf = (node: Node): string[] => (supportsNetworks(node) ? [networksIndex] : []);
 

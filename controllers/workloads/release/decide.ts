@@ -63,7 +63,7 @@ export function startRelease(observed: Observation): ReleaseStatus {
     message: '',
   };
   const last = job.status.release;
-  // The version that is being undone must not get the same shortcut, so it is not recorded.
+  // A rollback to the previous version skips the steps. Overwrite `previousVersion`, so that rolling forward does not.
   if (last?.phase === 'Promoted' && last.previousVersion === version)
     return promoted(
       { ...release, previousVersion: version },
@@ -97,7 +97,7 @@ export function shareExceededText(time: string): string {
   return `the new version exceeded its share of the traffic at ${time}, because no stable task was ready`;
 }
 
-/** A step without `traffic` lets the new version serve rather than let requests fail (job/traffic-limit.ts). */
+/** Returns whether the new version gets more traffic than the step allows, because no stable task is ready. */
 function exceedsShare(release: ReleaseStatus, { plan, canaries, stable }: Observation): boolean {
   const step = stepOf(plan, release.step);
   if (step.traffic !== undefined || percentOf(step) === 100) return false;
@@ -213,7 +213,7 @@ function promoted(release: ReleaseStatus, message: string): ReleaseStatus {
 function withResults(release: ReleaseStatus, { plan, results, stable, nowMs }: Observation): ReleaseStatus {
   if (!results)
     return release.gates ? { ...release, gates: release.gates.slice(0, plan.gates?.length ?? 0) } : release;
-  // The gates have nothing to compare with if the failure has made all stable tasks unready.
+  // If no stable task is ready either, the new version is probably not the cause, so a failed gate counts as NoData.
   const isStableDown = stable.length > 0 && stable.every(({ ready }) => !ready);
   const gates = results.map((found, at) => {
     const gate: GateStatus =
@@ -248,7 +248,7 @@ function rollbackOf(release: ReleaseStatus, { job, plan }: Observation): Release
 
 /** Returns undefined if all tasks of the step are available. */
 function awaitTasks(release: ReleaseStatus, { job, plan, canaries }: Observation): ReleaseStatus | undefined {
-  // After a placement timeout, the queue may leave no room for a new task. The step still needs one.
+  // Require at least one new task, even if the queue admits none after a placement timeout.
   const wanted = Math.max(1, stagedReplicas(job));
   const count = canaries.filter(({ available }) => available).length;
   if (count >= wanted) return undefined;

@@ -72,7 +72,7 @@ async function reconcileRelease(
   if ((nextCheckMs(release, observed) ?? Number.POSITIVE_INFINITY) > observed.nowMs)
     return advance(release, observed, context);
   const results = await checker.check(release, observed, context);
-  // The status of a busy job changes during a slow check. That must not discard the results every time.
+  // Use the latest job, because its status may change during a slow check and the write would then always conflict.
   const latest = context.cache(Job).get(context.key);
   if (!latest || !isSameRelease(releasedVersion(latest), job)) return undefined;
   return advance(release, { ...observe(releasedVersion(latest), context), plan, results }, context);

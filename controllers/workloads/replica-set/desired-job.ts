@@ -84,7 +84,7 @@ export function desiredJobSpec(
   } as Spec;
 }
 
-/** A Deployment that resizes in place changes the resources of its ReplicaSets, which keep its annotation. */
+/** Gives the template the ReplicaSet's current resources, which change if its Deployment resizes pods in place. */
 function withResourcesOf(set: Replicated, template: Spec['template']): Spec['template'] {
   if (set.metadata.annotations?.[resizeAnnotation] === undefined) return template;
   return { ...template, spec: withResources(template.spec, templateOf(set, undefined, false).spec) };

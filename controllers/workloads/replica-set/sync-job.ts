@@ -40,7 +40,7 @@ interface Change {
   spec: ReturnType<typeof desiredJobSpec>;
   /** The job's new owner, if the job has none or does not exist yet. */
   owner: Owner | undefined;
-  /** Whether the set resumes managing pods that a deleted set of its name orphaned. */
+  /** Whether the set adopts the pods that were orphaned when an earlier set with the same name was deleted. */
   adoptsPods: boolean;
   isOwnJob: boolean;
 }
@@ -50,7 +50,7 @@ export async function syncEntry(sync: Sync, context: ReconcileContext): Promise<
   if (change === 'wait') return { isObserved: false };
   if (change !== 'none') return write(sync, change, context);
   const { job, replicas, livePods } = sync;
-  // A set of size zero waits for the job's status, because the strategy Recreate must know that no pod is coming.
+  // At size zero, wait until the job has observed its spec. The Recreate strategy relies on no further pod starting.
   const hasItsPods = replicas > 0 && livePods === replicas;
   return { isObserved: hasItsPods || job?.status.observedGeneration === job?.metadata.generation };
 }

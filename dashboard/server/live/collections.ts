@@ -29,7 +29,7 @@ import { ListPermissions } from './list-permissions.ts';
 
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
-/** An unused watch with a selector only has to outlast a re-sort. Tables and polls cost the API server more. */
+/** Idle timeouts. A watch with a selector is kept only long enough for a re-sort; tables and polls are costly. */
 const shortIdleMs = { selected: 2000, costly: 5 * 60_000 };
 const maxOmittedNamespaces = 10;
 /** How long a watch leaves out namespaces before it tries the whole collection again. */
@@ -181,7 +181,7 @@ export class Collections {
       const largest = own.reduce((most, other) => (other.bytes > most.bytes ? other : most), watch);
       if (!isUserFull || !canOmitNamespace(largest.query)) throw error;
       this.#omitLargestNamespace(largest);
-      // This only ends the read that was just replaced. No subscriber receives the error.
+      // Abort this watch's old read, which has just been replaced. No subscriber receives the error.
       if (largest === watch) throw error;
       this.#resize(watch, bytes);
     }

@@ -37,7 +37,7 @@ interface CustomSource {
   warning?: string;
 }
 
-/** With this many, two overviews still fit the watches of one login. */
+/** Limits the custom kinds to check, so that two overview pages stay within one login's limit on watches. */
 const maxKinds = 64;
 /** How long the overview waits for the list of a custom kind. */
 const maxWaitMs = 2000;

@@ -15,7 +15,7 @@ export const recheckMs = 25_000;
 const maxChecks = 10_000;
 
 interface Check {
-  /** Replays only a success. The request is aborted when no subscription waits for it. */
+  /** Emits when the check succeeds. Only a success is cached. The request is aborted if all subscribers leave. */
   passed: Observable<void>;
   untilMs: number;
 }

@@ -140,7 +140,7 @@ function redacted(health: Health): Health {
 
 const taskHealths = new WeakMap<Task, { health: Health; untilMs: number }>();
 
-/** Each change recomputes a list of thousands of tasks, of which only a few are new objects. */
+/** Caches each task's health, because every change recomputes a list in which few tasks have changed. */
 function cachedTaskHealth(task: Task, nowMs: number): Health {
   const known = taskHealths.get(task);
   if (known && nowMs < known.untilMs) return known.health;

@@ -18,7 +18,7 @@ let renewing: Promise<void> | undefined;
 /** How long another tab has to start a renewal. */
 const otherTabMs = 2000;
 
-/** Carries the bearer tokens that the server has rejected. */
+/** Tells the other tabs which bearer token the server has rejected, so that one of them renews it. */
 const otherTabs = new BroadcastChannel(renewalItem);
 otherTabs.onmessage = ({ data: refused }: MessageEvent<string>) => {
   if (sessionStorage.getItem(renewalItem) !== null) void renewLogin(refused);

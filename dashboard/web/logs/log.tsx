@@ -93,7 +93,7 @@ function useLines(path: string): Lines {
     merge(recoveries, fromEvent(document, 'visibilitychange')).pipe(scan((count) => count + 1, 0)),
   );
   useEffect(() => {
-    // A followed log holds one of the six connections that all tabs share, so hidden tabs let go of theirs.
+    // Stop following in a hidden tab. Browsers allow six connections per host, which all tabs share.
     if (document.hidden) return;
     const leaving = new AbortController();
     let log: LogEnd = { lines: [], rest: '' };

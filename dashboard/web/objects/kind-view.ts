@@ -21,6 +21,6 @@ export interface KindView<T = AnyObject> {
   Actions?: Part<T>;
   Activity?: Part<T>;
   Logs?: Part<T>;
-  /** What is left of an object that no longer exists. */
+  /** Renders what can still be shown about a deleted object. */
   Remains?: (props: { address: ObjectAddress }) => ComponentChildren;
 }

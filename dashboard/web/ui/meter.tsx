@@ -4,7 +4,7 @@ import { percent } from './units.ts';
 interface MeterProps {
   label?: string;
   text: string;
-  /** From 0 to 1, like the `marks`. */
+  /** The filled fraction of the bar. This value and the `marks` range from 0 to 1. */
   part: number;
   marks?: readonly number[];
   tone?: string;

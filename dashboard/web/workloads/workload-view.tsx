@@ -86,7 +86,7 @@ function Actions({ object, on }: ViewProps) {
 
 function Rollout({ object, health, address }: ViewProps) {
   const { isBatch, desired, done, updated } = progressOf(object);
-  // The Kubernetes kinds either have these fields under the same names, or lack them.
+  // Kubernetes workloads either use the same names for these fields or lack them, so the cast is safe.
   const { spec, status } = object as Partial<Job>;
   const share = (count: number) => ({
     text: `${countText(count)} of ${counted(desired, 'task')}`,

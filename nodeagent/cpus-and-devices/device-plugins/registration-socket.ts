@@ -46,7 +46,7 @@ export class RegistrationSocket {
   }
 
   async close(): Promise<void> {
-    // Closing the server deletes the socket by its path, which needs the handle.
+    // Close the server first: it deletes the socket through a path that needs the open directory handle.
     this.#server?.close();
     await this.#handle?.close();
     [this.#server, this.#handle] = [undefined, undefined];

@@ -53,7 +53,7 @@ export class GpuDiscovery {
   #inventory: GpuInventory | undefined;
   /** Whether the machine had GPUs before its last boot, so that their labels may be left on the node. */
   #hadGpus = false;
-  /** The version of nvidia-smi that has found nothing on a machine without a GPU. */
+  /** The version of nvidia-smi that last found no GPU. It is not run again unless a GPU appears. */
   #idleVersion: string | undefined;
   /** The callers of `refresh` that wait for a check that has not begun yet. */
   #waiting: AbortController[] = [];

@@ -18,11 +18,11 @@ export interface GpuState {
   inventory: GpuInventory;
   /** The result of `nvidiaDevices`. */
   devices: readonly Device[];
-  /** Whether a device plugin or `--capacity` sets the node's number of GPUs, which may then be higher. */
+  /** Whether a device plugin or `--capacity` sets the node's GPU count, which may then exceed the GPUs found. */
   hasOtherCount: boolean;
 }
 
-/** Evicts nothing while the state of the GPUs is unknown: a task that runs may be unaffected. */
+/** Returns the tasks to evict. Returns none while the GPUs' state is unknown, because they may be healthy. */
 export function gpuEvictions(records: readonly TaskRecord[], state: GpuState): GpuEviction[] {
   const { gpus, queryProblem, specProblem } = state.inventory;
   if (gpus.length === 0 || queryProblem) return [];

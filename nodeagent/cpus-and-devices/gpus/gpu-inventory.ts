@@ -51,7 +51,7 @@ function labelValue(name: string): string {
   return words.slice(-63).replace(/^[-_.]+|[-_.]+$/g, '');
 }
 
-/** The name of a profile has its size rounded up, so the decimal unit is the closer estimate. */
+/** Estimates the memory of a MIG profile such as `1g.10gb`. The name is rounded up, so read `gb` as decimal. */
 function profileMemoryMiB(profile: string): number | undefined {
   const [, gigabytes] = /(\d+)gb/.exec(profile) ?? [];
   return gigabytes === undefined ? undefined : Math.floor((Number(gigabytes) * 1e9) / 2 ** 20);
@@ -69,7 +69,8 @@ export function nvidiaDevices(inventory: GpuInventory, fromFiles: readonly Devic
     const device =
       generated.length > 0 ? generated.find(({ name }) => name === unit.uuid) : inFile(unit, fromFiles);
     if (!device || devices.has(device)) continue;
-    // Running tasks may hold the device under its name in a file. A UUID in an outdated file is another GPU's.
+    // Keep the device's names from CDI files, which running tasks may use. Do not match by UUID: a file may be
+    // outdated.
     const fileNames = fromFiles
       .filter((other) => other === device || isSameDevice(other, device))
       .flatMap(namesOf);

@@ -41,7 +41,7 @@ export async function lead(
     stop = (signal) => child.kill(signal);
     const exitCode = exitCodeOf(await child);
     shell.close();
-    // Open MPI 5 can exit before its daemons, and leave their calls waiting.
+    // Open MPI 5 can exit before its daemons do, so finish the remote shell calls that are still waiting.
     for (const { calls } of workers.values()) for (const call of calls.splice(0)) call.finish(0);
     return exitCode || checkUse(unused, settings);
   } finally {

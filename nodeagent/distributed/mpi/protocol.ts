@@ -19,7 +19,7 @@ export interface MpiSettings {
 }
 
 export interface Message {
-  /** In a Hello, the sender. */
+  /** In a Hello message, the index of the worker that sends it. */
   member?: number;
   command?: string;
   exitCode?: number;

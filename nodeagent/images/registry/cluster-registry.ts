@@ -40,7 +40,7 @@ export function storedName(name: ImageName, { namespace, digest }: StoredSource)
   return { registry, repository: `${namespace}/${repositoryOf(name)}`, digest };
 }
 
-/** Stands for the namespace in an image's access list. The prefix keeps it apart from those of credentials. */
+/** Returns the namespace's entry in an image's access list. The prefix distinguishes it from credential entries. */
 export function namespaceFingerprint({ namespace, namespaceUid }: StoredSource): string {
   return `namespace-${sha256Hex(`${namespace}/${namespaceUid}`)}`;
 }

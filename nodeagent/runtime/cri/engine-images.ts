@@ -85,7 +85,7 @@ export class EngineImages {
         // So put it in /usr, where the mount of the host's /usr hides it in those containers.
         const busybox = (await runCommand('sh', ['-c', 'command -v busybox'])).trim();
         await copyFile(busybox, join(root, 'usr/busybox'));
-        // The skeleton's /lib and /lib64 are links to these directories.
+        // The image's /lib and /lib64 are symlinks to these directories.
         for (const name of ['usr/lib', 'usr/lib64']) await mkdir(join(root, name), { mode: 0o755 });
         await copySharedLibraries(busybox, root);
         await symlink('busybox', join(root, 'usr/sh'));

@@ -68,7 +68,7 @@ export class ProcessHolders {
    * called before this container's OCI bundle is deleted.
    */
   of(cid: string): string | undefined {
-    // `release` also reads the files of containers that are being deleted.
+    // The file may be deleted at any moment, because `release` also calls this for containers that are being deleted.
     return (existsSync(this.#mark(cid)) && readIfExists(this.#mark(cid))) || undefined;
   }
 

@@ -74,8 +74,8 @@ export async function prepareContainerFiles(
 }
 
 /**
- * Makes a root directory a mount of its own. runc makes the mount that holds the root private. Without this
- * step, that would be the node's file system, and volumes on it would not propagate.
+ * Bind-mounts the root directory, so that it is a separate mount. runc makes the mount that contains the root
+ * private. If that were the node's file system, mount propagation would not work for the volumes on it.
  */
 async function asMount(rootPath: string, { mounts }: RootfsOptions): Promise<string> {
   const place = await directoryIn(mounts, 'root');

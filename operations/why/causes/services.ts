@@ -41,8 +41,7 @@ function portCause(
   const start = `Service ${service.metadata.name} has targetPort ${JSON.stringify(targetPort)}, but task ${task.metadata.name}`;
   const field = new RegExp(`^/spec/ports/${service.spec.ports?.indexOf(port)}/targetPort$`);
   const remedies = new Remedies(service, graph);
-  // Suggest the task's open port only if the Service has one port. Otherwise, it probably serves another of
-  // them.
+  // Suggest the task's open port only if the Service has a single port. Otherwise it may belong to another one.
   const open = service.spec.ports?.length === 1 ? onlyOpenPort(task) : undefined;
   const number = targetPortNumber(task.spec, { targetPort, protocol });
   if (number === undefined) {

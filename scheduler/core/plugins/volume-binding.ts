@@ -79,7 +79,7 @@ export const volumeBinding = {
   hint(event, task, snapshot) {
     const state = stateOf(task, snapshot);
     if (!state || rejectionOf(state, snapshot, event.slot) === undefined) return true;
-    // A volume's last user may have been on a node that is gone. Other nodes can then mount the volume.
+    // Retry if a released task has freed a single-node volume, even on a node that this task cannot use.
     const isFree = ({ isExclusive, usedOn }: ClaimState): boolean => !!isExclusive && usedOn === undefined;
     return event.type === 'TaskReleased' && state.claims.some(isFree);
   },

@@ -160,13 +160,13 @@ export class ClaimTable {
     if (this.#waitsForData(claim, volume)) return { problem: populationProblem(claim) };
     const isExternal = isExternalProvisioner(storageClass?.provisioner) || bindsExistingLater(storageClass);
     const selected = spec.volumeName === undefined ? selectedNodeOf(claim) : undefined;
-    // The API server binds a task only once the claim names its volume, which the volume controller does next.
+    // Wait until the volume controller has set `spec.volumeName`. The API server refuses to bind the task before that.
     if (volume && isExternal && spec.volumeName === undefined)
       return { problem: 'is being bound to its volume' };
     if (volume)
       return boundState(claim, volume, use?.tasks.keys() ?? this.#dataTaskNodes.get(volume.metadata.name));
     const node = (isExternal ? selected : undefined) ?? use?.node;
-    // The tasks of a claim that many nodes can mount need not follow the first one.
+    // Only a single-node claim ties later tasks to the node of its first task.
     if (node !== undefined && isSingleNode(accessModeOf(claim))) return { node };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
@@ -216,7 +216,7 @@ export class ClaimTable {
     );
   }
 
-  /** Reports whether the claim has yet to be filled from its data source, and needs no choice of a node for that. */
+  /** Reports whether the claim is waiting for its data source, rather than for the scheduler to choose a node. */
   #waitsForData(claim: PersistentVolumeClaim, volume: PersistentVolume | undefined): boolean {
     if (volume) return isUnpopulated(volume);
     if (!dataSourceOf(claim) || !isBuiltInProvisioner(this.#classOf(claim)?.provisioner)) return false;

@@ -167,7 +167,7 @@ export class NodeTable implements Snapshot {
     for (const [key, { members }] of this.#topologies) {
       if (members.length > 0) continue;
       this.#topologies.delete(key);
-      // Cached results refer to the topology, which no longer follows the nodes' labels.
+      // Invalidate cached results, because they refer to the deleted topology, which is no longer updated.
       this.layout++;
     }
   }

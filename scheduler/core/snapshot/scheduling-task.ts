@@ -155,7 +155,7 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
-  // The claim of an ephemeral volume has the task's name, so no other task has the same requirements.
+  // Do not cache for a task with an ephemeral volume: its claim is named after the task, so no other task matches.
   if (!isAdmitted(task) || spec.volumes?.some(claimTemplateOf)) return commonPartOf(task);
   // Cache the scheduling requirements, so that they are computed once per job and not once per task. Leave
   // the task's labels out of the cache key, because one label differs for each task of a job. The exception

@@ -66,7 +66,7 @@ export async function admitSignedImages(call: Call, object: AnyObject, old?: Any
     }
     if (writesTask(call)) use.set(image);
   }
-  // The annotation for stored images is keyed by the references that have just changed.
+  // Pinning changed the image references, which are the keys of the stored-images annotation, so recompute it.
   if (writesTask(call)) admitStoredImages(call, object, old);
 }
 
@@ -138,7 +138,7 @@ async function applyPolicy(call: Call, check: PolicyCheck, image: string): Promi
   const isEnforced = policy.spec.mode === 'Enforce';
   const name = nameOf(image);
   if (!name) {
-    // A template may have a placeholder here.
+    // Report an invalid reference only for a task. A template may contain a placeholder that is substituted later.
     if (writesTask(call))
       report(call, check, { problem: 'it is not a valid image reference', refuses: isEnforced });
     return image;

@@ -125,7 +125,8 @@ export class AcmeClient {
     const order = { identifiers: hosts.map((value) => ({ type: 'dns', value })) };
     if (replaces === undefined || renewalInfo === undefined) return this.#post(newOrder, order);
     return this.#post<T>(newOrder, { ...order, replaces }).catch((error: unknown) => {
-      // The server refuses the field if, for example, an earlier order or another account claimed the certificate.
+      // Retry without `replaces`. The CA refuses it if, for example, another order has already replaced the
+      // certificate.
       if (!(error instanceof AcmeError) || error.kind === 'rateLimited') throw error;
       return this.#post<T>(newOrder, order);
     });

@@ -90,9 +90,9 @@ export class AnnotatedIngresses {
   }
 
   /**
-   * Returns whether a path is a regular expression. In ingress-nginx, one Ingress that uses them turns all
-   * paths of its hosts into regular expressions. Gantry does so too, except for the paths that evidently are
-   * not, if their type is Exact or their Ingress has no ingress-nginx annotation.
+   * Returns whether a path is a regular expression. As in ingress-nginx, one Ingress that enables them does so for
+   * all paths of its hosts. Gantry exempts a path without regular expression syntax if its type is Exact, or if its
+   * Ingress has no ingress-nginx annotation.
    */
   isPattern(ingress: Ingress, { site, path }: Pick<RulePlace, 'site' | 'path'>, pathType: string): boolean {
     if (!this.#patternSites.has(siteKey(ingress, site))) return false;

@@ -51,7 +51,8 @@ function authServiceOf(
   { url: { host, port, isHttps } }: ExternalAuth,
   { namespace, cluster, ownsHost }: Context,
 ): { service?: AuthService; problem?: string | undefined } {
-  // Only the namespace's own hosts skip DNS. Another namespace could claim any host, and get the requests.
+  // Route internally only to the namespace's own hosts. Another namespace could claim any other host and get the
+  // requests.
   if (host === undefined || (ownsHost(host) && port === (isHttps ? 443 : 80))) return { service: 'ingress' };
   const destination = destinationOf({ host, port, namespace }, cluster);
   const found = resolveDestination(destination, namespace, cluster);

@@ -1,6 +1,6 @@
 /**
- * Decides at which addresses the ingress proxies may connect to a destination on behalf of a namespace. Nodes
- * do not enforce NetworkPolicies on a proxy that runs on the same node as the task, so this check must. Pure
+ * Decides which addresses of a destination the ingress proxies may connect to on behalf of a namespace. It applies
+ * NetworkPolicies itself, because a node does not enforce them between a proxy and a task on that node. Pure
  * functions.
  */
 import { isolationOf } from '../../../../api/kinds/networking/policies/isolation.ts';

@@ -67,7 +67,7 @@ function serviceNamed(host: string, namespace: string, cluster: Services): strin
     /^([a-z0-9-]+)(?:\.([a-z0-9-]+)(\.svc(?:\.cluster\.local|\.[a-z0-9-]+)?)?)?$/.exec(host) ?? [];
   if (name === undefined) return undefined;
   const key = `${other ?? namespace}/${name}`;
-  // `web.shop` and `web.shop.svc.dev` can also be public names.
+  // Names such as `web.shop` may also be public DNS names, so they count as a Service only if that Service exists.
   const isCertain = other === undefined || suffix === '.svc' || suffix === '.svc.cluster.local';
   return isCertain || cluster.service(key) ? key : undefined;
 }

@@ -45,7 +45,7 @@ export function shareDirective({ shares }: ProxyPaths): string {
   return `  use-server %[${pools},lua.pick_server,map_str(${shares})] if { ${pools} -m found }\n`;
 }
 
-/** Each thread counts its own requests, so no thread gives a pool a request before the pool has earned it. */
+/** The Lua script that picks a pool. Each thread counts its own requests, and never exceeds a pool's share. */
 export const shareScript = `
 local pools = {}
 

@@ -17,7 +17,7 @@ type Template = Job['spec']['template'];
 
 const rememberedVersions = 10;
 
-/** Keeps the identity of each copy stable, because `templateHash` caches by it. */
+/** Caches the result of `releasedVersion`, because `templateHash` caches by object identity. */
 const releasedJobs = new WeakMap<Job, Job>();
 
 /** Returns the job with the template from which its tasks are created now. */
@@ -61,11 +61,11 @@ export function decideRelease(job: Job, unmet: readonly UnmetDependency[], nowMs
       reason === waitingForDependency ? unmet.map((one) => one.message).join(' ') : worst.message;
     return { ...status, conditions: conditionsWith({ status: 'False', reason, message }) };
   }
-  // A rollback forgets the later versions, so that they wait again if they are applied again.
+  // After a rollback, drop the later versions from the list, so that reapplying one waits for its dependencies again.
   const earlier = versions.includes(version) ? versions.slice(0, versions.indexOf(version)) : versions;
   return {
     ...status,
-    // The queue charges for the larger of the old and new requests only while it sees outdated tasks.
+    // Report the tasks as outdated at once, so that the queue charges for the larger of the old and new requests.
     ...(isDeepStrictEqual(released?.template, spec.template) ? {} : { updatedReplicas: 0 }),
     released: { template: spec.template, versions: [...earlier, version].slice(-rememberedVersions) },
     conditions: conditionsWith({

@@ -134,7 +134,7 @@ function planStart(
   const group = withoutFalseBlame(stored, old);
   const actions = old.filter(({ isTerminating }) => !isTerminating).map((fact) => remove(fact, 'Restarted'));
   if (pauseOf(job)) return { actions: [...actions, ...deleteActiveTasks(members, 'Suspended')], group };
-  // The scheduler counts a succeeded task toward the gang, so those must be gone too.
+  // Wait for succeeded tasks of earlier attempts to be deleted too, or the scheduler would count them toward the gang.
   if (actions.length > 0 || old.some(({ mayRun, succeeded }) => mayRun || succeeded))
     return { actions, group };
   const wakeAtMs = startTimeMs(group);

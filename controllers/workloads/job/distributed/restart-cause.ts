@@ -60,7 +60,7 @@ function eviction(member: TaskFacts): RestartCause {
   return causedBy(member, 'Evicted', message ? `was evicted${detail(message)}` : 'was evicted or deleted');
 }
 
-/** Reports a member whose task is gone. A member that has not started yet needs even those that succeeded. */
+/** Reports a member whose task was deleted. One that had succeeded counts only while another member is Pending. */
 function removal(
   job: Job,
   members: readonly TaskFacts[],

@@ -37,7 +37,7 @@ export interface RecentTraffic extends Traffic {
 }
 
 interface Tally extends Traffic {
-  /** The errors that the stable version would have had with these requests, while it exceeded the limit too. */
+  /** The errors to expect at the stable version's error rate. Counted only while that rate also exceeds the limit. */
   expectedErrors: number;
 }
 
@@ -55,7 +55,7 @@ export function judgeErrorRate(
   const isStableFailing = stable !== undefined && exceeds(stable);
   const recent = { ...own, expectedErrors: isStableFailing ? (own.requests * percentOf(stable)) / 100 : 0 };
   const { requests = 0, errors = 0, expectedErrors = 0 } = before ?? {};
-  // Count afresh after a failure of both versions. Its errors would otherwise hold the step long after it is over.
+  // Reset the totals after an outage that hit both versions. Its errors would otherwise block the step long afterwards.
   const earlier = { requests, errors, expectedErrors };
   const isOver = !isStableFailing && exceeds(earlier) && isShared(earlier, limit);
   const total = isOver ? recent : sumOf(earlier, recent);
@@ -85,8 +85,8 @@ export function judgeErrorRate(
 }
 
 /**
- * Returns whether the failures of the stable version explain the errors. The new version may have half as many
- * again, and three standard deviations more, because it often gets only a few requests.
+ * Returns whether the stable version's error rate explains the new version's errors. The tolerance is 1.5 times the
+ * expected errors plus three standard deviations, because the new version often gets only a few requests.
  */
 function isShared({ requests, errors, expectedErrors }: Tally, limitPercent: number): boolean {
   const explained = 1.5 * expectedErrors + 3 * Math.sqrt(expectedErrors);

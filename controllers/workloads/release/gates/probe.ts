@@ -4,7 +4,7 @@ import type { Probe, Task } from '../../../../api/kinds/resources.ts';
 import { taskAddress } from '../../../../api/kinds/tasks/task-address.ts';
 import { type CheckContext, runCheck } from '../../../monitoring/probe/check.ts';
 
-/** `contextFor` returns a context in which the name of a Service leads to one of the tasks, if possible. */
+/** `contextFor` returns a context that resolves a Service's name to one of the given tasks, if possible. */
 export async function checkProbe(
   probe: Probe,
   tasks: Record<'canaries' | 'stable', readonly Task[]>,
@@ -13,7 +13,7 @@ export async function checkProbe(
   const subject = `Probe ${JSON.stringify(probe.metadata.name)}`;
   const { isSuccess, message, hasReached } = await checkOn(probe, tasks.canaries, contextFor);
   if (isSuccess) return { result: 'Passed', message: `${subject} succeeded` };
-  // A check of any other address gives the same result twice, which says nothing about the stable version.
+  // Compare with the stable version only if the check connected to a task. Any other target would just fail again.
   const stable = hasReached ? await checkOn(probe, tasks.stable, contextFor) : undefined;
   return stable?.hasReached && !stable.isSuccess
     ? { result: 'NoData', message: `${subject}: ${message}, but it fails for the stable version too` }

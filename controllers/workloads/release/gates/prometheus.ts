@@ -15,7 +15,7 @@ const maxQueryLength = 1 << 19;
 const maxCauseLength = 400;
 const tasksVariable = '$(TASKS)';
 
-/** The time is that of the evaluation, not of a scrape. Only `lookback_delta` limits the age of the data. */
+/** `seconds` is the time of the query's evaluation, not of the scrape, so it does not show how old the data is. */
 type Sample = [seconds: number, value: string];
 
 interface QueryResponse {
@@ -45,7 +45,7 @@ export async function checkQuery(
   const status = { result, message };
   if (excess === undefined || !gate.query.includes(tasksVariable) || taskNames.stable.length === 0)
     return status;
-  // A sum or a maximum grows with the number of tasks, so the query gets no more than for the new version.
+  // Query no more stable tasks than there are new ones, because a sum or a maximum grows with the number of tasks.
   const stable = await judgeTasks(gate, taskNames.stable.slice(0, taskNames.canaries.length), context);
   const { excess: stableExcess = 0 } = stable;
   const isShared = excess * stableExcess > 0 && Math.abs(excess) <= 2 * Math.abs(stableExcess);
@@ -74,7 +74,7 @@ async function judgeTasks(
 
 function withTasks(query: string, taskNames: readonly string[]): string {
   const parts = query.split(tasksVariable);
-  // A backslash before the dot would depend on the kind of quotes around the variable.
+  // Escape dots as `[.]`, because the meaning of a backslash depends on the PromQL quotes around the variable.
   const pattern = taskNames.join('|').replaceAll('.', '[.]');
   if ((parts.length - 1) * pattern.length > maxQueryLength)
     throw new Error(
@@ -96,7 +96,7 @@ async function send(base: string, query: string, { outgoing, signal }: CheckCont
 }
 
 function samplesOf({ data, warnings = [] }: QueryResponse): Sample[] {
-  // Prometheus 2 lists its notices, such as that on the name of a counter, among the warnings.
+  // Prometheus 2 also returns informational notices as warnings. Ignore those.
   const warning = warnings.find((text) => !String(text).startsWith('PromQL info:'));
   if (warning !== undefined) throw new Error(`the result may be incomplete: ${warning}`);
   if (data?.resultType === 'scalar') return [data.result];

@@ -45,7 +45,7 @@ export async function readProxyCounters(
       const subject = `the proxy on node ${proxy.spec.nodeName}`;
       try {
         const text = await scrape(proxy, context);
-        // Without a valid token, the proxy responds with its totals instead.
+        // If the token is invalid, the proxy returns only its process-wide metrics, without counters for each task.
         if (text.includes('haproxy_process_'))
           problem = `${subject} did not accept the token in Secret ${metricsSecretKey}`;
         for (const [key, counter] of countersIn(text, tasks))

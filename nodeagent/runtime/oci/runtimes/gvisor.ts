@@ -187,7 +187,7 @@ class Runsc extends RuntimeProgram {
   }
 }
 
-/** The agent does not renew its lease while it waits. */
+/** The timeout for the gVisor self-test. It is short, because the agent does not renew its lease meanwhile. */
 const trialTimeoutMs = 10_000;
 
 /**
