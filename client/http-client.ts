@@ -10,6 +10,7 @@ import { apiVersionOf, defaultNamespace, names } from '../api/kinds/names.ts';
 import type { Resource } from '../api/kinds/resources.ts';
 import { ApiError, type Status } from '../api/meta/api-error.ts';
 import type { KubeObject, ObjectList, WatchEvent } from '../api/meta/object-meta.ts';
+import { patchTypes } from '../api/meta/patch-types.ts';
 import { systemClock } from '../lib/clock.ts';
 import { readAll } from '../lib/read-all.ts';
 import { type ClientNodeConfig, fromClientNodeConfig } from './access/client-node-config.ts';
@@ -37,13 +38,6 @@ import { HttpsTransport, type HttpsTransportOptions } from './transport/https-tr
 import { RetryAfterTransport } from './transport/retry-after-transport.ts';
 import type { Transport, TransportAnswer, TransportHead } from './transport/transport.ts';
 import { linesOf, parseWatchLine } from './transport/watch-stream.ts';
-
-const patchTypes = {
-  merge: 'application/merge-patch+json',
-  json: 'application/json-patch+json',
-  strategic: 'application/strategic-merge-patch+json',
-  apply: 'application/apply-patch+yaml',
-} as const;
 
 export interface HttpClientOptions extends Pick<Client, 'spreadMs'> {
   transport: Transport;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { defaultServiceCidr } from '../api/server/reconcilers/kubernetes-service-names.ts';
 import { defaultClusterRange } from '../controllers/networking/node-ipam/cluster-range.ts';
 import { apiServerSettingsArgs } from './api-server-settings.ts';
-import { agentComponentName, type Program } from './component.ts';
+import { agentComponentName, type ComponentProgram } from './component.ts';
 import { type AgentPlan, type ControlPlanePlan, signingCaPath } from './plan.ts';
 
 /** Flags by name, without the dashes. `true` is a flag without a value. `false` and undefined omit the flag. */
@@ -21,7 +21,7 @@ export function toArgs(flags: Flags): string[] {
   });
 }
 
-export function apiServerProgram(plan: ControlPlanePlan, extra: Flags = {}): Program {
+export function apiServerProgram(plan: ControlPlanePlan, extra: Flags = {}): ComponentProgram {
   const { home, addresses, ranges, etcd } = plan;
   const args = [
     ...['--store', plan.store],
@@ -40,7 +40,7 @@ export function apiServerProgram(plan: ControlPlanePlan, extra: Flags = {}): Pro
   return { name: 'apiserver', entry: 'api/server/main.js', args, env, role: 'apiServer' };
 }
 
-export function controllersProgram(plan: ControlPlanePlan, extra: Flags = {}): Program {
+export function controllersProgram(plan: ControlPlanePlan, extra: Flags = {}): ComponentProgram {
   const { home, ranges, etcd } = plan;
   const signingFlags = (ca: 'cluster' | 'store', directory: string): Flags => ({
     [`${ca}-signing-cert-file`]: `${signingCaPath(directory, plan)}.crt`,
@@ -56,7 +56,7 @@ export function controllersProgram(plan: ControlPlanePlan, extra: Flags = {}): P
   return { name: 'controllers', entry: 'controllers/main.js', args, role: 'controller' };
 }
 
-export function schedulerProgram(plan: ControlPlanePlan, extra: Flags = {}): Program {
+export function schedulerProgram(plan: ControlPlanePlan, extra: Flags = {}): ComponentProgram {
   const args = toArgs({ ...electionFlags(plan, 'scheduler'), ...extra });
   return { name: 'scheduler', entry: 'scheduler/main.js', args, role: 'controller' };
 }
@@ -70,7 +70,7 @@ function electionFlags(plan: ControlPlanePlan, user: 'controllers' | 'scheduler'
   return { kubeconfig: plan.kubeconfigOf(user), identity: `${user}-${plan.identitySuffix}` };
 }
 
-export function agentProgram(plan: AgentPlan, extra: Flags = {}): Program {
+export function agentProgram(plan: AgentPlan, extra: Flags = {}): ComponentProgram {
   const flags = toArgs({
     kubeconfig: plan.kubeconfig,
     'pki-dir': plan.pki,

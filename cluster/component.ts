@@ -33,7 +33,7 @@ export interface Installation {
   dist: string;
 }
 
-export interface Program {
+export interface ComponentProgram {
   name: string;
   /** The entry script's path, relative to dist/. */
   entry: string;
@@ -100,7 +100,7 @@ export type Role = keyof typeof runtimeFlags;
 
 export function processOf(
   { node, dist }: Installation,
-  { name, entry, args, env, role }: Program,
+  { name, entry, args, env, role }: ComponentProgram,
 ): Pick<Component, 'name' | 'command' | 'args' | 'env'> {
   return {
     name,

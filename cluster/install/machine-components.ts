@@ -9,7 +9,13 @@ import {
   schedulerProgram,
   toArgs,
 } from '../command-lines.ts';
-import { type Component, type Installation, logFileOf, type Program, processOf } from '../component.ts';
+import {
+  type Component,
+  type ComponentProgram,
+  type Installation,
+  logFileOf,
+  processOf,
+} from '../component.ts';
 import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
 import type { ControlPlanePlan } from '../plan.ts';
@@ -47,7 +53,7 @@ export function machineComponents(
   { installation: own, isRoot, hasLogs }: ComponentOptions,
 ): Component[] {
   const installation = installationOf(machine, own);
-  const toComponent = (program: Program): Component => processOf(installation, program);
+  const toComponent = (program: ComponentProgram): Component => processOf(installation, program);
   const server = machine.server?.member?.isRemoved
     ? []
     : [...storeMember(home, machine), ...serverPrograms(home, machine).map(toComponent)];
@@ -92,7 +98,7 @@ export function controlPlanePlan(
   };
 }
 
-function serverPrograms(home: MachineHome, machine: MachineRecord): Program[] {
+function serverPrograms(home: MachineHome, machine: MachineRecord): ComponentProgram[] {
   if (!machine.server) return [];
   const plan = controlPlanePlan(home, machine, machine.server);
   const socket = join(home.run, 'dashboard.sock');
@@ -105,7 +111,7 @@ function serverPrograms(home: MachineHome, machine: MachineRecord): Program[] {
   ];
 }
 
-export function nodeProgram(home: MachineHome, machine: MachineRecord, isRoot: boolean): Program {
+export function nodeProgram(home: MachineHome, machine: MachineRecord, isRoot: boolean): ComponentProgram {
   const { cluster, name, server, agent } = machine;
   return agentProgram({
     cluster,

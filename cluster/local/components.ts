@@ -12,7 +12,13 @@ import {
   schedulerProgram,
   toArgs,
 } from '../command-lines.ts';
-import { type Component, type Installation, logFileOf, type Program, processOf } from '../component.ts';
+import {
+  type Component,
+  type ComponentProgram,
+  type Installation,
+  logFileOf,
+  processOf,
+} from '../component.ts';
 import { memberArgs, type StoreMember, storeUrl } from '../etcd/store-member.ts';
 import type { ControlPlanePlan } from '../plan.ts';
 import {
@@ -59,7 +65,10 @@ export function componentsOf(
 ): Component[] {
   const plan = controlPlanePlan(home, record);
   const { apiPort, mesosPort, nodes, simulated } = record;
-  const toComponent = (program: Program): Component => ({ ...processOf(installation, program), apiPort });
+  const toComponent = (program: ComponentProgram): Component => ({
+    ...processOf(installation, program),
+    apiPort,
+  });
   return [
     ...etcdComponents(home, record),
     toComponent(apiServerProgram(plan)),
@@ -107,7 +116,7 @@ function controllersFlags(home: ClusterHome, { controllers, bridge, serviceRange
   };
 }
 
-function schedulerPrograms(plan: ControlPlanePlan, record: ClusterRecord): Program[] {
+function schedulerPrograms(plan: ControlPlanePlan, record: ClusterRecord): ComponentProgram[] {
   const { schedulerMetricsPort: port, schedulers = {} } = record;
   const { [defaultScheduler]: profile, ...others } = schedulers;
   return [
@@ -120,17 +129,17 @@ function schedulerPrograms(plan: ControlPlanePlan, record: ClusterRecord): Progr
 }
 
 /** The Mesos master runs with the administrator's kubeconfig. */
-function mesosProgram({ kubeconfigFile: kubeconfig, name }: ClusterHome, port: number): Program {
+function mesosProgram({ kubeconfigFile: kubeconfig, name }: ClusterHome, port: number): ComponentProgram {
   const args = toArgs({ kubeconfig, identity: `mesos-of-${name}`, listen: `127.0.0.1:${port}` });
   return { name: 'mesos', entry: 'frameworks/main.js', args, role: 'controller' };
 }
 
-function simulatedNodesProgram(home: ClusterHome): Program {
+function simulatedNodesProgram(home: ClusterHome): ComponentProgram {
   const args = ['--kubeconfig', kubeconfigOf(home, 'controllers')];
   return { name: 'simulated-nodes', entry: 'nodeagent/simulated/main.js', args, role: 'controller' };
 }
 
-export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: NodeRecord): Program {
+export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: NodeRecord): ComponentProgram {
   const { cgroupParent, ...places } = nodePlaces(home, node);
   const userFlags = [...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])];
   const hasCdiSpecs = userFlags.some((flag) => flag.startsWith('cdi-spec-dirs='));

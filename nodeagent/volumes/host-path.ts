@@ -89,7 +89,7 @@ async function makeMissing(
   allowed: readonly AllowedPath[],
 ): Promise<void> {
   const { real, exists } = await resolveRealPath(path);
-  if (exists || !(await findEntry(real, allowed))?.writable) return;
+  if (exists || !(await findAllowedPath(real, allowed))?.writable) return;
   const parent = await openBelow('/', what === 'file' ? dirname(real) : real, {
     create: what === 'directory',
   });
@@ -116,7 +116,7 @@ export async function allowedRealPath(
   if (!exists && allowed.some((each) => each.path === '/'))
     throw new Error(`hostPath ${path} does not exist on this node`);
   // Use one error for missing and forbidden paths, so that users cannot probe for files on the node.
-  const entry = exists ? await findEntry(real, allowed) : undefined;
+  const entry = exists ? await findAllowedPath(real, allowed) : undefined;
   if (!entry)
     throw new Error(
       `hostPath ${path} does not exist or is not allowed on this node; allow it with 'gantry up --mount ${path}' or with the node agent's --allow-host-path flag`,
@@ -129,7 +129,7 @@ export async function allowedRealPath(
 }
 
 /** Returns the most specific allowlist entry that contains the path. */
-export async function findEntry(
+export async function findAllowedPath(
   real: string,
   allowed: readonly AllowedPath[],
 ): Promise<AllowedPath | undefined> {

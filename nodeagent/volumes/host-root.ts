@@ -12,7 +12,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import {
   type AllowedPath,
-  findEntry,
+  findAllowedPath,
   type HostPathRequest,
   isWithin,
   openHostPath,
@@ -65,7 +65,7 @@ export async function machinePath(
   if (own !== undefined) return join(hostRoot, own);
   if (exists || !systemDirectories.some((root) => isWithin(real, root))) return path;
   // If the allowlist permits writing to this path, the administrator wants the data there, so do not redirect it.
-  if ((await findEntry(real, allowedHostPaths))?.writable) return path;
+  if ((await findAllowedPath(real, allowedHostPaths))?.writable) return path;
   // If the machine has the parent directory, create it in the host root too. The type FileOrCreate needs it.
   if (existsSync(dirname(real))) await mkdir(join(hostRoot, dirname(real)), { recursive: true, mode: 0o755 });
   return join(hostRoot, real);

@@ -3,11 +3,6 @@ import { withSortedKeys } from '../../lib/json.ts';
 
 export type Json = Record<string, unknown>;
 
-/** Returns whether two values are equal as JSON, ignoring key order. */
-export function sameJson(left: unknown, right: unknown): boolean {
-  return left === right || canonicalJson(left) === canonicalJson(right);
-}
-
 /** Returns single-line JSON with Go's escaping, byte-for-byte identical to kubectl's output. */
 export function canonicalJson(value: unknown): string {
   return (JSON.stringify(withSortedKeys(value)) ?? '').replace(

@@ -16,10 +16,10 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client, WriteParameters } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { isJsonObject } from '../../lib/json.ts';
+import { isJsonObject, sameJson } from '../../lib/json.ts';
 import { poll } from '../../lib/poll.ts';
 import { waitError } from '../objects/object-wait.ts';
-import { type Json, sameJson } from './canonical-json.ts';
+import type { Json } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
 import { lastAppliedOf } from './three-way-merge.ts';
 

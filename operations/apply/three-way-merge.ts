@@ -7,8 +7,8 @@
  * jsonmergepatch.CreateThreeWayJSONMergePatch), so both tools can manage the same object.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { isJsonObject, tryParseJson } from '../../lib/json.ts';
-import { canonicalJson, type Json, sameJson, setValue } from './canonical-json.ts';
+import { isJsonObject, sameJson, tryParseJson } from '../../lib/json.ts';
+import { canonicalJson, type Json, setValue } from './canonical-json.ts';
 
 export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration';
 

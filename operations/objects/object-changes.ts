@@ -1,8 +1,8 @@
 /** Computes the field-by-field differences between two versions of an object. Pure functions. */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
-import { isJsonObject, sortedJson } from '../../lib/json.ts';
-import { type Json, sameJson } from '../apply/canonical-json.ts';
+import { isJsonObject, sameJson, sortedJson } from '../../lib/json.ts';
+import type { Json } from '../apply/canonical-json.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
 import { withSettingsApart } from '../jobs/job-settings.ts';
 import { secretSizes } from './secret-sizes.ts';

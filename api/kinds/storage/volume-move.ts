@@ -10,7 +10,7 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsSubdomainError } from '../../meta/names.ts';
 import { forbidden } from '../causes.ts';
-import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -78,13 +78,6 @@ const moveShape = objectShape(
 
 export type VolumeMove = Static<typeof moveShape>;
 
-const column = (name: string, meaning: string, cell: (move: VolumeMove) => string | undefined) => ({
-  name,
-  type: 'string' as const,
-  description: meaning,
-  cell: (move: VolumeMove) => cell(move) ?? '',
-});
-
 export const volumeMoveKind = defineKind<VolumeMove>({
   ...names.VolumeMove,
   description,
@@ -92,12 +85,12 @@ export const volumeMoveKind = defineKind<VolumeMove>({
   statusSubresource: true,
   columns: [
     nameColumn,
-    column('Claim', 'The claim to move.', ({ spec }) => spec.claimName),
-    column('From', 'The source node.', ({ status }) => status.sourceNode),
-    column('To', 'The target node.', ({ spec, status }) => status.targetNode ?? spec.nodeName),
-    column('Status', 'The phase of the move.', ({ status }) => status.phase),
+    textColumn('Claim', 'The claim to move.', ({ spec }) => spec.claimName),
+    textColumn('From', 'The source node.', ({ status }) => status.sourceNode ?? ''),
+    textColumn('To', 'The target node.', ({ spec, status }) => status.targetNode ?? spec.nodeName ?? ''),
+    textColumn('Status', 'The phase of the move.', ({ status }) => status.phase ?? ''),
     ageColumn,
-    column('Message', 'What the move is doing, or how it ended.', ({ status }) => status.message),
+    textColumn('Message', 'What the move is doing, or how it ended.', ({ status }) => status.message ?? ''),
   ],
   strategy: { validate: moveCauses },
 });

@@ -3,7 +3,7 @@
  * detect support for server-side field validation (`fieldValidation`) and dry runs.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { patchTypes } from '../patch/patch.ts';
+import { patchTypes } from '../../meta/patch-types.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { takesStrategicPatch } from '../schema/merge-keys.ts';
 

@@ -5,8 +5,8 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { gantryVersion } from '../../kinds/version.ts';
+import { patchTypes } from '../../meta/patch-types.ts';
 import { message, type ProtobufField } from '../../meta/protobuf-wire.ts';
-import { patchTypes } from '../patch/patch.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { takesStrategicPatch } from '../schema/merge-keys.ts';
 import { definitions, openApiV2Dialect } from './openapi.ts';

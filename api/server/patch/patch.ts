@@ -9,18 +9,12 @@ import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { fieldPath } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { patchTypes } from '../../meta/patch-types.ts';
 import { requireBoundedDepth } from '../http/decode-body.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { mergeKeysOf, takesStrategicPatch } from '../schema/merge-keys.ts';
 import { applyOperations, OperationFailure, requireOperations } from './json-patch.ts';
 import { strategicPatch } from './strategic-patch.ts';
-
-export const patchTypes = {
-  merge: 'application/merge-patch+json',
-  json: 'application/json-patch+json',
-  strategic: 'application/strategic-merge-patch+json',
-  apply: 'application/apply-patch+yaml',
-} as const;
 
 /**
  * Applies a patch and returns the result as a new object. `object` is not changed. Throws one of these

@@ -3,11 +3,11 @@ import type { ChildProcess } from 'node:child_process';
 import { cpuSeconds, peakResidentBytes } from '../process-usage.ts';
 import { percentile, type Table } from '../table.ts';
 import type { Activity } from './agent-process.ts';
-import type { Calls } from './user-load.ts';
+import type { CallStats } from './user-load.ts';
 
 export function latencyTable(
   phase: string,
-  calls: ReadonlyMap<string, Calls>,
+  calls: ReadonlyMap<string, CallStats>,
   agents: readonly Activity[],
 ): Table {
   const row = (name: string, durationsMs: number[], failed: number | ''): Table['rows'][number] => {

@@ -16,7 +16,7 @@ export interface UserLoadOptions {
   churn: number;
 }
 
-export interface Calls {
+export interface CallStats {
   durationsMs: number[];
   failed: number;
 }
@@ -35,7 +35,7 @@ const clusterLists: Record<string, ListForm> = {
 
 export class UserLoad {
   readonly #options: UserLoadOptions;
-  #calls = new Map<string, Calls>();
+  #calls = new Map<string, CallStats>();
   #rounds = 0;
 
   constructor(options: UserLoadOptions) {
@@ -43,7 +43,7 @@ export class UserLoad {
   }
 
   /** Keeps up the churn during `work`, however slow the responses are. Returns the calls by name. */
-  async during(work: () => Promise<unknown>): Promise<Map<string, Calls>> {
+  async during(work: () => Promise<unknown>): Promise<Map<string, CallStats>> {
     const { churn, blocks } = this.#options;
     this.#calls = new Map();
     const started: Promise<unknown>[] = [];

@@ -3,10 +3,9 @@ import { fitsCondition } from '../../../api/kinds/backups/backup-names.ts';
 import { restoredVolumeBytes } from '../../../api/kinds/backups/claim-history.ts';
 import type { PersistentVolume, PersistentVolumeClaim, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { dataSourceOf } from '../../../api/kinds/storage/data-source.ts';
-import { withCondition } from '../../../api/meta/conditions.ts';
+import { type Explanation, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { formatMebibytes, wholeUnits } from '../../../api/meta/quantity.ts';
-import type { Explanation } from './task-outcome.ts';
 
 export type BackupStatus = VolumeBackup['status'];
 

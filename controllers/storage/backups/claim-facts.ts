@@ -14,11 +14,10 @@ import type {
 import { holderOf } from '../../../api/kinds/storage/claim-hold.ts';
 import { reachOf, unmetCondition } from '../../../api/kinds/storage/volume-access.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
-import { conditionOf } from '../../../api/meta/conditions.ts';
+import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
 import { dataNodes } from './data-nodes.ts';
 import type { TaskPlace } from './restic-tasks.ts';
 import { exhaustedQuota } from './stored-size.ts';
-import type { Explanation } from './task-outcome.ts';
 
 export interface ClaimFacts {
   /** The claim's backups, oldest first. */

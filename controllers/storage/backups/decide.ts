@@ -9,7 +9,7 @@ import { hasEnded, isRestorable } from '../../../api/kinds/backups/backup-names.
 import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { claimAccessLabel, nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
-import { conditionOf } from '../../../api/meta/conditions.ts';
+import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
 import {
   type BackupStatus,
   completed,
@@ -25,7 +25,7 @@ import { decideDeletion, deletionResult } from './deletion.ts';
 import { backupTask, purposeOf, purposes, tagOf, worksOn } from './restic-tasks.ts';
 import type { BackupStep } from './step.ts';
 import { withRepositorySize } from './stored-size.ts';
-import { type Explanation, outcomeOf, pendingTaskPollMs } from './task-outcome.ts';
+import { outcomeOf, pendingTaskPollMs } from './task-outcome.ts';
 
 export function decideBackups(facts: ClaimFacts): BackupStep {
   const { backups, writer } = facts;

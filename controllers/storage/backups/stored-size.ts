@@ -5,9 +5,9 @@
  */
 import { backupStorageResource } from '../../../api/kinds/quotas/quota-usage.ts';
 import type { ResourceQuota, VolumeBackup } from '../../../api/kinds/resources.ts';
+import type { Explanation } from '../../../api/meta/conditions.ts';
 import { formatMebibytes, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { BackupChange } from './step.ts';
-import type { Explanation } from './task-outcome.ts';
 
 /**
  * Returns `changes` together with those that record a size that a script has measured. `backups` are those that stay

@@ -1,12 +1,7 @@
 /** Interprets the status of a data task that runs one of the restic scripts. Pure functions. */
 import type { Task } from '../../../api/kinds/resources.ts';
+import type { Explanation } from '../../../api/meta/conditions.ts';
 import { isJsonObject, tryParseJson } from '../../../lib/json.ts';
-
-/** The reason and the message of a condition. */
-export interface Explanation {
-  reason: string;
-  message: string;
-}
 
 export type TaskOutcome =
   | { state: 'active' }

@@ -9,7 +9,7 @@ import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { Type } from 'protobufjs';
 import { ApiError, type Reason } from '../../../api/meta/api-error.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { type Calls, criTypes, type Method, methods } from './cri-messages.ts';
+import { type CriCalls, type CriMethod, criTypes, methods } from './cri-messages.ts';
 
 const reasonOf: Partial<Record<number, Reason>> = {
   [status.NOT_FOUND]: 'NotFound',
@@ -50,18 +50,18 @@ export class CriClient {
     });
   }
 
-  call<M extends Method>(
+  call<M extends CriMethod>(
     method: M,
-    request: Calls[M][0],
+    request: CriCalls[M][0],
     { signal, timeoutMs = waitForEngineMs }: CallOptions = {},
-  ): Promise<Calls[M][1]> {
+  ): Promise<CriCalls[M][1]> {
     const [service, requestName, responseName] = methods[method];
     const [from, to] = [this.#type(requestName), this.#type(responseName)];
     return new Promise((resolve, reject) => {
       const call = this.#client.makeUnaryRequest(
         `/runtime.v1.${service}Service/${method}`,
-        (message: Calls[M][0]) => Buffer.from(from.encode(from.fromObject(message)).finish()),
-        (bytes: Buffer) => decoded(to, bytes) as Calls[M][1],
+        (message: CriCalls[M][0]) => Buffer.from(from.encode(from.fromObject(message)).finish()),
+        (bytes: Buffer) => decoded(to, bytes) as CriCalls[M][1],
         request,
         timeoutMs === 0 ? {} : { deadline: systemClock.now() + timeoutMs },
         (error, answer) => {
@@ -89,7 +89,7 @@ function decoded(type: Type, bytes: Buffer): object {
   return type.toObject(type.decode(bytes), { longs: Number, defaults: true });
 }
 
-function asApiError(error: ServiceError | null, method: Method): ApiError {
+function asApiError(error: ServiceError | null, method: CriMethod): ApiError {
   const reason = reasonOf[error?.code ?? status.UNKNOWN] ?? 'InternalError';
   return new ApiError(
     reason,

@@ -133,7 +133,7 @@ export const methods = {
   readonly [service: 'Runtime' | 'Image', request: string, response: string]
 >;
 
-export type Method = keyof typeof methods;
+export type CriMethod = keyof typeof methods;
 
 export interface NamespaceOptions {
   network?: NamespaceMode;
@@ -240,7 +240,7 @@ export interface ListedSandbox {
  * The request and response types of each CRI method. If the container engine omits a response field, the
  * decoded response holds that field's default value.
  */
-export interface Calls {
+export interface CriCalls {
   Version: [Nothing, { runtimeName: string; runtimeVersion: string }];
   Status: [{ verbose: boolean }, { info: Record<string, string> }];
   RunPodSandbox: [{ config: SandboxConfig }, OfSandbox];

@@ -10,7 +10,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { Containerd } from './containerd.ts';
 import { type CallOptions, CriClient } from './cri-client.ts';
 import { labels } from './cri-config.ts';
-import type { Calls, ListedContainer, ListedSandbox, Method } from './cri-messages.ts';
+import type { CriCalls, CriMethod, ListedContainer, ListedSandbox } from './cri-messages.ts';
 
 export interface EngineOptions {
   rootDirectory: string;
@@ -37,11 +37,11 @@ export class Engine {
     this.#client = new CriClient(this.endpoint);
   }
 
-  async call<M extends Method>(
+  async call<M extends CriMethod>(
     method: M,
-    request: Calls[M][0],
+    request: CriCalls[M][0],
     options: CallOptions = {},
-  ): Promise<Calls[M][1]> {
+  ): Promise<CriCalls[M][1]> {
     await this.#own?.ensure();
     return this.#client.call(method, request, options);
   }

@@ -60,7 +60,7 @@ export interface VolumeStats {
 }
 
 /** The request and the response of each call. */
-export interface Calls {
+export interface CsiCalls {
   GetInfo: [object, PluginInfo];
   NotifyRegistrationStatus: [{ pluginRegistered: boolean; error?: string }, object];
   NodeGetInfo: [object, NodeInfo];
@@ -81,10 +81,10 @@ export interface Calls {
 }
 
 /** Calls one plugin. Rejects with a PluginError. */
-export type Plugin = <Name extends keyof Calls>(
+export type Plugin = <Name extends keyof CsiCalls>(
   name: Name,
-  request: Calls[Name][0],
-) => Promise<Calls[Name][1]>;
+  request: CsiCalls[Name][0],
+) => Promise<CsiCalls[Name][1]>;
 
 /** The volume of a claim that is published on this node, and its driver. */
 export interface MountedClaim {

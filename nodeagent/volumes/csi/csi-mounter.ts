@@ -16,6 +16,7 @@ import {
   needsAttachment,
   uniqueVolumeName,
 } from '../../../api/kinds/storage/csi-volumes.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -40,7 +41,7 @@ import {
   targetPathOf,
   volumeCapability,
 } from './publish-request.ts';
-import { readAttachment, readSecrets, unlessNotFound } from './volume-objects.ts';
+import { readAttachment, readSecrets } from './volume-objects.ts';
 
 export interface CsiMounterOptions {
   node: string;
@@ -106,16 +107,16 @@ export class CsiMounter implements Mounter {
     return this.#reporting.run(async () => {
       const names = new Set(this.persistentUses().map((use) => uniqueVolumeName(sourceOf(use))));
       const body = { status: { volumesInUse: names.size > 0 ? [...names].sort() : null } };
-      await unlessNotFound(
-        client.patch(Node, { name: node }, { type: 'merge', body }, { subresource: 'status' }),
-      );
+      await client
+        .patch(Node, { name: node }, { type: 'merge', body }, { subresource: 'status' })
+        .catch(undefinedIfNotFound);
     });
   }
 
   async #publish(use: VolumeUse, signal: AbortSignal): Promise<Publication> {
     const { client, drivers, paths } = this.#options;
     const source = sourceOf(use);
-    const settings = await unlessNotFound(client.get(CSIDriver, { name: source.driver }));
+    const settings = await client.get(CSIDriver, { name: source.driver }).catch(undefinedIfNotFound);
     const problem = publishProblem(use, settings);
     if (problem) throw new Error(problem);
     const plugin = drivers.plugin(source.driver);

@@ -8,10 +8,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { CSINode, Node } from '../../../api/kinds/resources.ts';
 import { csiNodeIdAnnotation } from '../../../api/kinds/storage/csi-volumes.ts';
 import type { CsiNodeDriver } from '../../../api/kinds/stored-only/storage.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import type { NodeInfo } from './csi-api.ts';
-import { unlessNotFound } from './volume-objects.ts';
 
 export interface NodeDriver extends NodeInfo {
   name: string;
@@ -29,7 +28,7 @@ export async function publishDrivers(
   client: Client,
   { node: name, drivers, added }: Publication,
 ): Promise<NodeDriver[]> {
-  const known = await unlessNotFound(client.get(CSINode, { name }));
+  const known = await client.get(CSINode, { name }).catch(undefinedIfNotFound);
   if (drivers.length === 0 && !known?.spec.drivers.length) return [];
   const node = await client.get(Node, { name });
   const labelled: NodeDriver[] = [];

@@ -5,15 +5,8 @@ import {
   type CsiVolumeId,
   type SecretReference,
 } from '../../../api/kinds/storage/csi-volumes.ts';
-import { hasReason } from '../../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
-
-export function unlessNotFound<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error: unknown) => {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  });
-}
 
 export async function readSecrets(
   client: Client,
@@ -36,7 +29,7 @@ export async function readAttachment(
   node: string,
 ): Promise<AttachmentState> {
   const name = attachmentName(volume, node);
-  const attachment = await unlessNotFound(client.get(VolumeAttachment, { name }));
+  const attachment = await client.get(VolumeAttachment, { name }).catch(undefinedIfNotFound);
   if (!attachment) return { problem: `the volume is not attached to node ${node} yet` };
   if (attachment.metadata.deletionTimestamp !== undefined)
     return { problem: `the volume is still being detached from node ${node}` };

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { canonicalJson, type Json, sameJson } from '../../../operations/apply/canonical-json.ts';
+import { sameJson } from '../../../lib/json.ts';
+import { canonicalJson, type Json } from '../../../operations/apply/canonical-json.ts';
 import {
   lastAppliedAnnotation,
   lastAppliedOf,

@@ -8,14 +8,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { unconfirmedStatus } from '../../../../api/kinds/backups/unconfirmed-backup.ts';
 import type { BackupTarget, Namespace, Task, VolumeBackup } from '../../../../api/kinds/resources.ts';
-import { conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
+import { conditionOf, type Explanation, withCondition } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import { type BackupStatus, confirmed, missing, wordsOf } from '../backup-status.ts';
 import { targetNotFound } from '../claim-facts.ts';
 import { nodesForTarget } from '../data-nodes.ts';
 import { claimKeyOf, confirmationTask, directoryOf, tagOf, worksOn } from '../restic-tasks.ts';
 import type { BackupStep } from '../step.ts';
-import { type Explanation, outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
+import { outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
 
 export interface ConfirmationFacts {
   taskName: string;

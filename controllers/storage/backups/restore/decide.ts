@@ -36,12 +36,11 @@ import {
   selectedNodeAnnotation,
 } from '../../../../api/kinds/storage/volume-names.ts';
 import { storageBytes } from '../../../../api/kinds/storage/volume-size.ts';
-import { conditionOf } from '../../../../api/meta/conditions.ts';
+import { conditionOf, type Explanation } from '../../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { formatBytes, wholeUnits } from '../../../../api/meta/quantity.ts';
 import type { Draft } from '../../../../client/client.ts';
 import { type ClaimSwitch, retainsOldVolume } from '../../volumes/claim-switch.ts';
-import type { Explanation } from '../task-outcome.ts';
 
 export interface RestoreFacts {
   backup: VolumeBackup | undefined;

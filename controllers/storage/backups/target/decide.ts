@@ -8,9 +8,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { targetSecretKeys } from '../../../../api/kinds/backups/backup-names.ts';
 import { systemNamespace } from '../../../../api/kinds/names.ts';
 import type { BackupTarget, Secret, Task } from '../../../../api/kinds/resources.ts';
-import { type Condition, conditionOf, withCondition } from '../../../../api/meta/conditions.ts';
+import {
+  type Condition,
+  conditionOf,
+  type Explanation,
+  withCondition,
+} from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
-import { type Explanation, outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
+import { outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
 
 type Status = BackupTarget['status'];
 

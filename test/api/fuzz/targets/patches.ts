@@ -6,9 +6,10 @@ import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
+import { patchTypes } from '../../../../api/meta/patch-types.ts';
 import { decodeJson, maxDepth } from '../../../../api/server/http/decode-body.ts';
 import { pointerSegments } from '../../../../api/server/patch/json-patch.ts';
-import { applyPatch, mergePatch, patchTypes } from '../../../../api/server/patch/patch.ts';
+import { applyPatch, mergePatch } from '../../../../api/server/patch/patch.ts';
 import { requireSame, type Target } from '../fuzzer.ts';
 
 const node = anyKind(nodeKind);

@@ -5,7 +5,8 @@ import { jobKind } from '../../../../api/kinds/jobs/job.ts';
 import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { serviceKind } from '../../../../api/kinds/services/service.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
-import { applyPatch, mergePatch, patchTypes } from '../../../../api/server/patch/patch.ts';
+import { patchTypes } from '../../../../api/meta/patch-types.ts';
+import { applyPatch, mergePatch } from '../../../../api/server/patch/patch.ts';
 import { reasonOf } from '../../../reason-of.ts';
 
 const job = anyKind(jobKind);

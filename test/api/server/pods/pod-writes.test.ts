@@ -1,7 +1,7 @@
 /** Writes to Pods: how they are stored as tasks and how they read back. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { podView } from '../../../../api/kinds/pods/pod-view.ts';
-import { patchTypes } from '../../../../api/server/patch/patch.ts';
+import { patchTypes } from '../../../../api/meta/patch-types.ts';
 import { TestServer } from '../test-server.ts';
 
 const pods = '/api/v1/namespaces/default/pods';
