@@ -233,7 +233,7 @@ export class WorkQueue {
     this.#offer(share);
   }
 
-  /** Gives the namespace a turn if a worker may take one of its keys, and forgets it if it has no keys. */
+  /** Adds the namespace to the round-robin if a worker may take one of its keys. Forgets it if it has no keys. */
   #offer(share: Share): void {
     if (share.queued.size > 0 && share.inFlight < this.#maxPerNamespace) this.#rotation.add(share);
     else if (share.queued.size + share.inFlight === 0) this.#shares.delete(share.namespace);

@@ -29,7 +29,7 @@ export interface HeartbeatRecord {
 export interface Failure {
   /** `abort` is a fatal error of the runtime or a kill during a long computation, usually for lack of memory. */
   cause: 'hang' | 'abort' | 'error' | 'unknown';
-  /** Set only if the evidence shows that this work caused the failure. */
+  /** The work that caused the failure. Unset unless the evidence identifies it. */
   culprit?: TracedWork;
 }
 

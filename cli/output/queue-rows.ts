@@ -14,7 +14,7 @@ export function asQueueTree(table: Table): Table {
   return { ...table, rows };
 }
 
-/** Shows the columns POSITION and STARTS of a table of jobs without `-o wide`, if one of the jobs waits. */
+/** If any job is queued, shows the columns POSITION and STARTS, which otherwise need `-o wide`. */
 export function withQueuePositions(table: Table): Table {
   const at = table.columns.findIndex(({ name }) => name === 'Position');
   if (!table.rows.some(({ cells }) => cells[at])) return table;

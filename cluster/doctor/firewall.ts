@@ -66,7 +66,7 @@ async function firewalldFacts(): Promise<FirewallFacts['firewalld']> {
 }
 
 export function judgeFirewall(facts: FirewallFacts, traffic: Traffic): Finding[] {
-  // firewalld's own report gives better advice than its table does.
+  // Skip firewalld's nftables table, because `judgeFirewalld` gives more specific advice.
   const tables = Object.entries(facts.nftTables).filter(
     ([name]) => !(facts.firewalld && name.endsWith(` ${firewalldTable}`)),
   );

@@ -77,8 +77,8 @@ export async function storedVolumes(rootDirectory: string): Promise<StoredVolume
 }
 
 /**
- * Like `storedVolumes`, but also looks into the images of a node that has been stopped, and omits the empty ones.
- * An image that cannot be mounted may hold data.
+ * Returns the volumes of a stopped node, without those whose disk image is empty. A disk image that cannot be mounted
+ * is assumed to hold data.
  */
 export async function volumesOfStoppedNode(rootDirectory: string): Promise<StoredVolume[]> {
   const volumes: StoredVolume[] = [];

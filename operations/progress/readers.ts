@@ -45,7 +45,7 @@ export async function readProgress(object: AnyObject, context: ReadContext): Pro
   return { taskSelector: ownSelector(object), ...(await read(object as never, context)) };
 }
 
-/** Returns whether the object is a workload that does not wait for a user, as a paused or suspended one does. */
+/** Returns whether the object is a workload that rolls out by itself: not paused, suspended or set to OnDelete. */
 export function rollsOutUnattended(object: AnyObject): boolean {
   const isOnHold =
     ['spec.suspend', 'spec.paused', 'spec.update.onDelete'].some((path) => valueAt(object, path) === true) ||

@@ -46,7 +46,7 @@ export interface RunRequest {
   array?: TaskArray | undefined;
   group?: TaskGroup | undefined;
   retries: number;
-  /** The time limit of each task, which starts on its node. */
+  /** The time limit of each task, counted from when the task starts on its node. */
   timeLimitSeconds?: number | undefined;
   ttlSeconds: number;
   /** Whether each task waits for standard input from one client that attaches to it. */

@@ -10,7 +10,7 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 
 export interface GpuExplanation {
   models: GpuModel[];
-  /** Sentences on what the task selects that no node has, and on GPUs that are out of service. */
+  /** Messages about GPU labels that the task selects but no node has, and about GPUs that are out of service. */
   notes: string[];
 }
 

@@ -11,7 +11,7 @@ export const linearMatch = 'matchesInLinearTime';
 /** Each search of `findAll` may read the rest of the text, so this limits the matches times the text's length. */
 const maxSearchedCharacters = 10_000_000;
 
-/** A budget cannot interrupt one compilation or search. Each of these limits stands for about 0.1 to 0.3 s. */
+/** The CEL budget cannot interrupt a regex compilation or search, so these limit each to about 0.1 to 0.3 s. */
 const maxCompileWork = 50_000;
 const maxSearchWork = 5_000_000;
 /** A smaller pattern can search a text of any length, because it rarely follows many paths at once. */

@@ -80,7 +80,7 @@ function withoutIgnoredFields(spec: Json, before: AnyObject | undefined): Json {
   return withoutHostAccess(spec, (key) => shown.has(key) && !inEffect.has(key));
 }
 
-/** A stored task can have these fields in its annotation, where admission has not applied them. */
+/** Keeps the task's RuntimeClass fields unchanged. Its Pod may show other values, which admission never applied. */
 function preserveRuntimeClass(taskSpec: Json, before: Json): void {
   for (const field of runtimeClassFields) {
     if (before[field] !== undefined) taskSpec[field] = before[field];

@@ -36,7 +36,7 @@ export function admitRuntimeClass(call: Call, task: AnyObject): void {
 
 /** Throws ApiError Invalid if the runtime of the task cannot run a new ephemeral container. */
 export function admitDebugContainers({ backend, served }: Call, task: AnyObject): void {
-  // A Pod does not show its handler.
+  // Read the stored Task, because `runtimeHandler` is not a field of a Pod.
   const stored = backend.cache.kind(names.Task).get(keyOf(task))?.parse().spec as TaskSpec | undefined;
   const causes = isGvisor(stored?.runtimeHandler) ? gvisorCauses(task.spec as TaskSpec, 'spec') : [];
   if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);

@@ -81,7 +81,7 @@ function joinedAgain(old: Item, { object }: Item): AnyObject {
   };
 }
 
-/** Two nodes with one task range would each route their own tasks' traffic to the other. */
+/** Clears the podCIDR of a restored Node if a current node has it, because their routes would conflict. */
 function releaseTakenRanges(plan: RestorePlan): void {
   const joined = new Map(plan.now.ofKind(nodes).map(({ object }) => [object.spec?.['podCIDR'], object]));
   for (const { key, object } of plan.revived(nodes)) {

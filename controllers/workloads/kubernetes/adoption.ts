@@ -71,7 +71,7 @@ export async function claim<T extends KubeObject>(
   return true;
 }
 
-/** The index function of `selectorIndex` for workloads, which `adoptersOf` needs. */
+/** Indexes a workload by its selector in `selectorIndex`, so that `adoptersOf` can find it. */
 export function workloadSelectorKeys(workload: KubeObject): string[] {
   return selectorKeysOf(workload, labelSelectorOf(workload)?.matchLabels);
 }

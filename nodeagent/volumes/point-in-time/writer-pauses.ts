@@ -72,7 +72,7 @@ export class WriterPauses {
     // Work on an idle volume has no time limit, so it must not make the pauses of other volumes wait.
     if (running.length === 0) await work(new AbortController().signal);
     else await this.#oneAtATime.run(() => this.#freeze(running, work));
-    // A container that passed the `holdsBack` check just before the pause may have started during it.
+    // A container whose start was allowed just before the pause may have started during the copy.
     if (writers().some((record) => startsOf(record) > (starts.get(record.uid) ?? 0)))
       throw new Error('a task that writes to the volume started during the copy');
   }

@@ -34,7 +34,7 @@ export interface CachedResult {
   directory: string | undefined;
 }
 
-/** Limits the parts of a cache entry, because users can write entries too. The largest real result needs fewer. */
+/** The most ConfigMaps in one cache entry. Users can write entries too; no real result needs this many. */
 const maxParts = 1000;
 
 const entryName = (inputs: string): string => `step-cache-${inputs.slice(0, 40)}`;
