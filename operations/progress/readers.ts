@@ -2,12 +2,11 @@
  * Reads the progress of an object of any kind. A kind that has no reader of its own is judged by the health that
  * its traits declare, so a new workload kind needs no entry here.
  */
-import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { traitsOf } from '../../api/kinds/names.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { taskSelectorOf } from '../../api/kinds/workloads/task-selector.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { causeText } from '../../api/meta/health.ts';
-import { formatLabelSelector } from '../../api/meta/label-selector.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { healthReader } from '../objects/health-reader.ts';
 import type { Fetched } from '../objects/object-source.ts';
@@ -42,7 +41,11 @@ const readers: Readonly<Record<string, Reader>> = {
 
 export async function readProgress(object: AnyObject, context: ReadContext): Promise<Progress> {
   const read = readers[`${object.apiVersion} ${object.kind}`] ?? readHealth;
-  return { taskSelector: ownSelector(object), ...(await read(object as never, context)) };
+  const hasOwnTasks = traitsOf(object).workload?.type !== 'Fleet';
+  return {
+    taskSelector: hasOwnTasks ? taskSelectorOf(object) : undefined,
+    ...(await read(object as never, context)),
+  };
 }
 
 /** Returns whether the object is a workload that rolls out by itself: not paused, suspended or set to OnDelete. */
@@ -51,12 +54,6 @@ export function rollsOutUnattended(object: AnyObject): boolean {
     ['spec.suspend', 'spec.paused', 'spec.update.onDelete'].some((path) => valueAt(object, path) === true) ||
     valueAt(object, 'spec.updateStrategy.type') === 'OnDelete';
   return traitsOf(object).workload !== undefined && !isOnHold;
-}
-
-function ownSelector(object: AnyObject): string | undefined {
-  const type = traitsOf(object).workload?.type;
-  if (type === 'Job') return `${jobNameLabel}=${object.metadata.name}`;
-  return type === 'Fleet' ? undefined : formatLabelSelector(object.spec?.['selector'] ?? {});
 }
 
 async function readJob(job: Job, context: ReadContext): Promise<Progress> {
