@@ -37,6 +37,7 @@ describe('subPathExpr', () => {
       spec: { env: ['POD=web-0', 'UP=..'] },
       volumes: {
         mounts: { mount: () => true },
+        mountedBy: () => [],
         mount: async (_cid: string, mounts: unknown[]) => {
           given.push(...mounts);
           return [];
