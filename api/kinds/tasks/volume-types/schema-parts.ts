@@ -6,8 +6,11 @@ import { claimSpecCauses, claimSpecShape } from '../claim-spec.ts';
 import { downwardItemsShape } from '../task-downward.ts';
 import * as fileSources from './file-sources.ts';
 
-export const schemaParts = { ...shapes, ...fileSources, claimSpecShape, claimSpecCauses, downwardItemsShape };
-export type SchemaParts = typeof schemaParts;
+const others = { claimSpecShape, claimSpecCauses, downwardItemsShape };
+
+// The type names the modules, because the package's declarations could not spell out their private types.
+export type SchemaParts = typeof shapes & typeof fileSources & typeof others;
+export const schemaParts: SchemaParts = { ...shapes, ...fileSources, ...others };
 
 export interface ClaimTemplate {
   metadata?: ObjectMeta;
