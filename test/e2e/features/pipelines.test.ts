@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import type { Backfill, Job, Task, Workflow } from '../../../api/kinds/resources.ts';
+import type { Backfill, Job, Workflow } from '../../../api/kinds/resources.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { howToInstall, needs, program } from '../../kit/prerequisites.ts';
@@ -313,9 +313,11 @@ describe.concurrent('a distributed job', needs(openMpi, program('gcc')), () => {
       const path = { name: 'PATH', value: `${realpathSync(mpiTools)}/${version}/bin:/usr/bin:/bin` };
       // conda-forge's mpicc would otherwise call conda-forge's compiler.
       compile.env = [path, { name: 'OMPI_CC', value: 'gcc' }];
-      main.env!.push(path);
+      main.env!.push(path, { name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } });
       // The last argument is the number of steps.
       main.command![3] = '2';
+      // The ranks name their nodes, because the workers' tasks may be deleted as soon as the leader has succeeded.
+      main.command = ['sh', '-c', 'mpirun printenv NODE && exec "$@"', 'sh', ...main.command!];
       const spread = {
         maxSkew: 1,
         topologyKey: 'kubernetes.io/hostname',
@@ -331,8 +333,8 @@ describe.concurrent('a distributed job', needs(openMpi, program('gcc')), () => {
       await team.deploy(sharedClaim('checkpoints'), source, pi);
 
       expect((await team.get<Job>('job', 'pi')).status).toMatchObject({ phase: 'Complete', failed: 0 });
-      expect(new Set((await team.list<Task>('tasks')).map(({ spec }) => spec.nodeName)).size).toBe(2);
       const log = await team.output('logs', 'pi-0-0');
+      expect(new Set(log.match(/^n\d$/gm))).toEqual(new Set(['n1', 'n2']));
       for (const rank of [0, 1, 2, 3, 4, 5])
         expect(log).toContain(`rank ${rank} of 6 starts at step 0 on pi-${rank >> 1}`);
       expect(Number(/pi is about (\S+)/.exec(log)?.[1])).toBeCloseTo(Math.PI, 1);
