@@ -67,7 +67,8 @@ export interface Rule {
   namespace?: string;
   /**
    * If set, the rule applies only to the object with this name. The restriction does not apply to `create`
-   * requests, because the name is not yet known when they are authorized.
+   * requests, because the name is not yet known when they are authorized. For `list` and `watch`, a later check
+   * requires a field selector with the name.
    */
   name?: string;
   /** If set, the rule applies only to dry runs. */
@@ -77,6 +78,7 @@ export interface Rule {
 const read = ['get', 'list', 'watch'];
 const write = ['create', 'update', 'patch'];
 const collectionVerbs = ['list', 'watch', 'deletecollection'];
+const namelessVerbs = ['create', 'list', 'watch'];
 const everything: readonly Rule[] = [{ verbs: ['*'], group: '*', resources: ['*'] }];
 
 /**
@@ -382,7 +384,7 @@ function ruleAllows(
     matches(rule.resources, full) &&
     (!rule.dryRun || dryRun) &&
     (rule.namespace === undefined || rule.namespace === namespace) &&
-    (rule.name === undefined || name === undefined || rule.name === name)
+    (rule.name === undefined || (name === undefined ? namelessVerbs.includes(verb) : rule.name === name))
   );
 }
 

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import type { AnyKind } from '../../../../api/kinds/define-kind.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import { affinityTo, hasDataAnnotation } from '../../../../api/kinds/storage/volume-names.ts';
+import { usedBytesAnnotation } from '../../../../api/kinds/storage/volume-size.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { authorize, requireAuthorized, type Verb } from '../../../../api/server/access/authorize.ts';
-import { nodeDenialReason } from '../../../../api/server/access/node-restriction.ts';
+import { type Change, nodeDenialReason } from '../../../../api/server/access/node-restriction.ts';
 import { anonymousUser, type User } from '../../../../api/server/user.ts';
 import { reasonOf } from '../../../reason-of.ts';
 
@@ -17,6 +18,7 @@ const controllers = named('system:gantry-controllers', 'system:gantry');
 const scheduler = named('system:gantry-scheduler', 'system:gantry');
 const apiServer = named('system:gantry-apiserver', 'system:gantry');
 const nodeA = named('system:node:a', 'system:nodes');
+const ingressProxy = named('system:serviceaccount:kube-system:ingress');
 const stranger = named('mallory');
 /** Grants for a cluster without role bindings. */
 const noGrants = { of: () => [] };
@@ -107,6 +109,24 @@ describe('the built-in authorization rules', () => {
     ['anonymousUser', 'get /nodes n1', false],
   ])('%s: %s → %s', (who, request, allowed) => {
     expect(may(everybodyButAdmin[who], request)).toBe(allowed);
+  });
+
+  test('that name one object do not grant all objects of its kind', () => {
+    expect(may(stranger, 'get /configmaps kube-public/gantry-ingress-authority')).toBe(true);
+    expect(may(stranger, 'get /configmaps kube-public/')).toBe(false);
+    expect(may(controllers, 'approve certificates.k8s.io/signers')).toBe(false);
+    expect(may(nodeA, 'patch /nodes')).toBe(false);
+  });
+
+  test.each<[string, boolean, string?]>([
+    ['watch /configmaps kube-system/', true, 'metadata.name=gantry-ingress-destinations'],
+    ['list /configmaps kube-system/', false],
+    ['list /configmaps kube-system/', false, 'metadata.name=gantry-credentials'],
+    ['list /configmaps default/', false, 'metadata.name=gantry-ingress-destinations'],
+    ['list /secrets default/', false],
+    ['list /services', true],
+  ])('an ingress proxy: %s → %s %s', (request, allowed, fieldSelector) => {
+    expect(may(ingressProxy, request, fieldSelector)).toBe(allowed);
   });
 
   test('open health paths to all, discovery to authenticated users and metrics to administrators', () => {
@@ -345,6 +365,59 @@ describe('a stolen node credential', () => {
     ],
   ])('is allowed or denied as expected when it tries to %s', (_name, kind, object, old, allowed) => {
     expect(nodeDenialReason(nodeA, kind, { verb: 'patch', object, old }) === undefined).toBe(allowed);
+  });
+
+  test('can add a CSI topology label, but can neither change nor remove it', () => {
+    const inZone = (zone: string) => withLabels({ 'topology.csi.example.com/zone': zone });
+    const denial = (object: AnyObject, old: AnyObject) =>
+      nodeDenialReason(nodeA, nodeKind, { verb: 'patch', object, old });
+    expect(denial(inZone('x'), own)).toBeUndefined();
+    expect(denial(inZone('y'), inZone('x'))).toContain('may not set the label');
+    expect(denial(own, inZone('x'))).toContain('may not set the label');
+  });
+
+  /** Returns whether node "a" may make the change to an object that the tasks of node `usedOn` reference. */
+  function allows(plural: string, change: Change, usedOn = 'a'): boolean {
+    const kind = builtinKinds.find((each) => each.plural === plural)!;
+    const isReferenced = (node: string) => node === usedOn;
+    return nodeDenialReason(nodeA, kind, { ...change, isReferenced }) === undefined;
+  }
+
+  test('can read a CSI volume that its tasks use, and can change only its usage', () => {
+    const old = { ...volume({}), spec: { csi: { driver: 'x', volumeHandle: 'own' } } };
+    const object = { ...volume({ [usedBytesAnnotation]: '5' }), spec: old.spec };
+    const redirected = { ...object, spec: { csi: { driver: 'x', volumeHandle: 'other' } } };
+    for (const change of [{ verb: 'get', old } as const, { verb: 'patch', object, old } as const]) {
+      expect(allows('persistentvolumes', change)).toBe(true);
+      expect(allows('persistentvolumes', change, 'b')).toBe(false);
+    }
+    expect(allows('persistentvolumes', { verb: 'patch', object: redirected, old })).toBe(false);
+  });
+
+  test('can report the expansion of a claim that its tasks use, and nothing else in its status', () => {
+    const old = { ...volume({}), status: { phase: 'Bound', capacity: { storage: '1Gi' } } };
+    const report = (status: object): Change => ({
+      verb: 'update',
+      subresource: 'status',
+      object: { ...old, status: { ...old.status, ...status } },
+      old,
+    });
+    const expansion = report({ capacity: { storage: '2Gi' } });
+    expect(allows('persistentvolumeclaims', { verb: 'get', old })).toBe(true);
+    expect(allows('persistentvolumeclaims', expansion)).toBe(true);
+    expect(allows('persistentvolumeclaims', expansion, 'b')).toBe(false);
+    expect(allows('persistentvolumeclaims', report({ phase: 'Lost' }))).toBe(false);
+  });
+
+  test.each<[Verb, object, boolean]>([
+    ['create', { signerName: 'kubernetes.io/kubelet-serving' }, true],
+    ['create', { signerName: 'gantry.dev/service' }, true],
+    ['create', { signerName: 'kubernetes.io/kube-apiserver-client' }, false],
+    ['get', { username: 'system:node:a' }, true],
+    ['get', { username: 'system:node:b' }, false],
+  ])('may %s a signing request with %j: %s', (verb, spec, allowed) => {
+    const change = verb === 'create' ? { object: withSpec(spec) } : { old: withSpec(spec) };
+    expect(allows('certificatesigningrequests', { verb, ...change })).toBe(allowed);
   });
 
   test('cannot register a node with a role label', () => {

@@ -1,5 +1,6 @@
 /** RBAC on the real server: what roles and bindings allow and deny. */
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
+import type { PolicyRule } from '../../../../api/kinds/access/policy-rule.ts';
 import {
   ClusterRole,
   ClusterRoleBinding,
@@ -268,6 +269,59 @@ describe('a user who manages roles', () => {
     await patch('role-keeper', { labels });
     await patch('cluster-admin', { finalizers: ['example.com/a'] });
     await patch('cluster-admin', { finalizers: null });
+  });
+
+  /** Returns the client of a new user who may create roles and bindings, and has these rules, cluster-wide. */
+  async function managerWith(name: string, ...more: PolicyRule[]): Promise<Client> {
+    const rules = [{ verbs: ['create'], apiGroups: [Role.group], resources: ['*'] }, ...more];
+    await admin.create(ClusterRole, { metadata: { name }, rules });
+    await admin.create(ClusterRoleBinding, {
+      metadata: { name },
+      subjects: [{ kind: 'User', name }],
+      roleRef: { kind: 'ClusterRole', name },
+    });
+    await cluster.clock.advance(10);
+    return cluster.clientAs({ name, groups: [authenticated] });
+  }
+  const notHeld = /attempting to grant RBAC permissions not currently held/;
+
+  it('can grant what they lack only in the role that they may escalate or bind', async () => {
+    const onRole = { apiGroups: [Role.group], resources: ['roles'], resourceNames: ['delegated'] };
+    const delegate = await managerWith('delegate', { verbs: ['escalate', 'bind'], ...onRole });
+    await delegate.create(Role, roleOf('delegated', ['secrets']));
+    await expect(delegate.create(Role, roleOf('withheld', ['secrets']))).rejects.toThrow(notHeld);
+    await admin.create(Role, roleOf('withheld', ['secrets']));
+    await admin.create(ClusterRole, { ...roleOf('', ['secrets']), metadata: { name: 'delegated' } });
+    await cluster.clock.advance(10);
+    const bindTo = (kind: 'Role' | 'ClusterRole', name: string) =>
+      delegate.create(RoleBinding, {
+        metadata: { namespace: 'a', generateName: 'by-delegate-' },
+        subjects: [{ kind: 'User', name: 'someone' }],
+        roleRef: { kind, name },
+      });
+    await bindTo('Role', 'delegated');
+    await expect(bindTo('Role', 'withheld')).rejects.toThrow(notHeld);
+    await expect(bindTo('ClusterRole', 'delegated')).rejects.toThrow(notHeld);
+  });
+
+  it('cannot create a role that aggregates others', async () => {
+    const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { any: 'role' } }] };
+    const role = { metadata: { name: 'collecting' }, rules: [], aggregationRule };
+    await expect((await managerWith('collector')).create(ClusterRole, role)).rejects.toThrow(notHeld);
+  });
+
+  it('can grant only the non-resource URLs that they have', async () => {
+    const reading = (path: string) => ({ verbs: ['get'], nonResourceURLs: [path] });
+    const manager = await managerWith('monitor', reading('/metrics'), reading('/logs/*'));
+    const grant = (path: string) =>
+      manager.create(ClusterRole, { metadata: { generateName: 'paths-' }, rules: [reading(path)] });
+    for (const path of ['/metrics', '/logs/audit']) await grant(path);
+    for (const path of ['/metrics/more', '/backup', '*']) await expect(grant(path)).rejects.toThrow(notHeld);
+  });
+
+  it('cannot grant all ConfigMaps of kube-public, of which every user may read two', async () => {
+    const role = { ...roleOf('', ['configmaps']), metadata: { namespace: 'kube-public', name: 'all' } };
+    await expect((await managerWith('publisher')).create(Role, role)).rejects.toThrow(notHeld);
   });
 
   it('cannot overload the server with a role that expands to a billion permissions', async () => {
