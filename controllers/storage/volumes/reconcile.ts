@@ -270,7 +270,7 @@ async function actOnVolume(
   volume: PersistentVolume,
   { client, clock }: Context,
 ): Promise<void> {
-  const { name, uid } = volume.metadata;
+  const { name, uid, resourceVersion } = volume.metadata;
   switch (action.do) {
     case 'setPhase': {
       const status = {
@@ -282,10 +282,10 @@ async function actOnVolume(
       return;
     }
     case 'delete':
-      await client.delete(PersistentVolume, { name }, uid === undefined ? {} : { preconditions: { uid } });
+      // An administrator may have changed the reclaim policy or removed the claimRef since the decision.
+      await client.delete(PersistentVolume, { name }, { preconditions: { uid, resourceVersion } });
       return;
     case 'confirm': {
-      const { resourceVersion } = volume.metadata;
       const body = { metadata: { resourceVersion, annotations: { [unconfirmedAnnotation]: null } } };
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
       return;

@@ -78,6 +78,18 @@ it('a claim is switched only while it is held and unused, and its old volume is 
   expect((await volume('new')).metadata.deletionTimestamp).toBeUndefined();
 });
 
+it('a claim is not switched from a volume that is not its own, or to one that is being deleted', async () => {
+  await hold();
+  await plane.end('first');
+  const wrong = { claim: await claim(), from: await volume('new'), to: await volume('new') };
+  await expect(switchClaims(plane.controllersClient(), [wrong], { holder })).rejects.toThrow(
+    'claim data is not bound to volume new',
+  );
+  await plane.client.delete(PersistentVolume, { name: 'new' });
+  await expect(switchToNew()).rejects.toThrow('volume new is being deleted');
+  expect(await claim()).toEqual(wrong.claim);
+});
+
 it('a tenant can neither hold, release nor switch a claim', async () => {
   await plane.client.create(RoleBinding, {
     metadata: { ...key, name: 'owner' },

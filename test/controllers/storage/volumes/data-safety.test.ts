@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { claimHealth } from '../../../../api/kinds/health/storage.ts';
 import {
   Event,
@@ -16,7 +16,7 @@ import {
   PersistentVolumeClaim,
 } from '../../../../api/kinds/resources.ts';
 import { localVolume } from '../../../../api/kinds/storage/local-volume.ts';
-import { hasDataAnnotation } from '../../../../api/kinds/storage/volume-names.ts';
+import { hasDataAnnotation, localVolumeFinalizer } from '../../../../api/kinds/storage/volume-names.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
@@ -189,6 +189,40 @@ it.each(['claim', 'namespace'] as const)(
     expect(existsSync(file)).toBe(true);
   },
 );
+
+it('a released volume is not deleted if an administrator makes it available just before', async () => {
+  const { name, file } = await writtenVolume('Delete');
+  await plane.stopControllers();
+  let isAnswered = false;
+  plane.startControllers((client) => {
+    const remove = client.delete.bind(client);
+    client.delete = async (resource, ...rest) => {
+      if (resource.kind !== PersistentVolume.kind) return remove(resource, ...rest);
+      const body = { spec: { claimRef: null } };
+      await plane.client.patch(PersistentVolume, { name }, { type: 'merge', body });
+      return remove(resource, ...rest).finally(() => {
+        isAnswered = true;
+      });
+    };
+    return client;
+  });
+  await deletions.claim();
+  await eventually('the controller has tried to delete the volume', () => isAnswered);
+  expect((await volumes()).map(({ metadata }) => metadata.deletionTimestamp)).toEqual([undefined]);
+  await eventually('it is available', async () => (await volumes())[0]?.status.phase === 'Available');
+  expect(existsSync(file)).toBe(true);
+});
+
+it('a volume stays until the agent has succeeded in deleting its data', async () => {
+  const { path } = await writtenVolume('Delete');
+  const remove = vi.spyOn(claims, 'remove').mockRejectedValue(new Error('EIO'));
+  await deletions.claim();
+  await eventually('the agent retries', () => remove.mock.calls.length > 1);
+  expect(await volumes()).toMatchObject([{ metadata: { finalizers: [localVolumeFinalizer] } }]);
+  remove.mockRestore();
+  await volumeIsGone();
+  expect(existsSync(path)).toBe(false);
+});
 
 it('a volume that is deleted while it is bound keeps its data until the claim is deleted', async () => {
   const { name, file } = await writtenVolume('Delete');

@@ -1,6 +1,7 @@
 // @module-tag ci
 /** Tests outputs, fan-out, artifacts and the step cache with the job and workflow controllers and a simulated node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { artifactsFinalizer } from '../../../../api/kinds/names.ts';
 import { ConfigMap, Job, Namespace, type Resource, Task, Workflow } from '../../../../api/kinds/resources.ts';
 import { actionPath } from '../../../../api/kinds/workflows/workflow-state.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
@@ -321,6 +322,27 @@ describe('cached artifacts', () => {
   test('stay by default', async () => {
     await run({ ...spec, artifactStore: { s3 } });
     await remove('wf');
+    expect(deleted()).toEqual([]);
+  });
+
+  test('do not hold up the deletion of a workflow whose claim does not exist', async () => {
+    await create({ ...spec, artifactStore: { claimName: 'gone', reclaimPolicy: 'Delete' } });
+    await until(async () => {
+      const { metadata } = await cluster.api.client.get(Workflow, { namespace, name: 'wf' });
+      return metadata.finalizers?.includes(artifactsFinalizer) === true;
+    });
+    await remove('wf');
+    expect(deleted()).toEqual([]);
+  });
+
+  test('stay when their namespace is deleted, and do not hold up that deletion', async () => {
+    const { client } = cluster.api;
+    await client.create(Namespace, { metadata: { name: 'team' } });
+    await run(spec, 'wf', 'team');
+    await client.delete(Namespace, { name: 'team' });
+    await client.delete(Workflow, { namespace: 'team', name: 'wf' });
+    await until(async () => (await client.list(Workflow)).items.length === 0);
+    await until(async () => (await client.list(Job)).items.length === 0);
     expect(deleted()).toEqual([]);
   });
 
