@@ -326,9 +326,11 @@ describe('the nodes', () => {
     const [first, second] = steps.startsWith('update n1') ? ['n1', 'n2'] : ['n2', 'n1'];
     expect(steps).toBe(`update ${first}\ncheck ${first}\nupdate ${second}\ncheck ${second}\n`);
     expect(await cordoned()).toEqual([]);
-    const running = (await team.list<Task>('tasks')).filter(({ status }) => status.phase === 'Running');
-    expect(running).toMatchObject([{ spec: { nodeName: first } }]);
-    expect(running[0]!.metadata.uid).not.toBe(before!.metadata.uid);
+    await eventuallyPasses(async () => {
+      const running = (await team.list<Task>('tasks')).filter(({ status }) => status.phase === 'Running');
+      expect(running).toMatchObject([{ spec: { nodeName: first } }]);
+      expect(running[0]!.metadata.uid).not.toBe(before!.metadata.uid);
+    });
   });
 
   it('are cordoned by a NodeHealthCheck while its command fails', async () => {
