@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { ConfigMap, Job, Lease, Namespace } from '../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { ConfigMap, Job, Lease, PersistentVolume, Secret } from '../../api/kinds/resources.ts';
 import { affinityTo } from '../../api/kinds/storage/volume-names.ts';

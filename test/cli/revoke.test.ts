@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests revoking each kind of credential, with the CLI and two API servers that share a store, over TLS. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

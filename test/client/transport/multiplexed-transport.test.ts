@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Lists and watches over one HTTP/2 connection, against the real listener. A TCP relay counts and breaks connections. */
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests GPU discovery and health checks with programs that print NVIDIA's formats. No GPU is needed. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

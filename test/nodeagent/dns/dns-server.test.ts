@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the DNS server on loopback, with Node's resolver and with hand-built queries as clients. */
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';

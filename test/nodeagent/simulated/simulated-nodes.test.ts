@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests simulated nodes, which report the tasks bound to them as running without starting anything. */
 
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';

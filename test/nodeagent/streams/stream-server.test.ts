@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests exec, attach and port forwarding over real sockets, with plain processes instead of containers. */
 import { once } from 'node:events';
 import {

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Follows a directory from the client through the API server to a node's volume, and to its deletion. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';

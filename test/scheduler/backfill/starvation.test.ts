@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Checks that a large task or a gang starts within a bound set by task deadlines, however many small tasks
  * keep the cluster busy.

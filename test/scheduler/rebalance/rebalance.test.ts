@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests rebalancing: the real scheduler core plans moves on a copy of the cluster. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

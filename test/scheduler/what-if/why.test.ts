@@ -1,3 +1,4 @@
+// @module-tag ci
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../../api/kinds/resources.ts';

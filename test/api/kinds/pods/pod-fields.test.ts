@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Walks the Kubernetes PodSpec. A field that tasks have is honored. Every other field must be refused or cause a
  * warning, in the same way in a Pod and in each kind of workload.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests what the API server checks when a Workflow or a WorkflowTemplate is applied. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {

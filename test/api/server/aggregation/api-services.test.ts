@@ -1,3 +1,4 @@
+// @module-tag ci
 /** API aggregation, with a real extension server behind a Service and with unavailable ones. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';

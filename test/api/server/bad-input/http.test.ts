@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Malformed HTTP, request smuggling, slow clients and unknown host names. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';

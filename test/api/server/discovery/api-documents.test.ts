@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { jobKind } from '../../../../api/kinds/jobs/job.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * The listener over real TLS: authentication, limits, streaming, graceful shutdown and logs from a node
  * agent.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The listener delivers every body whole, and reports each connection that it drops. */
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';

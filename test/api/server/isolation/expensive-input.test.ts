@@ -1,3 +1,4 @@
+// @module-tag ci
 /** The API server refuses or paces what would keep shared processes busy (guarantee R14). */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { User } from '../../../../api/server/user.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { patience } from '../../../kit/eventually.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Lists and gets: selectors, pages of one snapshot, versions. */
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { configMapDraft, configMaps, jobDraft, jobs, type TestResponse, TestServer } from '../test-server.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** One namespace cannot fill the store, or push the history of others out of it. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests how many tasks a job with `spec.scale` gets. The tests pass the time explicitly. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

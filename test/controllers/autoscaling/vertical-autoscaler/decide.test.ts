@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, it } from 'vitest';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { ObjectCache } from '../../../../client/object-cache.ts';

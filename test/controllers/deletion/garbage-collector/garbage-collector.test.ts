@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests the garbage collector and the namespace controller against the real API server. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ConfigMap, Job, Namespace } from '../../../../api/kinds/resources.ts';

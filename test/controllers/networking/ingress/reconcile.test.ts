@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests the ingress controller against the real API server. The tests report the status of the proxy tasks
  * themselves.

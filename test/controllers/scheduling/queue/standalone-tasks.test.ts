@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests how standalone tasks and Reservations count in their namespace's queue, with the real API server and
  * scheduler on a virtual clock.

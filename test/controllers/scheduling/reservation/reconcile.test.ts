@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests Reservations against the real API server and scheduler with a virtual clock. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, Node, NodePool, Reservation, Task } from '../../../../api/kinds/resources.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests that a ReadWriteOnce shared volume reaches another node only after Ceph has fenced the previous one. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

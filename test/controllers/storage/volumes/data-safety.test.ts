@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests that only the reclaim policy deletes volume data. Runs the API server, all controllers and the node
  * agent's volume code, with the agent's own permissions, on real directories.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Tests what workflows do, against the real API server and with the controllers' own permissions. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

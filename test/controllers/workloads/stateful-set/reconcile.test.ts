@@ -1,3 +1,4 @@
+// @module-tag ci
 /**
  * Tests StatefulSets against the real API server, with the StatefulSet and job controllers. Simulated node
  * agents run every pod whose image is not broken.

@@ -1,3 +1,4 @@
+// @module-tag ci
 /** Scale-down of a node pool whose machine holds a local volume. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { poolLabel } from '../../../../../api/kinds/nodes/node-labels.ts';
