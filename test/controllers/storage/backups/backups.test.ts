@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { lastBackupAnnotation } from '../../../../api/kinds/backups/backup-names.ts';
 import {
+  BackupTarget,
   Namespace,
   Node,
   ResourceQuota,
@@ -188,6 +189,16 @@ describe('a backup', () => {
     world.faults.clear();
     await world.pass(400_000);
     expect(await names()).toEqual(['two']);
+  });
+
+  it('keeps its data when its target is deleted', async () => {
+    const { spec } = await world.createBackup('one');
+    await world.resultOf('one');
+    await world.client.delete(BackupTarget, { name: spec.targetName });
+    await world.pass();
+    await remove('one');
+    await world.pass();
+    expect([world.steps, await names()]).toEqual([['backup'], []]);
   });
 
   it('keeps its data when its namespace is deleted', async () => {
