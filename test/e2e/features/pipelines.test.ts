@@ -313,7 +313,11 @@ describe.concurrent('a distributed job', needs(openMpi, program('gcc')), () => {
       const path = { name: 'PATH', value: `${realpathSync(mpiTools)}/${version}/bin:/usr/bin:/bin` };
       // conda-forge's mpicc would otherwise call conda-forge's compiler.
       compile.env = [path, { name: 'OMPI_CC', value: 'gcc' }];
-      main.env!.push(path, { name: 'NODE', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } });
+      main.env!.push(path, {
+        name: 'NODE',
+        value: '',
+        valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } },
+      });
       // The last argument is the number of steps.
       main.command![3] = '2';
       // The ranks name their nodes, because the workers' tasks may be deleted as soon as the leader has succeeded.
