@@ -17,7 +17,7 @@ export interface Backoff {
 
 /** Returns `baseMs` after the first failure, and twice as much after each further one, up to `maxMs`. */
 export function exponentialDelayMs({ baseMs, maxMs }: Backoff, failures: number): number {
-  return Math.min(maxMs, baseMs * 2 ** (failures - 1));
+  return Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30));
 }
 
 /**

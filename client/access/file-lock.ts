@@ -5,7 +5,7 @@
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { hasCode } from '../../lib/errors.ts';
+import { undefinedIfCode } from '../../lib/errors.ts';
 import { poll } from '../../lib/poll.ts';
 
 /**
@@ -27,10 +27,7 @@ export async function withFileLock<T>(
 }
 
 async function take(path: string, clock: Clock): Promise<void> {
-  const create = () =>
-    open(path, 'wx').catch((error: unknown) =>
-      hasCode(error, 'EEXIST') ? undefined : Promise.reject(error),
-    );
+  const create = () => open(path, 'wx').catch(undefinedIfCode('EEXIST'));
   const lock = await poll(create, { clock, intervalMs: 100, timeoutMs: 5000 });
   if (lock) return lock.close();
   throw new ApiError(

@@ -3,6 +3,7 @@ import { names, traitsOf } from '../../api/kinds/names.ts';
 import type { Workflow } from '../../api/kinds/resources.ts';
 import type { WorkflowDefinition, WorkflowStep } from '../../api/kinds/workflows/definition.ts';
 import { definitionOf, jobSpecOf, stepsOf } from '../../api/kinds/workflows/workflow-state.ts';
+import { someNames } from '../../lib/name-list.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { shownName } from '../objects/resource-names.ts';
 
@@ -57,6 +58,5 @@ export function firstSteps(definition: WorkflowDefinition): WorkflowStep[] {
 }
 
 function warningFor(text: string, omitted: readonly string[]): string[] {
-  const more = omitted.length > maxListed ? ` and ${omitted.length - maxListed} more` : '';
-  return omitted.length > 0 ? [`${text} ${omitted.slice(0, maxListed).join(', ')}${more}`] : [];
+  return omitted.length > 0 ? [`${text} ${someNames(omitted, maxListed)}`] : [];
 }

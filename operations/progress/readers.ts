@@ -48,7 +48,7 @@ export async function readProgress(object: AnyObject, context: ReadContext): Pro
   };
 }
 
-/** Returns whether the object is a workload that rolls out by itself: not paused, suspended or set to OnDelete. */
+/** Returns whether the object is a workload that rolls out automatically: not paused, suspended or set to OnDelete. */
 export function rollsOutUnattended(object: AnyObject): boolean {
   const isOnHold =
     ['spec.suspend', 'spec.paused', 'spec.update.onDelete'].some((path) => valueAt(object, path) === true) ||
@@ -64,7 +64,7 @@ async function readJob(job: Job, context: ReadContext): Promise<Progress> {
   return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
 }
 
-/** A degraded or unavailable workload counts as underway, because it may recover by itself. */
+/** A degraded or unavailable workload counts as underway, because it may still recover. */
 async function readHealth(object: AnyObject, { client, clock }: ReadContext): Promise<Progress> {
   const observed = object.status?.['observedGeneration'];
   const health = await healthReader(client, clock.now())(object);

@@ -115,7 +115,7 @@ export const mountErrorAnnotation = 'gantry.dev/mount-error';
 export const replacedWhileLostAnnotation = 'gantry.dev/replaced-while-lost';
 
 /**
- * Annotation on PersistentVolume, set by `gantry restore` and `gantry undo`. Marks a volume that was put back; a
+ * Annotation on PersistentVolume, set by `gantry restore` and `gantry undo`. Marks a restored volume; a
  * restore sets it to its own time. It is removed when the node has looked for a local volume's data, or when a task
  * has mounted any other volume.
  */
