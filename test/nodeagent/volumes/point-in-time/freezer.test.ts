@@ -30,13 +30,15 @@ it('work that outlasts the limit is aborted and does not count as done', async (
 
 it('tasks thaw when the process that froze them is killed', async () => {
   const module = new URL('../../../../nodeagent/volumes/point-in-time/freezer.ts', import.meta.url);
+  const clockModule = new URL('../../../../lib/clock.ts', import.meta.url);
   const script = `const { whileFrozen } = await import(${JSON.stringify(module)});
+    const { systemClock: clock } = await import(${JSON.stringify(clockModule)});
     const freezers = [{ file: ${JSON.stringify(file)}, frozen: '1', thawed: '0', isFrozen: () => true }];
-    await whileFrozen({ freezers, maxSeconds: 600 }, () => new Promise(() => {}));`;
+    await whileFrozen({ freezers, maxSeconds: 600, clock }, () => new Promise(() => {}));`;
   const agent = execa(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
     reject: false,
   });
   await eventually('the tasks are frozen', () => state() === '1').finally(() => agent.kill('SIGKILL'));
-  await agent;
+  expect((await agent).signal).toBe('SIGKILL');
   expect(await eventually('the tasks thaw', () => state() === '0')).toBe(true);
 });
