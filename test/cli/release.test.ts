@@ -12,7 +12,7 @@ let plane: ControlPlane;
 let stopped: AbortController;
 let agent: Promise<void>;
 /** What the next tasks of the migration do. */
-let outcome: 'Succeeded' | 'Failed' | 'Running';
+let outcome: 'Succeeded' | 'Failed' | 'Running' | 'Pending';
 /** The commands of the tasks, in the order in which they started. */
 let started: string[];
 
@@ -34,9 +34,9 @@ afterEach(async () => {
 async function actAsAgent(): Promise<void> {
   while (!stopped.signal.aborted) {
     for (const { metadata, spec, status } of await plane.tasks()) {
-      if (status.phase !== 'Pending') continue;
-      started.push(spec.containers[0]!.command!.join(' '));
       const phase = spec.job === 'migrate' ? outcome : 'Running';
+      if (status.phase !== 'Pending' || phase === 'Pending') continue;
+      started.push(spec.containers[0]!.command!.join(' '));
       if (phase === 'Failed') await reportExit(metadata);
       await plane.report([metadata.name], phase);
     }
@@ -81,9 +81,12 @@ const storedJobs = async () =>
 test.each(['--wait', '--wait --server-side'])(
   'apply %s keeps the old version until a migration succeeds',
   async (flags) => {
-    const first = await apply(release('v1'), flags);
-    expect(first).toMatchObject({ code: 0, err: '' });
-    expect(first.out).toContain('job/api: waiting for job/migrate to complete\n');
+    // The command polls, so it would not report a migration that ends between two polls.
+    outcome = 'Pending';
+    const onOut = (out: string): void => {
+      if (out.includes('job/api: waiting for job/migrate to complete\n')) outcome = 'Succeeded';
+    };
+    expect(await apply(release('v1'), flags, { onOut })).toMatchObject({ code: 0, err: '' });
     expect((await apply(release('v1'), flags)).out).toContain('job/migrate unchanged\njob/api unchanged\n');
     expect((await apply(release('v1'), `${flags} --dry-run=client`)).out).not.toContain('replaced');
     expect((await apply(release('v2'), `${flags} --dry-run=client`)).out).toContain('job/migrate replaced');
