@@ -40,7 +40,7 @@ it('backup --keep retains that many backups and deletes no other files', async (
   const place = join(directory, 'daily');
   for (let day = 0; day < 3; day++) {
     expect(await line.gantry(['backup', '--keep', '2', place])).toMatchObject({ code: 0, err: '' });
-    await line.cluster.clock.advance(86_400_000);
+    line.cluster.clock.jump(86_400_000);
     if (day === 0) await writeFile(join(place, 'notes.txt'), '');
   }
   const files = await readdir(place);

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Runs the `sh` blocks of the tutorial in order, in one shell, on a real cluster. The output of each block must
  * match the `text` block that follows it. In that block, `…` stands for any text, including whole lines.

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Tests at-most-once execution (guarantee R4) with real containers, frozen agents and an unreachable control
  * plane. Processes are counted from the host.

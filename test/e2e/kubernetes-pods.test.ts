@@ -62,7 +62,10 @@ afterAll(async () => {
   expect(cluster.traces()).toEqual([]);
 });
 
-describe.each(binaries)('%s', (binary) => {
+for (const binary of binaries)
+  describe(binary, { tags: binary === binaries.at(-1) ? [] : ['release'] }, () => podTests(binary));
+
+function podTests(binary: string): void {
   const kubectl = new Kubectl(binary);
   beforeAll(async () => {
     await kubectl.run('create', 'namespace', kubectl.namespace);
@@ -249,7 +252,7 @@ describe.each(binaries)('%s', (binary) => {
     await kubectl.run('delete', 'pod', 'stubborn', '--grace-period=1', '--timeout=20s');
     await kubectl.run('delete', 'namespace', kubectl.namespace, '--timeout=60s');
   });
-});
+}
 
 describe('an unmodified Kubernetes manifest', () => {
   const kubectl = new Kubectl(binaries.at(-1)!);

@@ -54,7 +54,9 @@ describe('limits of real containers', () => {
     expect(cores).toBeCloseTo(0.3, 1);
   });
 
-  it('work for fifty tasks on three nodes, which leave nothing behind after deletion', async () => {
+  it('work for fifty tasks on three nodes, which leave nothing behind after deletion', {
+    tags: ['release'],
+  }, async () => {
     await cluster.succeed('delete', 'job', 'throttled', 'eater');
     const many = JSON.stringify({
       apiVersion: 'gantry.dev/v1',

@@ -90,6 +90,17 @@ const outcomes: Record<string, string[][]> = {
   ],
 };
 
+/** These manifests take long, and their features have end-to-end tests of their own in CI. */
+const slowManifests = [
+  '18-stateful-set.yaml',
+  '23-bandwidth.yaml',
+  '27-overcommit.yaml',
+  '28-node-pool.yaml',
+  '30-network-policy.yaml',
+  '31-ingress.yaml',
+  '34-gateway.yaml',
+];
+
 /** This manifest has a test of its own. */
 const pipeline = '36-training-pipeline.yaml';
 
@@ -160,15 +171,15 @@ describe('the manifests', () => {
     await cluster.succeed('delete', 'workflow/costly');
   });
 
-  it.each(Object.keys(outcomes))(
-    '%s reaches its expected state, and applying it again changes nothing',
-    async (file) => {
+  for (const [file, commands] of Object.entries(outcomes)) {
+    const tags = slowManifests.includes(file) ? ['release'] : [];
+    it(`${file} reaches its expected state, and applying it again changes nothing`, { tags }, async () => {
       await cluster.succeed('apply', '-f', `manifests/${file}`);
-      for (const command of outcomes[file] ?? []) await cluster.succeed(...command, '--timeout=60s');
+      for (const command of commands) await cluster.succeed(...command, '--timeout=60s');
       const { stdout } = await cluster.succeed('apply', '-f', `manifests/${file}`);
       const lines = stdout.trim().split('\n');
       expect(lines.filter((line) => !line.endsWith('unchanged'))).toEqual([]);
       await cluster.succeed('delete', '-f', `manifests/${file}`, '--timeout=60s');
-    },
-  );
+    });
+  }
 });

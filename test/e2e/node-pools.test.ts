@@ -30,7 +30,7 @@ it('a pending job provisions a node, which is deprovisioned when the job finishe
   await eventually(`nothing is left of ${name}`, () => !existsSync(`${cluster.directory}/nodes/${name}`));
 });
 
-it('the nodes of a pool survive a cluster restart', async () => {
+it('the nodes of a pool survive a cluster restart', { tags: ['release'] }, async () => {
   await cluster.succeed('patch', 'nodepool/extra', '-p', '{"spec":{"min":1}}');
   await wait('nodepool/extra', 'jsonpath={.status.ready}=1');
   const before = await nodes();

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * The built control plane under each major version of Node.js, whose HTTP and stream code differs between
  * versions: seeded traffic, and upgrades of a chart with large objects by the real Helm.
@@ -36,7 +36,9 @@ function writeChart(directory: string): string {
   return chart;
 }
 
-async function upgradeUnder(node: string, upgrades: number): Promise<void> {
+const upgrades = 50;
+
+async function upgradeUnder(node: string): Promise<void> {
   const cluster = new LocalCluster('node-versions');
   onTestFinished(() => cluster.remove());
   const env = cluster.environment;
@@ -60,10 +62,8 @@ async function upgradeUnder(node: string, upgrades: number): Promise<void> {
 
 const options = { ...needs(program('helm'), otherVersions), timeout: 600_000 };
 
-it('no connection is dropped under the newest Node.js', options, () => upgradeUnder(others.at(-1)!, 8));
-
 it.for([process.execPath, ...others])(
   'no connection is dropped during many upgrades under %s',
-  { ...options, tags: ['release'] },
-  (node) => upgradeUnder(node, 50),
+  options,
+  upgradeUnder,
 );

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Tests stopping and starting a cluster with its data: tasks resume immediately, and no volume is silently
  * replaced by an empty one.

@@ -62,7 +62,9 @@ it('a reservation holds capacity in a full cluster for tasks with its label', as
   await cluster.succeed('delete', 'job/filler', 'job/guest', 'job/stranger', 'rsv/night', '--timeout=30s');
 });
 
-it('a service task is moved to make space for a large task that would otherwise never fit', async () => {
+it('a service task is moved to make space for a large task that would otherwise never fit', {
+  tags: ['release'],
+}, async () => {
   // The two tasks get a node each only if both nodes are empty.
   await eventuallyPasses(async () =>
     expect((await cluster.succeed('get', 'tasks', '-o', 'name')).stdout).toBe(''),

@@ -165,7 +165,7 @@ it("join refuses another cluster's token, and leave refuses to destroy the only 
   expect((await first.gantry('get', 'nodes', '-o', 'name')).stdout).toBe('node/n1\nnode/n2');
 });
 
-it('a removed node can rejoin only with a token', async () => {
+it('a removed node can rejoin only with a token', { tags: ['release'] }, async () => {
   await first.gantry('remove', 'node/n2');
   await expect(second.run('join')).rejects.toThrow('join again with a new token');
   await second.run('join', first.address, '--token', token);
@@ -253,7 +253,7 @@ it('an image that is built on the server runs on the other machine', async () =>
   );
 });
 
-it('running join again applies a new address and new agent flags', async () => {
+it('running join again applies a new address and new agent flags', { tags: ['release'] }, async () => {
   await second.changeAddress(44);
   const zone = 'topology.kubernetes.io/zone';
   await second.run('join', '--address', second.address, '--agent-flag', `labels=${zone}=b`);

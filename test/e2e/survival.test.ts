@@ -85,7 +85,9 @@ function survivalTests(store: string, flags: string[]): void {
     );
   });
 
-  it('keeps its containers while up restarts only the components that a changed flag affects', async () => {
+  it('keeps its containers while up restarts only the components that a changed flag affects', {
+    tags: ['release'],
+  }, async () => {
     const before = await containers();
     const [port = 0] = await freePorts(1);
     for (const { flag, concerned } of [
@@ -109,7 +111,7 @@ function survivalTests(store: string, flags: string[]): void {
     expect(await containers()).toEqual(before);
   });
 
-  it('loses a deleted node until the next up restores it, uncordoned', async () => {
+  it('loses a deleted node until the next up restores it, uncordoned', { tags: ['release'] }, async () => {
     const node = async (): Promise<string> =>
       (await cluster.gantry(['get', 'node', 'n3', '--no-headers'])).stdout.split(/\s+/)[1] ?? '';
     await cluster.succeed('drain', 'n3');

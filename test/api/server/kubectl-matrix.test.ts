@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Runs every kubectl command of the matrix against the real server over TLS. Each version takes about a minute. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { KubectlServer, kubectls } from '../../kit/kubectl.ts';
@@ -11,17 +11,9 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-async function expectEveryVerbToWork(binaries: string[]): Promise<void> {
+test('every verb works with every version of kubectl', { timeout: 1_100_000 }, async () => {
   // The server shares the CPU with these processes, and kubectl allows only 10 s for a TLS handshake.
-  const matrix = await runMatrix({ server, binaries, rows: kubectlRows, inFlight: 4 });
+  const matrix = await runMatrix({ server, binaries: kubectls(), rows: kubectlRows, inFlight: 4 });
   process.stdout.write(`${formatMatrix(matrix)}\n`);
   expect(failedCells(matrix)).toEqual([]);
-}
-
-test('every verb works with the newest kubectl', { timeout: 600_000 }, () =>
-  expectEveryVerbToWork(kubectls().slice(-1)),
-);
-
-test('every verb works with older versions of kubectl', { tags: ['release'], timeout: 1_100_000 }, () =>
-  expectEveryVerbToWork(kubectls().slice(0, -1)),
-);
+});

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Tests how the store behaves on a three-member etcd cluster when the leader dies or quorum is lost. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

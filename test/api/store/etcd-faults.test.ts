@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Injects faults between the store and a real etcd: lost connections, lost responses, and a frozen or killed
  * server. The last suite shows that the same checks detect bugs in the etcd3 library's own watcher and

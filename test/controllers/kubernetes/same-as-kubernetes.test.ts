@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Runs each scenario once with Gantry's controllers and once with Kubernetes' controllers, and checks that
  * both produce the same objects. Requires kube-controller-manager.

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Tests what the agent does when a volume's mount hangs or breaks, with real FUSE mounts. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Checks that an agent killed at any step of a task's lifecycle leaves a state that its successor recovers
  * from: running containers keep running, started operations finish exactly once, and deletions complete. Uses
@@ -21,7 +21,7 @@ import { componentsOf } from '../../../cluster/local/components.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { nodeTraces } from '../node-traces.ts';
-import { type CrashPoint, crashPoints, isRepresentative, nameOf, phases } from './crash-points.ts';
+import { type CrashPoint, crashPoints, nameOf, phases } from './crash-points.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const bundle = join(root, `dist-crash-${process.pid}.tmp`);
@@ -213,8 +213,7 @@ function table(): string {
 
 describe.each(phases)('an agent killed in the %s phase', (phase) => {
   for (const point of crashPoints.filter((each) => each.phase === phase)) {
-    const tags = isRepresentative(point) ? [] : ['release'];
-    it.concurrent(nameOf(point), { tags, timeout: 6 * patienceMs }, async () => {
+    it.concurrent(nameOf(point), { timeout: 6 * patienceMs }, async () => {
       const node = freeNodes.pop() ?? (await new Promise<string>((resolve) => waiting.push(resolve)));
       try {
         outcomes.set(point, await live(point, `victim-${crashPoints.indexOf(point)}`, node));

@@ -43,29 +43,6 @@ function through(phase: Phase, step: string, life?: string): CrashPoint[] {
   return [before, { ...before, moment: 'during' }, after];
 }
 
-/**
- * The representative crash points. The others behave much like a neighbour, so the default run skips them.
- */
-const representativePoints: ReadonlySet<string> = new Set([
-  'before hook.network',
-  'before hook.fence',
-  'after records.save (starting)',
-  'after runtime.create',
-  'after runtime.start',
-  'before client.patch (Running)',
-  'after runtime.signal',
-  'after records.save (signalled)',
-  'before records.save (ended)',
-  'before records.save (cleaned)',
-  'before client.delete',
-  'before records.remove',
-]);
-
-/** Returns whether the default run includes the point. Set GANTRY_CRASH_POINTS=all to run every point. */
-export function isRepresentative(point: CrashPoint): boolean {
-  return point.moment === 'during' || representativePoints.has(nameOf(point));
-}
-
 export const crashPoints: readonly CrashPoint[] = [
   ...hooks.map((hook): CrashPoint => ({ phase: 'create', moment: 'before', step: `hook.${hook}` })),
   ...through('create', 'networks.ensure'),

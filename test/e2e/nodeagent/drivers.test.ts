@@ -38,14 +38,16 @@ import { tracesOf } from './machine-traces.ts';
 
 type Exited = ContainerState & { status: 'exited' };
 
-describe.each([
-  { name: 'oci, from an image', driver: 'oci', from: 'image' },
-  { name: 'oci, from the host', driver: 'oci', from: 'host' },
-  { name: 'cri, from an image', driver: 'cri', from: 'image' },
-  { name: 'cri, from the host', driver: 'cri', from: 'host' },
-  { name: 'unconfined', driver: 'unconfined', from: 'host' },
-  { name: 'unconfined, from an image', driver: 'unconfined', from: 'image' },
-] as const)('driver $name', ({ driver, from }) => {
+describe("driver 'oci, from an image'", () => contractTests('oci', 'image'));
+describe("driver 'oci, from the host'", () => contractTests('oci', 'host'));
+describe("driver 'cri, from an image'", () => contractTests('cri', 'image'));
+describe("driver 'cri, from the host'", { tags: ['release'] }, () => contractTests('cri', 'host'));
+describe("driver 'unconfined'", () => contractTests('unconfined', 'host'));
+describe("driver 'unconfined, from an image'", { tags: ['release'] }, () =>
+  contractTests('unconfined', 'image'),
+);
+
+function contractTests(driver: 'oci' | 'cri' | 'unconfined', from: 'image' | 'host'): void {
   const marker = `gantry-test-${randomBytes(3).toString('hex')}`;
   const rootDirectory = mkdtempSync(join(tmpdir(), `${marker}-`));
   const runDirectory = `/run/${marker}`;
@@ -569,4 +571,4 @@ describe.each([
       await unmountTaskNetworks(runDirectory);
     }
   });
-});
+}

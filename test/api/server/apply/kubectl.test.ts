@@ -12,7 +12,6 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 const promised = supportedKubectlBinaries();
-const ends = promised.length > 0 ? [...new Set([promised.at(0)!, promised.at(-1)!])] : ['kubectl'];
 
 const job = (name: string, spec: object = {}) => ({
   apiVersion: 'gantry.dev/v1',
@@ -26,8 +25,13 @@ const job = (name: string, spec: object = {}) => ({
   },
 });
 
-describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
-  const suffix = /[\d.]*$/.exec(binary)![0].replaceAll('.', '-');
+const options = needs(supportedKubectl());
+describe('the newest kubectl', options, () => applyTests(promised.at(-1) ?? 'kubectl', '-newest'));
+describe('the oldest kubectl', { ...options, tags: ['release'] }, () =>
+  applyTests(promised[0] ?? 'kubectl', '-oldest'),
+);
+
+function applyTests(binary: string, suffix: string): void {
   const run = async (expected: number, ...args: string[]): Promise<string> => {
     const { exitCode, output } = await server.run(binary, ...args);
     expect({ exitCode, output }).toEqual({ exitCode: expected, output });
@@ -109,4 +113,4 @@ describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
       'manager: kubectl-create',
     );
   });
-});
+}

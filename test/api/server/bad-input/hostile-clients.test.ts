@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /**
  * Sends hostile requests to an API server in its own process. No request may block the event loop, memory
  * must stay bounded, and other clients must still be served. Times are CPU times of that process.

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag release
 /** Tests that no workflow takes unlimited time or memory, and that other namespaces go on meanwhile. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigMap, Job, Namespace, Workflow } from '../../../../api/kinds/resources.ts';
