@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../lib/clock.ts';
 import { aborted } from '../lib/linked-abort.ts';
 
 const workMs = 500;
-/** Long enough for the round trip of a renewal. */
+/** The pause between batches of controllers. It is long enough for the round trip of a Lease renewal. */
 const pauseMs = 50;
 
 export async function addControllers(
@@ -17,7 +17,7 @@ export async function addControllers(
   definitions: readonly ControllerDefinition[],
   { clock, signal }: { clock: Clock; signal: AbortSignal },
 ): Promise<void> {
-  // An informer delivers its first list to all handlers at once, so list the tasks before there are any.
+  // An informer delivers its first list to all handlers at once, so list the tasks before adding any handler.
   if (definitions.some(({ resources }) => resources.some(({ kind }) => kind === Task.kind)))
     await Promise.race([runtime.informer(Task).start().whenSynced(), aborted(signal)]);
   let startMs = clock.monotonicMs();

@@ -17,7 +17,7 @@ interface Workload<Template> {
 
 /**
  * Creates one Pod or Task of the workload as a dry run, and returns the template with the values that the hub's
- * policies set. Throws if the hub refuses it.
+ * policies set. Throws if the hub refuses the Pod or Task.
  */
 export async function admittedTemplate<
   Template extends { metadata?: Partial<KubeObject['metadata']>; spec: object },
@@ -35,7 +35,7 @@ export async function admittedTemplate<
   return { ...template, spec: withPolicyValues(template.spec as Spec, admitted.spec as Spec) };
 }
 
-/** The other results of admission, such as a class's overhead or an injected sidecar, are valid only at the hub. */
+/** Copies only the values that policies set. RuntimeClass overhead or an injected sidecar is valid only at the hub. */
 function withPolicyValues(spec: Spec, admitted: Spec): Spec {
   const containers = [...admitted.containers, ...(admitted.initContainers ?? [])];
   const withValues = (container: Container): Container => {

@@ -31,6 +31,6 @@ export interface MemberWorkload extends Progress {
 export interface MemberWorkloads {
   /** The workloads in the worst state come first. */
   rows: MemberWorkload[];
-  /** Tells what `rows` leaves out. */
+  /** Messages for the user about workloads that are missing from `rows`, for example for lack of permission. */
   notes: string[];
 }

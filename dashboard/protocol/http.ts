@@ -1,4 +1,4 @@
-/** The bodies of the dashboard's HTTP requests and responses, as far as the pages use them. */
+/** The bodies of the dashboard's HTTP requests and responses. Only the fields that the pages use are listed. */
 import type { Health } from '../../api/meta/health.ts';
 import type { ObjectAddress, ObjectReference } from './kinds.ts';
 
@@ -23,7 +23,7 @@ export interface Problem {
   remedies: Remedy[];
 }
 
-/** The answer of `gantry why` for one object. */
+/** The result of `gantry why` for one object. */
 export interface Diagnosis {
   cause?: string | undefined;
   chain: ChainLink[];
@@ -48,7 +48,7 @@ export interface EditRequest extends ObjectAddress {
   /** The YAML with which the editor started. */
   original: string;
   edited: string;
-  /** The `version` of the review that the user accepted. Without it, nothing is stored. */
+  /** The `version` of the EditReview that the user accepted. If unset, the edit is only reviewed, not stored. */
   apply?: string | undefined;
 }
 

@@ -171,7 +171,7 @@ async function stop({ client }: ActionContext, { key }: Located, { target }: Act
   return `${target} is stopping`;
 }
 
-/** The page reads the name of the new workflow from the message. */
+/** Starts a workflow from a template. The page parses the workflow's name out of the returned message. */
 async function submit(
   { client }: ActionContext,
   { key }: Located,
@@ -235,7 +235,7 @@ export async function allowedActions(
   const [type = '', name = ''] = target.split('/');
   const resource = await kinds.resourceOf(type).catch(undefinedIfNotFound);
   if (!resource) return [];
-  // Several actions need the same permission.
+  // Cache the access reviews, because several actions need the same permission.
   const reviews = new Map<string, Promise<boolean>>();
   const allowed = Object.entries(actionsOf(type)).map(async ([action, { creates, verb, subresource }]) => {
     if (!resource.verbs.includes(verb)) return [];

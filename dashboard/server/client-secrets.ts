@@ -26,7 +26,7 @@ export async function withClientSecrets(
     }));
   } catch (error) {
     if (hasCode(error, 'ENOENT')) return providers;
-    // Anonymous users see this message, and a YAML error quotes the file.
+    // Leave out the cause: anonymous users see this message, and a YAML error would quote the file's secrets.
     throw new ApiError(
       'ServiceUnavailable',
       'the dashboard cannot read the authentication configuration file',

@@ -26,9 +26,7 @@ export interface ClusterDashboardOptions {
   ca: () => Promise<string>;
   /** The path of the API server's authentication configuration file, which need not exist. */
   authenticationConfig?: string;
-  /**
-   * The Unix socket on which the dashboard server listens. The API server forwards dashboard requests to it.
-   */
+  /** The Unix socket on which the dashboard server listens. The API server forwards dashboard requests to it. */
   socket: string;
   /** The directory that contains the built web pages. */
   files: string;

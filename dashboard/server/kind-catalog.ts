@@ -1,4 +1,4 @@
-/** API discovery for a long-running process, in which custom kinds come and go. */
+/** API discovery for a long-running process, during which custom kinds may be added and removed. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -10,7 +10,7 @@ import { KindCatalog } from './kind-catalog.ts';
 import { timelineEntries } from './timeline.ts';
 
 export interface Viewer {
-  /** The authenticated user. Unset in `gantry dashboard`, which has only one. */
+  /** The authenticated user's name. Unset in `gantry dashboard`, which has a single user. */
   userName?: string;
   client: Client;
   withWarningHandler: (onWarning: (text: string) => void) => Client;
@@ -40,9 +40,7 @@ export interface ViewerConnection extends Omit<ClusterAccess, 'discovery'> {
   openStream: (path: string) => Promise<ChannelSocket>;
 }
 
-/**
- * The exec request that opens a shell in a container. It runs bash if the container has it, and sh otherwise.
- */
+/** The exec request that opens a shell in a container. It runs bash if the container has it, and sh otherwise. */
 const shell = {
   command: ['sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'],
   stdin: true,

@@ -35,7 +35,7 @@ export interface PoolView {
   movableOn?: (node: string) => readonly PersistentVolume[];
   /** Returns whether a volume is being moved off the named node. */
   isMovingFrom?: (node: string) => boolean;
-  /** Returns the reason why the task's last eviction was refused, if it was. */
+  /** Returns why the task's last eviction was refused, or undefined if it was not refused. */
   refusalOf: (task: Task) => string | undefined;
   resultOf: (machine: Machine) => ProviderResult | undefined;
   isCallInFlight: (machine: Machine) => boolean;

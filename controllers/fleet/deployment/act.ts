@@ -1,8 +1,8 @@
 /**
  * Writes the objects of a FleetDeployment in one member.
  *
- * Invariant: each change is conditional on the version of an object that was seen to be owned, and the hub's
- * admission has accepted every spec that is sent.
+ * Invariant: each update or deletion is conditional on a version of the object that the FleetDeployment was seen to
+ * own. The hub's admission has accepted every spec that is sent.
  */
 import { Deployment, type FleetDeployment, type Resource, Service } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -57,7 +57,7 @@ async function write<T extends Deployment | Service>(
   { fleet, member, signal }: Target,
 ): Promise<void> {
   const metadata = metadataOf(fleet, member, existing);
-  // Kubernetes would otherwise drop the fields that only Gantry has.
+  // Without strict validation, a Kubernetes member would silently drop the fields that only Gantry has.
   const parameters = { fieldValidation: 'Strict', signal } as const;
   if (existing)
     await member.client.update(

@@ -27,7 +27,7 @@ async function dryRunObjects(fleet: FleetDeployment, client: Client): Promise<vo
   await client
     .create(Deployment, { metadata, spec: { ...deploymentSpecOf(fleet), replicas } }, parameters)
     .catch(ignoreExisting);
-  // It does not matter which node ports are free at the hub.
+  // Omit the node ports from the dry run, because they need to be free only in the members.
   const ports = service?.ports?.map(({ nodePort: _nodePort, ...port }) => port);
   if (service)
     await client
@@ -35,5 +35,5 @@ async function dryRunObjects(fleet: FleetDeployment, client: Client): Promise<vo
       .catch(ignoreExisting);
 }
 
-/** The API server checks that a name is free only after admission. */
+/** AlreadyExists means that admission passed, because the API server checks the name only afterwards. */
 const ignoreExisting = undefinedIf('AlreadyExists');

@@ -6,7 +6,7 @@ import type { ClusterPlan } from './decide.ts';
 import { appliedHashOf } from './member-objects.ts';
 
 export interface Outcome extends ClusterPlan {
-  /** The error of a write to the cluster. A refusal will not go away without a change. */
+  /** The error of a failed write to the cluster. `isRefusal` means that retrying the same write will not help. */
   error?: { message: string; isRefusal: boolean };
 }
 

@@ -12,11 +12,11 @@ export interface ClusterPlan extends Observation {
   /** The cluster's entry in the stored status. */
   before: ClusterStatus | undefined;
   outage: Outage | undefined;
-  /** Unset if the service is leaving the cluster. */
+  /** The cluster's weight in `spec.clusters`. Unset if the FleetDeployment is being removed from the cluster. */
   weight: number | undefined;
-  /** Whether the cluster may have the current template. Otherwise its Deployment is only scaled. */
+  /** Whether the rollout has reached the cluster. Until then, its Deployment is scaled but keeps its template. */
   isReached: boolean;
-  /** Whether the cluster's Deployment, and its Service, match the current template. */
+  /** Whether the cluster's Deployment matches the current template. `hasService` says the same of its Service. */
   hasTemplate: boolean;
   hasService: boolean;
   replicas: number;
@@ -58,7 +58,7 @@ function holderOf({
   isReached,
 }: Omit<ClusterPlan, 'replicas'>): Holder {
   if (down) return { weight: outage?.state === 'Lost' ? 0 : weight, current: 0, available: 0 };
-  // The old template exists only in the Deployments that run it, so a new cluster has to wait for the rollout.
+  // The hub does not store the old template, so a cluster without a Deployment has to wait for the rollout.
   const canRun = !blocked && (deployment || isReached);
   const current = deployment?.spec.replicas ?? 0;
   // A cluster that has just returned may still report the pods that it had before the outage.

@@ -11,7 +11,7 @@ export interface Outage {
 interface Contact {
   before: ClusterStatus | undefined;
   isReachable: boolean;
-  /** Whether the hub reaches none of the service's clusters. */
+  /** Whether the hub reaches none of the FleetDeployment's clusters. */
   isHubIsolated: boolean;
 }
 

@@ -23,7 +23,7 @@ import { isOwned } from './member-objects.ts';
 
 export type Context = ReconcileContext & { pool: MemberPool };
 
-/** The reason why a ready member is down just after the hub's controllers have started. */
+/** The value of `down` for a Ready member that the hub has not connected to since its controllers started. */
 export const connecting = 'the hub is still connecting to it';
 
 export interface Observation {
@@ -33,7 +33,7 @@ export interface Observation {
   member?: Member;
   /** Why the member is down. */
   down?: string;
-  /** Why the service cannot use the member until someone changes something. */
+  /** Why the FleetDeployment cannot use the member until a user intervenes, for example a name conflict. */
   blocked?: string;
   /** Only objects that the FleetDeployment owns appear here. */
   deployment?: Deployment;

@@ -1,8 +1,8 @@
 /**
  * The FleetDeployment controller (design 0098).
  *
- * Invariant: the finalizer, a cluster and a step of the rollout are stored at the hub before a member is changed
- * because of them. A restarted controller therefore finds every object that it may have created.
+ * Invariant: the hub stores the finalizer, the cluster's status entry and the rollout step before it changes a
+ * member. A restarted controller therefore finds every object that it may have created.
  */
 import { memberObjectsFinalizer } from '../../../api/kinds/fleet/deployment-state.ts';
 import { Deployment, FleetDeployment, MemberCluster, Service } from '../../../api/kinds/resources.ts';
@@ -28,13 +28,13 @@ import { type ClusterPlan, planClusters } from './decide.ts';
 import { type Context, connecting, observe } from './observe.ts';
 import { fleetStatus } from './status.ts';
 
-/** No watch reports a failing pod or the removal of an obstacle, so a service that is not ready is polled. */
+/** The poll interval while a cluster is not Ready. No watch reports a failing pod or a resolved name conflict. */
 const pollMs = 5_000;
 
 /** How long the hub may take to connect to a ready member before that member counts as down. */
 const connectGraceMs = 10_000;
 
-/** Since when each FleetDeployment, by UID, has been waiting for a connection. */
+/** When each FleetDeployment began to wait for the hub to connect to a member. Keyed by UID. */
 type Waits = Map<string | undefined, number>;
 
 export function fleetDeploymentController(pool: MemberPool): ControllerDefinition {
@@ -77,7 +77,7 @@ async function reconcileFleet(
       ? undefined
       : setFinalizers(fleet, [...finalizers, memberObjectsFinalizer], context);
   const observations = await Promise.all(clusterNamesOf(fleet).map((name) => observe(fleet, name, context)));
-  // A restart of the hub is not an outage of the members, and must not reset a pause or a timer.
+  // After a restart, wait for the hub to reconnect. A false outage would reset rollout pauses and failover timers.
   if (observations.some(({ down }) => down === connecting)) {
     const nowMs = context.clock.monotonicMs();
     if (!waits.has(uid)) waits.set(uid, nowMs);

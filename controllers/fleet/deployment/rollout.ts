@@ -5,7 +5,7 @@ import type { NextDeadline } from '../../../lib/next-deadline.ts';
 
 export type Rollout = NonNullable<FleetDeployment['status']['rollout']>;
 
-/** Returns undefined if all regions may have the template: it is the first one, or the last that reached them all. */
+/** Returns the rollout in progress. The first template needs none, nor does the last one that reached all regions. */
 export function currentRollout({ status }: FleetDeployment, templateHash: string): Rollout | undefined {
   if ((status.stableTemplateHash ?? templateHash) === templateHash) return undefined;
   return status.rollout?.templateHash === templateHash ? status.rollout : { templateHash, regions: [] };
@@ -22,8 +22,8 @@ export function hasReached(
 }
 
 /**
- * Returns whether the rollout has to wait for the cluster. An outage must not prevent releases, but a cluster
- * that was lost after it received the template may have been lost because of it.
+ * Returns whether the rollout has to wait for the cluster. Lost clusters are skipped, so that an outage does not
+ * prevent releases. The exception is a cluster that received the template, which may have caused the outage.
  */
 export function takesPart({ state, templateHash }: ClusterStatus, rollout: Rollout | undefined): boolean {
   if (state === 'Lost') return rollout !== undefined && templateHash === rollout.templateHash;
@@ -42,7 +42,7 @@ export function withIntendedTemplate(cluster: ClusterStatus, rollout: Rollout | 
 }
 
 interface Progress {
-  /** The clusters of the spec, in order. */
+  /** The statuses of the clusters in `spec.clusters`, in that order. */
   clusters: readonly ClusterStatus[];
   pauseSeconds: number;
   time: NextDeadline;

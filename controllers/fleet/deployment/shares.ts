@@ -10,7 +10,7 @@ export interface Holder {
   available: number;
 }
 
-/** Divides by the largest remainder method. Ties go to the earlier weight. */
+/** Divides `total` in proportion to `weights` by the largest remainder method. Ties go to the earlier weight. */
 export function divide(total: number, weights: readonly number[]): number[] {
   const whole = sum(weights);
   const shares = weights.map((weight) => Math.floor((total * weight) / whole));

@@ -18,10 +18,7 @@ import type { Member } from '../members/member.ts';
 import { type MemberPool, withSources } from '../members/pool.ts';
 import { type Copy, copyResources, isAbandoned, preparedFor } from './copy.ts';
 
-/**
- * How long to wait before checking a job's copy in a member. Most copies have started by then and need no
- * check.
- */
+/** How long to wait before checking a job's copy in a member. Most copies have started by then and need no check. */
 const checkAfterMs = 5_000;
 
 export function abandonedCopyController(pool: MemberPool): ControllerDefinition {
@@ -40,7 +37,7 @@ async function collect(
 ): Promise<Result | undefined> {
   const [cluster = '', namespace, name = ''] = key.split('/');
   const member = pool.ready(cluster);
-  // A member that reconnects reports all its copies again.
+  // Retry only while connected. After a reconnect, the member's watches report all its copies again.
   if (!member) return pool.isConnected(cluster) ? { requeueAfterMs: checkAfterMs } : undefined;
   let result: Result | undefined;
   for (const resource of copyResources) {

@@ -16,7 +16,7 @@ const preparedAnnotation = 'gantry.dev/prepared-for';
 /** Annotation on a job's copy in a member cluster, set by the hub. The UID of the job at the hub. */
 const hubJobAnnotation = 'gantry.dev/hub-job-uid';
 
-/** A member must not delete a finished copy before the hub has read the result, so the TTL stays at the hub too. */
+/** Spec fields that the copy omits. With a TTL, a member could delete the copy before the hub has read the result. */
 const hubFields = ['placement', 'ttlSecondsAfterFinished', 'notify'];
 const gantryDefaults = ['type', 'update', 'disconnect', 'runPolicy'];
 const batchFields = [
@@ -67,7 +67,7 @@ export function copyResource({ status }: Job): Resource<Copy> {
   return status.dispatch?.apiVersion === BatchJob.apiVersion ? BatchJob : Job;
 }
 
-/** Returns a setting that Kubernetes cannot honour. Its strict validation finds the rest of those in the template. */
+/** Names a setting of the job that Kubernetes lacks. A member's strict validation finds any others in the template. */
 export function gantryOnlySetting(job: Job): string | undefined {
   if (isOfBatchJob(job)) return undefined;
   const { runPolicy, disconnect, template } = job.spec;
@@ -153,8 +153,8 @@ function forwardedValues(job: Job): JsonObject {
 }
 
 /**
- * Returns the patch that starts or updates a copy, if it needs one. The patch fails if another object has
- * taken the copy's name.
+ * Returns the patch that starts or updates a copy, or undefined if the copy is up to date. The patch fails if
+ * another object has taken the copy's name.
  */
 export function copyPatch(job: Job, copy: Copy): Patch | undefined {
   const current: JsonObject = { suspend: false, ...copy.spec };

@@ -17,12 +17,12 @@ export type Choice =
   | { cluster: string; clusterId: string | undefined; apiVersion: 'gantry.dev/v1' | 'batch/v1' }
   | Explanation;
 
-/** How long after its creation smaller jobs may overtake a job. */
+/** The age at which a waiting job counts as starving. Until then, smaller jobs may overtake it. */
 const starvationMs = 10 * 60_000;
 const maxExplainedMembers = 12;
 const knownClasses = new WeakMap<Job, string>();
 
-/** Decides for the jobs in order, and reserves the capacity of each in `candidates`. */
+/** Chooses a member for each job in order, and reserves the job's capacity in `candidates`. */
 export function* decidePlacements(
   jobs: readonly Job[],
   candidates: readonly Candidate[],

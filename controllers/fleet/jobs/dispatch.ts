@@ -44,14 +44,14 @@ import {
 } from './status.ts';
 
 const clusterIndex = 'dispatch-cluster';
-/** The index key of restored jobs, which may be in any member. */
+/** The index key of jobs that were restored from a backup. Such a job may be running in any member. */
 const anyCluster = '*';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'key'> & {
   pool: MemberPool;
   lanes: MemberLanes;
   limiter: ProgressLimiter;
-  /** The cached jobs that this controller has overwritten. The watch event of each write is still to come. */
+  /** Cached jobs whose status this controller has since written. They are skipped until the watch event arrives. */
   outdated: WeakSet<Job>;
 };
 
@@ -78,7 +78,7 @@ export function jobDispatchController(pool: MemberPool): ControllerDefinition {
   );
 }
 
-/** A copy that has not started has no status to return, and the hub's own writes drive its next step. */
+/** Ignores a copy that has not started: it has no status to mirror, and the hub's own writes trigger its next step. */
 function jobOfCopy(copy: Copy): string[] {
   return preparedFor(copy) && !copy.metadata.deletionTimestamp ? [] : [keyOf(copy)];
 }
@@ -183,7 +183,7 @@ async function followCopy(job: Job, member: Member, context: Context): Promise<R
   return context.limiter.postpone(context, isProgress) ?? writeStatus(job, status, context);
 }
 
-/** The job remains until the copy's tasks are gone, so that a new job of the same name cannot overlap with them. */
+/** Keeps the hub's job until the copy's tasks are gone, so that a new job of the same name cannot overlap them. */
 async function deleteCopy(job: Job, member: Member, context: Context): Promise<undefined> {
   const { metadata } = (await recordedCopy(job, member)) ?? {};
   if (!metadata) return setFinalizer(job, false, context);

@@ -13,7 +13,7 @@ export interface TaskNeeds {
   allows(node: Node): boolean;
 }
 
-/** The nodes on which a starving job collects capacity. */
+/** The nodes that are reserved for a starving job, so that capacity accumulates there as other tasks finish. */
 interface Hold {
   tasksByNode: Map<NodeCapacity, number>;
   /** The number of tasks for which these nodes already have room, including fractions. */
@@ -40,7 +40,7 @@ export class FreeCapacity {
   readonly #nodes: NodeCapacity[];
   #hasHold = false;
 
-  /** Takes ownership of the entries of `nodes`. */
+  /** Takes ownership of the entries of `nodes`: reservations modify them. */
   constructor(nodes: NodeCapacity[]) {
     this.#nodes = nodes;
     for (const { allocatable, requested } of nodes)

@@ -26,13 +26,13 @@ import { assignedStatus, waitingStatus } from './status.ts';
 const passKey = 'jobs';
 const stageIndex = 'dispatch-stage';
 const maxWritesPerPass = 64;
-/**
- * How often to retry waiting jobs, because no watch event reports that a member's refusal or a reservation
- * has expired.
- */
+/** How often to retry waiting jobs. No watch event reports that a member's refusal or a reservation has expired. */
 const retryMs = 5_000;
 const retryWriteMs = 3 * retryMs;
-/** A job whose pods do not appear, for example because of a quota, must not keep other jobs from the member. */
+/**
+ * How long capacity stays reserved for a dispatched job whose pods do not exist yet. The limit keeps a job that is
+ * stuck, for example on a quota, from blocking the member.
+ */
 const reservationMs = 30_000;
 
 type StatusChange = [Job, Job['status']];
@@ -73,7 +73,7 @@ class JobPlacer {
   readonly #pool: MemberPool;
   /** Maps a job to the version that this controller wrote, which the cache may not have yet. */
   readonly #written = new WeakMap<Job, Job>();
-  /** When to retry a job whose write failed. Until then, it takes neither capacity nor writes from other jobs. */
+  /** When to retry a job whose status write failed. Until then it is skipped, so that it cannot block other jobs. */
   readonly #retryTimesMs = new WeakMap<Job, number>();
   readonly #priorities = new WeakMap<Job, number>();
 
@@ -114,7 +114,7 @@ class JobPlacer {
     return { requeueAfterMs: retryMs };
   }
 
-  /** One transaction is cheaper than separate requests, but a single job can make it fail. */
+  /** Tries one transaction, which is cheapest. A single job can make it fail, so falls back to separate writes. */
   async #write(changes: readonly StatusChange[], context: ReconcileContext): Promise<void> {
     try {
       const written = await context.client.transact(
@@ -164,7 +164,7 @@ function isUnschedulable({ type, status }: Condition): boolean {
   return (type === 'Scheduled' || type === 'PodScheduled') && status === 'False';
 }
 
-/** Subtracts the pods that are about to get a node, and those that the member has yet to create. */
+/** Returns a member's free capacity, less the pods that are about to get a node or that it has yet to create. */
 function freeCapacityOf({ name, capacity }: Member, starting: readonly Job[]): FreeCapacity {
   const free = new FreeCapacity(capacity.nodes());
   for (const { spec, status } of capacity.unboundPods())

@@ -5,14 +5,14 @@ import type { MemberPool } from '../members/pool.ts';
 import { copyResources, isStartedCopyOf } from './copy.ts';
 import { assignedStatus, committedStatus, unassignedStatus, waitingStatus } from './status.ts';
 
-/** Adopts the job's copy, or releases the job once it is certain that there is none. */
+/** Returns a status that adopts the job's started copy. If no member has such a copy, the job is placed again. */
 export function restoredStatus(
   job: Job,
   clusters: readonly MemberCluster[],
   pool: MemberPool,
   nowMs: number,
 ): Job['status'] {
-  // The placement does not narrow the search, because a member's labels or cost may have changed since the backup.
+  // Ignore `spec.placement` in the search, because a member's labels or cost may have changed since the backup.
   const names = clusters
     .filter((cluster) => servesNamespace(cluster, job.metadata.namespace))
     .map(({ metadata }) => metadata.name);

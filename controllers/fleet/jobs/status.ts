@@ -136,7 +136,7 @@ export function mirroredStatus(job: Job, copy: Copy, nowMs: number): Status {
   if (isFinished(job) && !isFinished(copy)) return job.status;
   const status =
     copy.apiVersion === BatchJob.apiVersion ? fromBatchStatus(copy.status) : (copy as Job).status;
-  // The member's controller has not seen the start yet.
+  // Ignore the copy's status until the member's job controller has seen that the hub started the copy.
   if (status.phase === undefined || (status.phase === 'Suspended' && !job.spec.suspend))
     return { ...job.status, problem: undefined };
   // Drop the Admitted condition, which is about a queue in the member. The Reconciling condition has the same

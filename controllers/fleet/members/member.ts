@@ -20,7 +20,7 @@ export class Member {
   readonly name: string;
   readonly type: MemberOptions['type'];
   readonly clusterId: string;
-  /** Has the hub's credentials. Check `servesNamespace` before using it on behalf of an object. */
+  /** A client with the hub's credentials. Check `servesNamespace` before using it on behalf of an object. */
   readonly client: Client;
   /** The labels that an object needs to appear in the caches. */
   readonly labels: Readonly<Record<string, string>>;
@@ -75,7 +75,7 @@ export class Member {
     );
   }
 
-  /** Returns whether all caches are filled. Throws the error that keeps one from filling, such as Forbidden. */
+  /** Returns whether all caches have synced. Throws the error that keeps a cache from syncing, such as Forbidden. */
   async checkSynced(): Promise<boolean> {
     const [key, informer] = [...this.#informers].find(([, { hasSynced }]) => !hasSynced) ?? [];
     if (informer) await this.client.list(informer.resource, { namespace: key?.split('/')[0], limit: 1 });

@@ -46,8 +46,8 @@ export class MemberPool {
   }
 
   /**
-   * Returns a member that can be used now. After a restart of the hub, every member is briefly missing, so only
-   * the Ready condition shows that a member is lost.
+   * Returns the member if it can be used now. After a restart of the hub, this briefly returns undefined for every
+   * member, so use the MemberCluster's Ready condition to decide that a member is down.
    */
   ready(name: string): Member | undefined {
     const connection = this.#connections.get(name);

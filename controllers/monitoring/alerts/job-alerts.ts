@@ -63,7 +63,7 @@ function almostFull(claims: readonly PersistentVolumeClaim[]): ActiveAlert[] {
   return [{ on: 'AtRisk', reason: 'VolumeAlmostFull', message: `${message}${more}`, since }];
 }
 
-/** How long a problem must last to raise an alert, so that the replacement of one task raises none. */
+/** How long a problem must last to raise an alert, so that replacing one task does not raise an alert. */
 const alertDelayMs = 60_000;
 
 function hasLasted(since: string | undefined, next: NextDeadline): boolean {
@@ -76,7 +76,7 @@ function outage({ status }: Job, health: Health, next: NextDeadline): ActiveAler
   return isRepeated || isDown ? [alertOf('Failed', health, next.nowMs)] : [];
 }
 
-/** A crash loop raises an alert even while other tasks serve. Receivers match on its one reason. */
+/** Alerts on a crash loop even while other tasks serve. The alert's reason is fixed, because receivers match on it. */
 function crashLoop(tasks: readonly Task[], next: NextDeadline): ActiveAlert[] | undefined {
   for (const task of tasks)
     for (const container of containerStatusesOf(task)) {
@@ -96,7 +96,7 @@ function crashLoop(tasks: readonly Task[], next: NextDeadline): ActiveAlert[] | 
   return undefined;
 }
 
-/** Recovery waits for a period without outages and crashes, so that an alert does not flap. */
+/** Returns whether the job has gone long enough without outages and crashes to recover, so that alerts do not flap. */
 function isStable({ status }: Job, tasks: readonly Task[], next: NextDeadline): boolean {
   if (status.outages || !isConditionTrue(status.conditions, 'Available')) return false;
   return tasks
@@ -109,7 +109,7 @@ function stuck(job: Job, tasks: readonly Task[], next: NextDeadline): ActiveAler
   const dependency = dependencyProblem(job);
   if (dependency && hasLasted(dependency.lastTransitionTime, next))
     return [alertOf('Stuck', fromCondition('Degraded', dependency), next.nowMs)];
-  // The tasks of such a job are in a member cluster, so only its status shows what blocks it.
+  // A job with `spec.placement` has its tasks in a member cluster, so only the job's status shows what blocks it.
   const problem = job.spec.placement && job.status.problem;
   if (problem && next.hasPassed(Date.parse(problem.since ?? '') + progressSeconds(job) * 1000))
     return [alertOf('Stuck', problem, next.nowMs)];

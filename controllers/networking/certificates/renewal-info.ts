@@ -39,14 +39,14 @@ export async function certificateId({ raw, serialNumber }: X509Certificate): Pro
 }
 
 export class RenewalInfo {
-  /** Keyed by Secret, so that replacing a Secret's certificate causes no extra request. `pollMs` is monotonic. */
+  /** Keyed by Secret, so that replacing its certificate causes no extra request. `pollMs` is on the monotonic clock. */
   readonly #known = new Map<string, { pollMs: number; suggested?: SuggestedRenewal | undefined }>();
 
   suggestionFor(key: string): SuggestedRenewal | undefined {
     return this.#known.get(key)?.suggested;
   }
 
-  /** Requests the certificate's renewal window if that is due. After a failure, the last suggestion stays. */
+  /** Requests the certificate's renewal window if a poll is due. If the request fails, keeps the last suggestion. */
   async poll(
     key: string,
     { certificate, connect }: { certificate: X509Certificate; connect: () => Promise<AcmeClient> },

@@ -49,10 +49,7 @@ import { whenTrafficLimitChanges, withTrafficShares } from './traffic-shares.ts'
 const whenEndpointFieldsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !sameJson(endpointFields(change.old), endpointFields(change.object));
 
-/**
- * How long to batch changes. A reconcile reads all tasks of the Service or job, and many of them may change
- * at once.
- */
+/** How long to batch changes. A reconcile reads all tasks of the Service or job, and many may change at once. */
 const gatherMs = 50;
 const bySharedNode = 'node whose network it uses';
 const byPrefix = 'name prefix';
@@ -87,7 +84,7 @@ export const jobEndpointsController = controller(Job)
   .options({ name: 'job-endpoints', gatherMs, concurrency })
   .reconcile(reconcileJob);
 
-/** Indexes a slice by the prefix of its name, and by that of the Service or job that its labels name. */
+/** Indexes a slice by the prefix of its name, and by the name prefix of the Service or job in its labels. */
 function prefixesOf({ metadata: { namespace, name, labels = {} } }: EndpointSlice): string[] {
   const job = labels[jobNameLabel];
   return [/^(.+)-[\da-f]{8}-\d+$/.exec(name)?.[1], labels[serviceNameLabel], job && `${job}.tasks`]
@@ -166,7 +163,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
     return false;
   };
   const desired = isLeft ? manualEndpointGroups(written) : desiredEndpointGroups(service, tasks, mayPublish);
-  // Peers, such as database replicas, find each other through such a Service, so a staged release must not hide any.
+  // Peers, such as database replicas, use such a Service to find each other, so a staged release must list them all.
   const listsPeers = service.spec.clusterIP === 'None' && service.spec.publishNotReadyAddresses;
   const groups = listsPeers ? desired : withTrafficShares(desired, tasks, { cache, service });
   if (problem !== undefined)

@@ -16,13 +16,13 @@ const limitOf = (job: Job): TrafficLimit | undefined => trafficLimitOf(releasedV
 export const whenTrafficLimitChanges: Predicate<Job> = (change) =>
   !sameJson(limitFactsOf(change.object), change.type === 'updated' ? limitFactsOf(change.old) : undefined);
 
-/** Returns what endpoints depend on. `readyReplicas` tracks the stable tasks, which a Service may not select. */
+/** Returns the job's fields that affect shares. `readyReplicas` covers stable tasks that a Service does not select. */
 function limitFactsOf(job: Job): unknown {
   const limit = limitOf(job);
   return limit?.isStrict && limit.isTrying ? [limit, job.status.readyReplicas] : limit;
 }
 
-/** `tasks` must include the tasks of the endpoints, and be of one namespace. */
+/** Adds traffic share hints to the endpoints. `tasks` must include their tasks, and all be in one namespace. */
 export function withTrafficShares(
   groups: EndpointGroup[],
   tasks: readonly Task[],
@@ -59,16 +59,16 @@ export function withTrafficShares(
 }
 
 /**
- * Returns a predicate: whether a new task serves a Service, or one of its ports, that no stable task serves.
- * Enforcing the release's traffic share would leave that Service or port without any endpoint.
+ * Returns a predicate: whether a task of the new version serves a Service, or a port, that no stable task serves.
+ * Such a task is exempt from the strict traffic share, which would leave that Service or port without endpoints.
  */
 function servesAloneIn(service: Service, stable: readonly Task[]): (task: Task) => boolean {
   if (stable.length === 0) return () => false;
   const members = stable.filter((task) => isMember(service, task));
   if (members.length === 0) return () => true;
   const stablePorts = new Set(members.flatMap((task) => portsOf(service, task).map(({ name }) => name)));
-  // The exemption applies to all ports of an endpoint, so a task with shared ports gets it only if a stable task
-  // serves.
+  // The exemption covers all ports of an endpoint. A task that also has ports in common with the stable tasks is
+  // therefore exempt only while a stable task is serving, and no traffic policy is Local.
   const { internalTrafficPolicy, externalTrafficPolicy } = service.spec;
   const keepsShare =
     members.some(isServing) && internalTrafficPolicy !== 'Local' && externalTrafficPolicy !== 'Local';

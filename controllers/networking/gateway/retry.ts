@@ -9,10 +9,7 @@ import type { Retry } from '../ingress/routes.ts';
 /** The only status codes that HAProxy can retry on. */
 const knownCodes: readonly number[] = [401, 403, 404, 408, 425, 500, 501, 502, 503, 504];
 const defaultAttempts = 3;
-/**
- * The upper limit for a rule's retry attempts. Retries have no backoff, so they add load to a Service that is
- * already failing.
- */
+/** The upper limit for a rule's retry attempts. Retries have no backoff, so they add load to a failing Service. */
 const maxAttempts = 10;
 
 interface RawRule {

@@ -5,7 +5,7 @@ import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import type { Change } from '../../../client/informer.ts';
 import type { Problem, Server } from './routes.ts';
 
-/** Returns undefined if any server may accept connections. */
+/** Returns a problem if no server's task listens on its port, or undefined if any of them might. */
 export function closedPortProblem(
   servers: ReadonlyMap<string, Server>,
   taskNamed: (name: string) => Task | undefined,

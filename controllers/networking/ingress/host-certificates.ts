@@ -8,7 +8,7 @@ import { wildcardOver } from './host-owners.ts';
 import { type RouteDraft, takenMessage } from './route-draft.ts';
 import { usesAutomaticCertificate } from './served-ingresses.ts';
 
-/** Limits the names that a namespace's certificates add without being listed in `spec.tls[].hosts`. */
+/** The maximum number of names per namespace that are read from certificates instead of `spec.tls[].hosts`. */
 const maxUnlistedNames = 20_000;
 
 export class HostCertificates {
@@ -23,7 +23,7 @@ export class HostCertificates {
   readonly #certified = new Set<string>();
   /** For each namespace, the number of names that count toward `maxUnlistedNames`. */
   readonly #unlistedNames = new Map<string, number>();
-  /** The Secrets whose names have all been assigned, so that further entries without hosts add nothing. */
+  /** The Secrets whose host names have all been assigned. Later `spec.tls` entries without hosts can skip them. */
   readonly #exhausted = new Set<string>();
 
   constructor(draft: RouteDraft) {
@@ -74,7 +74,7 @@ export class HostCertificates {
     }
   }
 
-  /** Returns the names of a certificate, or none if the namespace has too many. */
+  /** Returns a certificate's `names`, or an empty list if they take the namespace over `maxUnlistedNames`. */
   #withinLimit(ingress: Ingress, secretName: string, names: string[]): string[] {
     const { namespace = '' } = ingress.metadata;
     const count = (this.#unlistedNames.get(namespace) ?? 0) + names.length;

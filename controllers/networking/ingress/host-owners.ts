@@ -48,10 +48,7 @@ export class HostOwners {
     { first: HostClaim; openTo: Set<string>; shared: ReadonlySet<string>[] }
   >();
 
-  /**
-   * Determines which namespace owns each host name. `ingresses` must contain all Ingresses that Gantry
-   * serves.
-   */
+  /** Determines which namespace owns each host. `ingresses` must contain all Ingresses that Gantry serves. */
   constructor(ingresses: readonly Ingress[]) {
     const claims = ingresses.flatMap(claimsOf).sort(byPrecedence);
     for (const claim of claims) this.#add(claim);
@@ -72,10 +69,7 @@ export class HostOwners {
       : wildcard.first;
   }
 
-  /**
-   * Returns the Ingress that owns this host name. If several Ingresses list the host, the owner is the one
-   * that listed it first.
-   */
+  /** Returns the Ingress that owns this host name, which is the Ingress that listed the host first. */
   ownerOf(host: string): Ingress | undefined {
     return this.#owners.get(host)?.ingress;
   }

@@ -6,8 +6,8 @@ import type { Problem } from './routes.ts';
 export const missingClassReason = 'ClassNotFound';
 
 /**
- * Some controllers serve a class without an IngressClass object. An Ingress that has an address is therefore
- * taken to be served.
+ * Returns a problem if the Ingress's class does not exist. An Ingress that has an address counts as served, because
+ * some ingress controllers serve a class without an IngressClass object.
  */
 export function missingClassProblem(ingress: Ingress, classes: readonly IngressClass[]): Problem | undefined {
   const className = classNameOf(ingress);

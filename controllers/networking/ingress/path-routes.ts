@@ -131,7 +131,7 @@ export class PathRoutes {
       );
     const { externalAuth } = this.#draft.annotated.settingsOf(ingress);
     if (!externalAuth || externalAuth.url.host !== undefined) return this.#route(`=${fallback}`, anyHostPlan);
-    // A default backend also serves other namespaces' hosts. With `$host` in auth-url, they would control its access.
+    // The default backend also serves other namespaces' hosts, which could answer an auth-url that contains `$host`.
     this.#draft.report(
       ingress,
       'BadAuthUrl',
@@ -153,7 +153,7 @@ export class PathRoutes {
     }
   }
 
-  /** Adds the paths that are regular expressions. Runs after all other routes are added, which they compete with. */
+  /** Adds the regular expression paths. Must run last, because patterns are ranked against all other routes. */
   addPatterns(): void {
     if (this.#patterns.length > 0) addPatternRoutes(this.#patterns, this.#draft.routes);
   }
@@ -211,8 +211,8 @@ export class PathRoutes {
   }
 
   /**
-   * Adds a route. `claim` is its host and path, after `=` if the path is exact. A route without a policy names
-   * its backend directly, so that its requests do not run the proxy's script.
+   * Adds a route. `claim` is its host and path, prefixed with `=` if the path is exact. A route without a policy
+   * names its backend directly, so that its requests do not run the proxy's Lua script.
    */
   #route(claim: string, plan: Plan): undefined {
     const { exact, prefixes, plans, rules } = this.#draft.routes;

@@ -32,10 +32,10 @@ export interface Authentication {
   external?: ExternalAuth & { service: AuthService };
 }
 
-/** The size of the headers that fit in HAProxy's default buffer. */
+/** The total header size that fits in HAProxy's default buffer. */
 export const usualHeaderBytes = 15 * 1024;
 
-/** Returns the size of the headers that a request or response of the Ingress may have. */
+/** Returns the maximum total header size, in bytes, of a request or response of the Ingress. */
 export function headerBytesOf({ maxHeaderBytes = 0, externalAuth }: IngressSettings): number {
   // Authentication services use large cookies, and add tokens to the request.
   return Math.max(maxHeaderBytes, externalAuth ? 32 * 1024 : usualHeaderBytes);

@@ -35,7 +35,7 @@ export interface IngressClusterState {
    * method is optional. Only the ingress controller provides it, in order to warn users about such policies.
    */
   blockingPolicies?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
-  /** Reports if none of these servers accepts connections. Set in the ingress controller, but not in the proxies. */
+  /** Returns a problem if none of the servers listens on its port. Only the ingress controller provides this. */
   closedPort?(namespace: string, servers: ReadonlyMap<string, Server>): Problem | undefined;
 }
 
@@ -46,7 +46,7 @@ export function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'i
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
-/** Limits the problems of one Ingress, because each is compared with all others and becomes an event. */
+/** Limits the problems of one Ingress, because each problem is checked for duplicates and becomes an event. */
 const maxProblems = 50;
 
 export class RouteDraft {

@@ -134,7 +134,7 @@ export interface Routes {
   backendOptions?: ReadonlyMap<string, BackendOptions>;
   /** The request policies that plans refer to (see policies.ts), keyed by name. */
   policies?: ReadonlyMap<string, RequestPolicy>;
-  /** How to authenticate the clients of an Ingress, by its `namespace/name`. HAProxy does not get this. */
+  /** How to authenticate each Ingress's clients, by `namespace/name`. Only the auth server gets this, not HAProxy. */
   authentication?: ReadonlyMap<string, Authentication>;
   /** The virtual hosts that have a path with access control. */
   protectedSites?: ReadonlySet<string>;

@@ -36,7 +36,7 @@ export class RulePlans {
   planFor(ingress: Ingress, place: RulePlace, target: IngressBackend): Plan {
     const { rule } = place;
     if (this.isDenied(ingress, target)) return deniedPlan(rule);
-    // An Ingress that redirects all requests needs a backend only to be valid.
+    // An Ingress that redirects all requests names a backend only to pass validation, so do not resolve it.
     const isUnused = this.#draft.annotated.settingsOf(ingress).redirect !== undefined;
     const found = isUnused ? noBackend : this.#backendFor(ingress, target);
     return (

@@ -8,11 +8,11 @@ export interface NamedServer extends Pick<Endpoint, 'hints'> {
   server: Server;
 }
 
-/** Returns the servers that get requests, by name. Those of a new version have a `share`. */
+/** Returns the servers that get requests, by name. The servers of a job's new version have a `share`. */
 export function serversWithShares(candidates: readonly NamedServer[]): ReadonlyMap<string, Server> {
   const { limited, others } = splitTraffic(candidates);
-  // Set explicit shares even if an even split is within the limit, because it would exceed it once a stable server
-  // fails.
+  // Give the new version explicit shares even if an even split is within its traffic limit, because the failure of
+  // a stable server would push an even split over the limit.
   const fixesEvenShare = limited.length === 0 && others.some((candidate) => !trafficShareOf(candidate));
   const servers = new Map<string, Server>();
   for (const { members, percent } of limited)

@@ -65,7 +65,7 @@ interface Allocation {
   services: [Service, ...Service[]];
 }
 
-/** What one Service gets, and why it lacks an address, if it does. */
+/** The addresses that one Service gets. `message` explains why an address is missing. */
 interface Outcome {
   allocation?: Allocation;
   message?: string | undefined;
@@ -84,8 +84,8 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
   const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allocatedAddresses(each)]);
   const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
   const ledger: Ledger = { pool: view.pool ?? [], taken, allocations: [] };
-  // Decide for the holders of reservations first, so that a newcomer never displaces a Service, and a
-  // reservation is released before another Service takes it over.
+  // Decide first for the Services that hold a reservation, so that a new Service never displaces an existing one,
+  // and a reservation is released before another Service takes it over.
   const turn = (each: Service): number =>
     allocatedAddresses(each).length === 0 ? 2 : sharesAddresses(each) ? 1 : 0;
   return [...view.services]

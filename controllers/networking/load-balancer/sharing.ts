@@ -11,10 +11,10 @@ import { canonicalAddress } from '../../../lib/ip-address.ts';
 /** MetalLB's annotation, in its current and its older spelling. */
 const sharingAnnotations = ['metallb.io/allow-shared-ip', 'metallb.universe.tf/allow-shared-ip'];
 
-/** Limits the Services on one address, because each is compared with all others. */
+/** Limits the Services on one address, because each Service is checked for conflicts with all the others. */
 const maxSharing = 100;
 
-/** Returns the value that Services have in common if they ask to share an address. */
+/** Returns the value of the Service's sharing annotation. Services with the same value ask to share an address. */
 export function sharingKey({ metadata: { annotations = {} } }: Service): string | undefined {
   return sharingAnnotations.map((name) => annotations[name]).find(Boolean);
 }

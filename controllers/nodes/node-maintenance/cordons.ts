@@ -19,8 +19,8 @@ export const cordon = (node: Node, owner: KubeObject): Write => cordonWrite(node
 export const uncordon = (node: Node): Write => cordonWrite(node, null, false);
 
 /**
- * Keeps the node cordoned but removes the owner's annotation, so that `gantry why` tells the operator to
- * uncordon it.
+ * Keeps the node cordoned but removes the annotation that names `owner`, so that `gantry why` tells the operator to
+ * uncordon the node.
  */
 export function disownCordon(node: Node, owner: KubeObject): Write[] {
   return isCordonedBy(node, owner) ? [cordonWrite(node, null, true)] : [];

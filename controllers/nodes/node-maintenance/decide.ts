@@ -18,7 +18,7 @@ type Status = NodeMaintenance['status'];
 
 interface RoundInput {
   nodes: readonly Node[];
-  /** The state of each active node. Undefined if it was deleted. */
+  /** The state of each node in `status.active`. The value is undefined if the Node was deleted. */
   states: ReadonlyMap<string, NodeState | undefined>;
   /** All NodeMaintenances, including this one. */
   all: readonly NodeMaintenance[];
@@ -28,13 +28,13 @@ interface RoundInput {
 
 export interface RoundDecision {
   status: Status;
-  /** These must be stored in one transaction with the status. */
+  /** The writes that must be stored in one transaction with the status. */
   writes: Write[];
   /** The tasks that must leave each node. */
   evictions: Map<string, readonly Task[]>;
 }
 
-/** A transaction has at most 100 writes. The remaining nodes advance in the next one. */
+/** A pass stops advancing nodes after this many writes, because a transaction has at most 100. */
 const enoughWrites = 80;
 
 export function decideRound(stored: NodeMaintenance, input: RoundInput): RoundDecision {
@@ -70,7 +70,7 @@ class Pass {
   readonly evictions = new Map<string, readonly Task[]>();
   readonly #maintenance: NodeMaintenance;
   readonly #input: RoundInput;
-  /** The nodes that any maintenance may stop. */
+  /** The nodes that this or another maintenance is working on, and may therefore take down. */
   readonly #busy: Set<string>;
   readonly #retries: boolean;
   #isPaused: boolean;

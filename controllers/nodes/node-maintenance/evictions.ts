@@ -15,7 +15,7 @@ interface Drain {
   entry: ActiveNode;
 }
 
-/** Evicts the lowest priority band among the tasks. Returns why one of them cannot leave yet. */
+/** Evicts the tasks of the lowest priority band. If a task cannot leave yet, returns the reason. */
 export async function evictNextBand(
   tasks: readonly Task[],
   drain: Drain,

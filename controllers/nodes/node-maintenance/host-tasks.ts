@@ -46,7 +46,7 @@ export function hostTaskSpec(container: ContainerDraft): SpecDraft {
         name: 'main',
         env: [
           { name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
-          // Otherwise systemctl ignores requests from a chroot.
+          // Without this variable, systemctl ignores requests from a chroot.
           { name: 'SYSTEMD_IGNORE_CHROOT', value: '1' },
         ],
         securityContext: { privileged: true, runAsUser: 0 },
@@ -62,7 +62,7 @@ export function shortHash(...values: unknown[]): string {
   return sha256Hex(JSON.stringify(values), 10);
 }
 
-/** Returns the task for a step that has a command. Each version of the NodeMaintenance gives it a new name. */
+/** Returns the task that runs a step's command. The task's name changes with the NodeMaintenance's resourceVersion. */
 export function stepTask(
   maintenance: NodeMaintenance,
   node: Node,

@@ -1,8 +1,8 @@
 /**
  * The steps of one node: Selected → Draining → Updating → Rebooting → Checking. Pure functions.
  *
- * Invariant: a command's task is created only together with the entry that names it, and only a retry removes
- * that name before the step is over. No command therefore runs twice unless the operator asks for it.
+ * Invariant: a command's task is created in one transaction with the status entry that names it, and only a retry
+ * removes that name before the step is over. So no command runs twice unless the operator asks for it.
  */
 import type { ActiveNode } from '../../../api/kinds/maintenance/node-maintenance.ts';
 import { selectedNodes } from '../../../api/kinds/maintenance/round.ts';
@@ -63,9 +63,9 @@ export function advanceNode(entry: ActiveNode, input: StepInput): StepResult {
   return steps[entry.step](entry, input);
 }
 
-/** Restarts a failed step. A command that is still running, or has succeeded late, is not repeated. */
+/** Restarts a failed step. Its command is not repeated if it is still running, or succeeded after the timeout. */
 export function retryNode(entry: ActiveNode, input: StepInput): StepResult {
-  // The scheduler evaluates the drain again, because the node's tasks or spec.drain may have changed.
+  // Release the node, so that the scheduler evaluates the drain again. Its tasks or spec.drain may have changed.
   if (!hasStartedUpdate(entry)) return { next: 'released', writes: uncordonWrites(entry, input) };
   if (!isSelected(input)) return { next: 'released', writes: disownCordon(input.node, input.maintenance) };
   const phase = taskOf(entry, input)?.status.phase ?? 'Failed';
@@ -108,7 +108,7 @@ function reboot(entry: ActiveNode, input: StepInput): StepResult {
   const task = taskOf(entry, input);
   const { exitCode = 0, reason, message } = task?.status.containerStatuses?.[0]?.state.terminated ?? {};
   if (hasRebooted(entry, input) ? isReady(input) : message === rebootNotRequired) return done;
-  // A reboot usually kills its own command with a signal, which is no failure.
+  // A reboot usually kills the reboot command with a signal, so an exit code of 128 or more is not a failure.
   if (task && !hasRebooted(entry, input) && reason === 'Error' && exitCode < 128)
     return commandFailed(entry, task, 'reboot');
   const state = isReady(input)
@@ -125,14 +125,14 @@ function check(entry: ActiveNode, input: StepInput): StepResult {
   if (unready) return wait({ ...entry, message: `task ${keyOf(unready)} is not ready` }, input, 'check');
   if (entry.task === undefined && hasCommand('check', input)) return start(entry, input, 'check');
   const waiting = entry.task === undefined ? undefined : untilSucceeded(entry, input, 'check');
-  // The update's task stays until the next round, for its log.
+  // Keep the task of the update step until the next round, so that its log stays available.
   const obsolete = input.own.filter(
     ({ metadata, status }) => metadata.labels?.[stepLabel] !== 'update' || status.phase === 'Failed',
   );
   return waiting ?? { next: 'updated', writes: [...uncordonWrites(entry, input), ...deletions(obsolete)] };
 }
 
-/** Returns undefined once the node may be disrupted. */
+/** Returns undefined once the node may be disrupted. Until then, returns a result that waits, evicts or fails. */
 function untilSafe(entry: ActiveNode, input: StepInput): StepResult | undefined {
   const { node, workload, quorumProblem } = input;
   if (!node.spec.unschedulable)

@@ -1,4 +1,4 @@
-/** Decides whether etcd and shared storage can do without a node. */
+/** Decides whether etcd and shared storage keep their quorum if a node stops. */
 
 import {
   type ControlPlaneReport,
@@ -23,7 +23,7 @@ export interface Quorums {
   storage?: { health: SharedHealth; nodes: ReadonlySet<string | undefined> } | undefined;
 }
 
-/** Reads only what is needed to decide about `nodes`. */
+/** Reads the health of etcd and of shared storage, but each only if it runs on one of `nodes`. */
 export async function readQuorums(client: Client, clock: Clock, nodes: readonly string[]): Promise<Quorums> {
   if (nodes.length === 0) return { members: [] };
   const record = await client.get(ConfigMap, storeRecord).catch(undefinedIfNotFound);

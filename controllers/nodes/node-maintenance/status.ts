@@ -20,7 +20,7 @@ export function listSome(items: readonly string[]): string {
   return [...items.slice(0, maxListed), ...more].join('; ');
 }
 
-/** Returns why the operator wants no update to start now. */
+/** Returns why no node's update may start now: deletion, `spec.suspend` or a closed window. */
 export function pauseOf({ metadata, spec }: NodeMaintenance, nowMs: number): Summary | undefined {
   if (metadata.deletionTimestamp) return paused('Deleting', 'the maintenance is being deleted');
   if (spec.suspend) return paused('Suspended', 'spec.suspend is true');
@@ -30,7 +30,7 @@ export function pauseOf({ metadata, spec }: NodeMaintenance, nowMs: number): Sum
     : undefined;
 }
 
-/** `pending` are the nodes that have not started. */
+/** Returns the status with its phase and conditions. `pending` names the nodes that have not started this round. */
 export function withSummary(
   maintenance: NodeMaintenance,
   pending: ReadonlySet<string>,

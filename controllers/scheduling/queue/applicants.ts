@@ -38,7 +38,7 @@ export function termsOf(queue: Queue, tree: QueueTree, nowMs: number): QueueTerm
     name: metadata.name,
     parent: tree.parentOf(queue)?.metadata.name,
     guaranteed: resourceAmounts(spec.guaranteed),
-    // Without valid parents, the limits that apply to the queue are unknown.
+    // If the queue's chain of parents is invalid, the limits above it are unknown, so it admits no tasks.
     limit: tree.problemOf(queue) ? { ...limitOf(queue), pods: 0 } : limitOf(queue),
     weight: spec.weight,
     halfLifeSeconds,
@@ -58,7 +58,6 @@ export function overdueAtMs(tree: QueueTree, { queue: name, createdMs }: Applica
   return queue ? createdMs + tree.starvationMs(queue) : Number.POSITIVE_INFINITY;
 }
 
-/** The PriorityClasses of the cluster. */
 export interface Priorities {
   values: ReadonlyMap<string, number>;
   globalDefault: string | undefined;
@@ -71,10 +70,7 @@ export function prioritiesOf(classes: readonly PriorityClass[]): Priorities {
   };
 }
 
-/**
- * Converts a job to an `Applicant`, which describes the job's request for queue capacity to the admission
- * algorithm.
- */
+/** Converts a job to an `Applicant`, the admission algorithm's view of its request for queue capacity. */
 export function applicantOf(job: Job, { values, globalDefault }: Priorities): Applicant {
   const { metadata, spec, status } = job;
   const { tasks = 0, reserved = 0, held = 0 } = status.admission ?? {};
@@ -107,10 +103,7 @@ export function applicantOf(job: Job, { values, globalDefault }: Priorities): Ap
   };
 }
 
-/**
- * Converts an active standalone task to an input of the admission algorithm, treating it as a job with one
- * task.
- */
+/** Converts an active standalone task to an `Applicant`, treating it as a job with one task. */
 export function standaloneApplicant(task: Task): Applicant {
   const { metadata, spec } = task;
   const isWaiting = waitsForQueue(task);
@@ -140,10 +133,7 @@ export function standaloneApplicant(task: Task): Applicant {
   };
 }
 
-/**
- * Returns the job's request for queue capacity if only `keptTasks` of its tasks can be placed. A gang is not
- * split.
- */
+/** Limits an unplaceable job to `keptTasks`, without splitting a gang. The rest may use only idle capacity. */
 export function givingWay(applicant: Applicant, keptTasks: number): Applicant {
   const wanted = keptTasks === 0 ? 0 : Math.min(applicant.wanted, Math.max(keptTasks, applicant.minMember));
   return { ...applicant, wanted, optional: applicant.wanted - wanted };

@@ -29,10 +29,7 @@ import { coveragesIn, placedUnits, type QueueContent, uncoveredPart } from './re
 import type { Applicant, Leftover, Shares } from './shares.ts';
 import { isGivingWay, type Placement, problemOfTask, unschedulableOf } from './unschedulable.ts';
 
-/**
- * `settledQueues` predicts the queues' steady state by running the admission algorithm repeatedly. This is
- * the maximum number of runs.
- */
+/** The maximum number of times that `settledQueues` runs the admission algorithm to find the steady state. */
 const maxRounds = 100;
 
 export interface QueueView {
@@ -46,7 +43,7 @@ export interface QueueView {
   preexisting?: readonly Leftover[];
   /** The current time. Past usage and the protection from starvation depend on it. */
   nowMs?: number;
-  /** If unset, the jobs that cannot be placed are those whose status says so. */
+  /** Used to find jobs that cannot be placed on a node. If unset, their `status.admission.unschedulable` is used. */
   placement?: Placement | undefined;
 }
 
@@ -227,7 +224,7 @@ function sharesOf(
  * are added or removed.
  */
 export function settledQueues({ placement, ...view }: QueueView): QueueDecision[] {
-  // The rounds do not simulate the tasks of jobs, so only the first can tell which jobs cannot be placed.
+  // The loop below does not simulate the tasks of jobs, so find the jobs that cannot be placed once, beforehand.
   let jobs = (placement ? withUnschedulable(view, placement) : view.jobs).map(withTasksEnded);
   let tasks = view.tasks.filter(
     (task) => isOfFramework(task) || (isStandalone(task) && task.metadata.deletionTimestamp === undefined),

@@ -34,7 +34,7 @@ import { type Claim, type Victim, VictimSelector } from './victims.ts';
  * This keeps the number of steps small for large jobs.
  */
 const portionsPerJob = 100;
-/** How many tasks a preemption takes one by one before it checks that it can succeed. */
+/** After taking this many tasks from victims, a preemption checks whether taking all of them would be enough. */
 const takenBeforeCheck = 100;
 
 export function allocateShares(applications: Applications): Shares {
@@ -153,16 +153,16 @@ class ShareAllocator {
     }
   }
 
-  /** Grants as many of the tasks as fit within the claimant's guarantee. Returns false if none do. */
+  /** Grants the claimed tasks that fit within the claimant's guarantee. Returns false if none fit. */
   #claim(claim: Claim): boolean {
     const { queue, job, claimant } = claim;
     const count = this.#wholePortion(job, Math.min(claim.count, this.#claimable(claim)));
     if (count <= 0) return false;
     const before = this.#reclaim({ ...claim, count });
     const possible = this.#wholePortion(job, Math.min(count, this.#ledger.headroom(queue, job.requests)));
-    // Undo the preemptions if they did not free enough, and claim only what fits. The surplus would go to
-    // another queue. With a hierarchy or past usage the order of queues keeps changing, so this claim would
-    // preempt repeatedly.
+    // If the preemptions freed too little, undo them and claim only what fits. Otherwise the unused part of the
+    // freed capacity would go to another queue. A hierarchy or past usage keeps changing the order of queues, so
+    // this claim would then preempt again and again.
     if (possible < count && before.length > 0 && this.#queues.some(({ parent, past }) => parent ?? past)) {
       for (const old of before.reverse()) this.#set(old.queue, old.job, old.count);
       this.#victims.clearCache();
@@ -228,7 +228,7 @@ class ShareAllocator {
         if (this.#grantPortion(queue, job, { top, isAlone: turns.size === 1 })) break;
         if (!this.#isStarving(queue, job)) continue;
         if (top === this.#ledger.root) this.#hold(queue, job);
-        // The job needs the rest of the parent's guarantee, unless a limit further down stops it.
+        // Save the rest of the parent's guarantee for the starving job, unless a limit below the parent blocks it.
         else if (this.#headroomBelow(top, queue, job) >= job.minMember) return;
         else at = jobs.length;
       }
@@ -288,10 +288,7 @@ class ShareAllocator {
     );
   }
 
-  /**
-   * Reserves free capacity for a starving job, up to its minimum size. A queue does this for one job at a
-   * time.
-   */
+  /** Keeps free capacity for a starving job, up to its minimum size. A queue does this for one job at a time. */
   #hold(queue: QueueTerms, job: Applicant): void {
     if (this.#holds.has(queue)) return;
     const amounts: ResourceAmounts = {};

@@ -24,7 +24,7 @@ export interface QueueTerms {
   weight: number;
   /** The average amounts that the queue's own jobs, and its whole subtree, have borrowed lately. */
   past?: { own: ResourceAmounts; subtree: ResourceAmounts } | undefined;
-  /** The half-life of those averages. */
+  /** The half-life of the averages in `past`. */
   halfLifeSeconds?: number | undefined;
 }
 
@@ -104,7 +104,7 @@ export class Account {
 export class Ledger {
   /** The account of all queues. Its limit is the capacity that they share. */
   readonly root = new Account(undefined, {});
-  /** The accounts of the subtrees of queues that have children. Each comes after those below it. */
+  /** The subtree accounts of the queues that have children, ordered so that descendants come first. */
   readonly parents: Account[] = [];
   readonly #leaves = new Map<string, Account>();
 
@@ -187,7 +187,7 @@ export class Ledger {
   }
 }
 
-/** Sets `capacity` for the accounts below `parent`, and fills the gaps in their guarantees from `none`. */
+/** Sets `capacity` for the accounts below `parent`. `none` supplies a guarantee of 0 for each missing resource. */
 function setCapacities(parent: Account, none: ResourceAmounts): void {
   const capacity = { ...parent.capacity };
   for (const [name, most] of Object.entries(parent.limit))

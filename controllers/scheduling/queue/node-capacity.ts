@@ -36,7 +36,7 @@ export class NodeCapacity {
   constructor(nodes: readonly Node[], pools: readonly NodePool[]) {
     this.#nodes = nodes.map((node) => ({
       node,
-      // Like the scheduler, take a node that states no limit on pods to have none.
+      // Like the scheduler, treat a node that reports no pod limit as unlimited.
       allocatable: { pods: Number.MAX_SAFE_INTEGER, ...allocatableOf(node.status) },
       count: 1,
     }));
@@ -52,7 +52,7 @@ export class NodeCapacity {
     });
   }
 
-  /** Returns why the tasks can never be placed, or undefined. Without any node, nothing is known yet. */
+  /** Returns why the tasks can never be placed. Returns undefined if they may fit, or if there are no nodes yet. */
   problemOf({ spec, count, priority }: Demand): string | undefined {
     if (this.#nodes.length === 0) return undefined;
     const mayScale = affectsClusterAutoscaling(priority);
@@ -70,7 +70,7 @@ export class NodeCapacity {
   }
 }
 
-/** Returns an empty text if the tasks fit. */
+/** Returns why `wanted` tasks do not fit on the machines, or an empty string if they fit. */
 function problemOn(machines: readonly Machines[], spec: TaskSpec, wanted: number): string {
   // A RuntimeClass may add tolerations when the task is created.
   const fitOf = nodeFit(spec.runtimeClassName ? { ...spec, tolerations: [{ operator: 'Exists' }] } : spec);

@@ -11,8 +11,8 @@ import type { Applications, Shares } from './shares.ts';
 const maxPasses = 32;
 
 /**
- * Computes the allocations that follow `first` if no job changes and preempted tasks terminate at once. If they
- * form a cycle, returns the uids of the jobs that preempt in it.
+ * Computes the allocations that follow `first` if no job changes and preempted tasks terminate at once. If those
+ * allocations form a cycle, returns the uids of the jobs that preempt during the cycle.
  */
 export function preemptorsInCycle(
   applications: Applications,

@@ -59,10 +59,7 @@ import { decideQueues, type QueueDecision } from './decide.ts';
 import { NodeCapacity } from './node-capacity.ts';
 import type { Placement } from './unschedulable.ts';
 
-/**
- * Maps every watch event to the same key in the controller's work queue, because one reconcile handles all
- * Queue objects together.
- */
+/** Maps every watch event to the same work queue key, because one reconcile handles all Queues together. */
 const all = (): string[] => ['queues'];
 /** How long changes are batched before a reconcile, since each reconcile examines every queued job. */
 const gatherMs = 50;
@@ -89,10 +86,10 @@ const whenTaskCounts: Predicate<Task> = (change) =>
       ? !isDeepStrictEqual(taskFactsOf(change.old), taskFactsOf(change.object))
       : isStandalone(change.object)));
 
-/** Most tasks of a cluster without queues are unqueued, so this must stay cheap. */
+/** Runs for every task event, and without queues nearly all tasks are unqueued, so keep this predicate cheap. */
 const whenUnqueuedChanges: Predicate<Task> = (change) => {
   if (change.type !== 'updated') return isUnqueued(change.object);
-  // A resize raises the generation.
+  // Compare generations to detect a resize of the task.
   const loadOf = (task: Task): unknown =>
     isUnqueued(task) && !isTerminal(task.status.phase) && task.metadata.generation;
   return loadOf(change.old) !== loadOf(change.object);
@@ -153,7 +150,7 @@ function factsOf(job: Job): unknown {
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 type Client = Context['client'];
 
-/** The capacity remembers its results, so it is reused while the nodes and pools stay the same. */
+/** A NodeCapacity caches its results, so it is reused while the nodes and pools stay the same. */
 const capacities = new WeakMap<object, { facts: unknown; capacity: NodeCapacity }>();
 
 function placementOf({ cache }: Context): Placement {
@@ -230,10 +227,10 @@ async function reconcileQueues(context: Context): Promise<Result | undefined> {
   return result;
 }
 
-/** Holds the versions of the standalone tasks that already have an event. */
+/** The cached versions of standalone tasks for which a NoNodeFits event has already been recorded. */
 const reported = new WeakSet<Task>();
 
-/** A job has the reason in its status. A standalone task has no field for it, and gets an event. */
+/** Records an event for each unschedulable standalone task. Unlike a job, it has no status field for the reason. */
 function reportUnschedulable(decisions: readonly QueueDecision[], events: Context['events']): void {
   for (const { queue, unschedulable, released } of decisions)
     for (const { task, problem } of unschedulable) {

@@ -26,10 +26,7 @@ import { byQueueOrder } from './fair-share.ts';
 import type { Applicant, Leftover } from './shares.ts';
 
 export interface Cover {
-  /**
-   * The number of the job's admitted tasks that fit inside its Reservation, and so are not charged to the
-   * queue.
-   */
+  /** How many of the job's admitted tasks fit inside its Reservation, and so are not charged to the queue. */
   held: number;
   /** How many more tasks the job can start inside its Reservation without being charged to the queue. */
   more: number;
@@ -82,7 +79,7 @@ export function coveragesIn(
   contentOf: (queue: Queue) => QueueContent,
 ): Map<Queue, Coverage> {
   const holders = tree.queues.filter((queue) => placedUnits(contentOf(queue).tasks).length > 0);
-  // The limit that is left for one queue depends on what the others are charged, and so on their coverage.
+  // Under a parent's limit, what is left for one queue depends on the other queues' usage, and so on their coverage.
   const coverages = new Map<Queue, Coverage>();
   const usage = new Map<Queue, ResourceAmounts>();
   const usageOf = (queue: Queue): ResourceAmounts => {

@@ -9,9 +9,7 @@ export interface Applicant {
   priority: number;
   priorityClassName?: string | undefined;
   createdMs: number;
-  /**
-   * The job's desired parallelism: how many tasks it would run at once if the queue had unlimited capacity.
-   */
+  /** The job's desired parallelism: how many tasks it would run at once if the queue had unlimited capacity. */
   wanted: number;
   /** How many tasks the job would run beyond `wanted`, but only on capacity that nothing else wants. */
   optional?: number;
@@ -48,10 +46,7 @@ export interface Leftover {
 }
 
 export interface Shares {
-  /**
-   * The total number of tasks that each job is allowed to run, including those already running. Keyed by job
-   * uid.
-   */
+  /** The number of tasks that each job may run, including those already running. Keyed by job uid. */
   tasks: ReadonlyMap<string, number>;
   /**
    * The number of additional tasks that each job may run later, by job uid. These tasks must wait until

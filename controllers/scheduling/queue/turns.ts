@@ -7,7 +7,7 @@ export class Turns {
   readonly #open = new Map<Account, Account[]>();
   #leaves = 0;
 
-  /** Among siblings with equal shares, the one with the lowest `rankOf` goes first, and then the first one. */
+  /** Among siblings with equal shares, the lowest `rankOf` goes first. Equal ranks keep the order of `children`. */
   constructor(top: Account, rankOf: (account: Account) => number) {
     this.#top = top;
     const open = (account: Account): void => {

@@ -5,8 +5,8 @@
  *   fits on no node ─────────────────────────────▶ NoNodeFits, until the job or the nodes change
  *   a task waits for a node beyond its timeout ──▶ PlacementTimeout, until the tasks are placed or the retry time
  *
- * A job's state is in `status.admission.unschedulable`, because it outlasts the tasks that give way. A standalone
- * task that gives way is deleted, like any preempted one, and so keeps its capacity until the timeout.
+ * A job's state is stored in `status.admission.unschedulable`, because it must outlast the job's preempted tasks. A
+ * preempted standalone task is deleted for good, so an admitted one keeps its capacity until the timeout.
  */
 import { sizedSpec } from '../../../api/kinds/autoscaling/apply-recommendation.ts';
 import {
@@ -43,7 +43,7 @@ interface Observed {
 
 /** How long a task that no node could run may keep its capacity from other work. */
 const timeoutMs = 5 * 60_000;
-/** The same for a task that only needs a free node. It doubles with each timeout, so that a large job gets its turn. */
+/** The timeout for a task that only needs a free node. It doubles after each expiry, so that large jobs can start. */
 const capacityTimeoutMs = 60 * 60_000;
 const retryBackoff = { baseMs: 10 * 60_000, maxMs: 24 * 60 * 60_000 };
 const maxMessageLength = 500;
@@ -108,7 +108,7 @@ function problemOfJob(
 ): string | undefined {
   const spec = sizedSpec(job, job.spec.template.spec);
   const count = Math.min(wanted, gangOf(job.spec)?.minMember ?? 1);
-  // The job controller creates the claims of a job with stable task names only for admitted tasks.
+  // Skip the volumes of a job with stable task names, because its claims are created only after admission.
   const checked = job.spec.identity ? { ...spec, volumes: [] } : spec;
   return problemOf({ spec: checked, count, priority }, job.metadata.namespace, placement);
 }
@@ -123,7 +123,7 @@ function problemOf(demand: Demand, namespace: string | undefined, placement: Pla
   );
 }
 
-/** A Service or PerNode job that loses capacity stops its highest indexes, and these must not include a placed task. */
+/** Returns the task count that keeps all placed tasks. A Service or PerNode job stops its highest indexes first. */
 function tasksToKeep(job: Job, placed: readonly Task[]): number {
   if (job.spec.type === 'Batch' || job.spec.update.replicaSets) return placed.length;
   return placed.reduce(
@@ -148,7 +148,7 @@ function hasTimedOut(task: Task, { placement, nowMs, timeouts }: Observed & { ti
     spec.gang !== undefined ||
     placement.capacity.canAddMachine({ spec, priority: effectivePriority(spec) });
   if (!needsFreeNode) return true;
-  // Waiting for a free node is the purpose of a Reservation.
+  // A Reservation's placeholder task does not time out here, because its purpose is to wait for a free node.
   return spec.reservation === undefined && waitedMs >= capacityTimeoutMs * 2 ** timeouts;
 }
 

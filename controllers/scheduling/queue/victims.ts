@@ -81,7 +81,7 @@ export class VictimSelector {
       victim = this.victimIn(child, borrowed, claim);
     }
     if (own) return victim ?? this.victimIn(own, resources, claim);
-    // The children's guarantees do not protect what exceeds the guarantee of their parent.
+    // If the children are guaranteed more than this account in total, preempt even within their guarantees.
     const overcommitted = resources.filter((name) => account.isOvercommitted(name));
     return victim ?? this.#anyVictimIn(account, overcommitted);
   }

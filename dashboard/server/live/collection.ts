@@ -109,7 +109,7 @@ export function fieldSelectorOf({ fieldSelector, omitted = [] }: CollectionQuery
   return terms.filter(Boolean).join(',') || undefined;
 }
 
-/** Filters only when `items` is read, because views skip most changes of a busy collection. */
+/** Returns a view of one namespace and selector. It filters lazily, because most updates are never displayed. */
 export function narrowed(
   { resource, columns, items }: Collection,
   namespace: string,

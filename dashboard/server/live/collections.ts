@@ -29,7 +29,7 @@ import { ListPermissions } from './list-permissions.ts';
 
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
-/** Idle timeouts. A watch with a selector is kept only long enough for a re-sort; tables and polls are costly. */
+/** Shorter idle timeouts. A watch with a selector need only survive a re-sort; tables and polls are costly to keep. */
 const shortIdleMs = { selected: 2000, costly: 5 * 60_000 };
 const maxOmittedNamespaces = 10;
 /** How long a watch leaves out namespaces before it tries the whole collection again. */
@@ -75,7 +75,7 @@ export class Collections {
 
   watch(viewer: AuthenticatedViewer, asked: CollectionQuery): Observable<Collection> {
     const query = asked.resource.namespaced ? asked : { ...asked, namespace: undefined };
-    // A role may allow `list` but not `watch`.
+    // Fall back to polling if the watch is forbidden, because a role may allow `list` but not `watch`.
     const poll = (error: unknown): Observable<Collection> => {
       if (!hasReason(error, 'Forbidden')) throw error;
       return this.#join(viewer, { ...query, isPolled: true });
@@ -85,7 +85,7 @@ export class Collections {
       .pipe(exhaustMap(() => this.#joinWidest(viewer, query).pipe(catchError(poll))));
   }
 
-  /** Stops the watches of a login. Idle watches of its user stop too, because they may use its earlier tokens. */
+  /** Stops the watches of a login. Also stops the user's idle watches, which may use the user's earlier tokens. */
   logOut({ id, userName }: AuthenticatedViewer): void {
     for (const watch of [...this.#watches.values()])
       if (watch.viewer.id === id || (watch.viewer.userName === userName && watch.subscribers === 0))
@@ -96,7 +96,7 @@ export class Collections {
     for (const watch of this.#watches.values()) this.#stop(watch);
   }
 
-  /** Filters the viewer's own watch of all namespaces and labels, if there is one. That saves a list. */
+  /** Subscribes to a query. To save a list request, filters the viewer's watch of all namespaces if that exists. */
   #joinWidest(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
     const { namespace, labelSelector = '', ...everywhere } = query;
     const wider = this.#watches.get(watchKey(viewer, everywhere));
@@ -168,7 +168,10 @@ export class Collections {
     });
   }
 
-  /** If the user's quota is full, shrinks their largest watch. One tenant could otherwise break their pages. */
+  /**
+   * Records a watch's size. If the user's quota is full, drops a namespace from the user's largest watch. One large
+   * namespace could otherwise break the pages of everyone who may list all namespaces.
+   */
   #resize(watch: Watch, bytes: number): void {
     watch.bytes = bytes;
     try {
@@ -223,7 +226,7 @@ export class Collections {
   }
 }
 
-/** A page with a field selector, such as that of a node, adds up its objects and so needs them all. */
+/** A page with a field selector, such as a node's page, shows totals and so needs the objects of all namespaces. */
 function canOmitNamespace({ resource, namespace, fieldSelector, omitted = [] }: CollectionQuery): boolean {
   return resource.namespaced && !namespace && !fieldSelector && omitted.length < maxOmittedNamespaces;
 }

@@ -34,7 +34,7 @@ import { shortText } from './short-texts.ts';
 /** What a cell can know about other objects. */
 export interface Surroundings {
   healthOf: (object: AnyObject) => Health | undefined;
-  /** Returns the newest object that this one controls. */
+  /** Returns the newest object that `object` controls, such as the last run of a cron job. */
   lastRunOf: (object: AnyObject) => AnyObject | undefined;
 }
 

@@ -3,7 +3,7 @@ import type { Client } from '../../../client/client.ts';
 import { listPages } from '../../../client/list-pages.ts';
 import { type CollectionQuery, fieldSelectorOf } from './collection.ts';
 
-/** Pages are small, because each object can have more than 1 MiB. */
+/** List in small pages, because each object can be larger than 1 MiB. */
 const pageSize = 20;
 
 /** Returns the namespace whose objects take the most bytes, or undefined if there are no objects. */

@@ -19,7 +19,7 @@ const heapShare = (parts: number): number =>
 export const defaultLimits = {
   // A page needs up to 100 watches. A login has 256 connections, and its permission checks need some of them.
   watches: { unit: 'watches', login: 200, user: 1000, server: 5000 },
-  // Sizes are measured as JSON. Parsed objects take more, so most of the heap stays in reserve.
+  // Sizes are measured as JSON. Parsed objects take more memory, so the limits are a small part of the heap.
   objects: { unit: 'MiB of watched objects', user: heapShare(12), server: heapShare(4) },
   results: { unit: 'MiB of page content', user: 32, server: 256 },
   /** Applies to subscriptions and, separately, to permission checks. */

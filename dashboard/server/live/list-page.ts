@@ -42,7 +42,7 @@ export function listPage(
     })
     .filter((entry) => words.length === 0 || hasWords(entry, words, surroundings));
   const matching = state === undefined ? found : found.filter(({ health }) => health?.state === state);
-  // A page that no longer exists, because objects were deleted, becomes the last one.
+  // If deletions have removed the requested page, show the last page instead.
   const lastOffset = Math.max(0, Math.ceil(matching.length / Math.max(1, limit)) - 1) * limit;
   const offset = Math.min(query.offset ?? 0, lastOffset);
   const shown = limit === 0 ? [] : sorted(matching, query, surroundings).slice(offset, offset + limit);

@@ -46,7 +46,7 @@ export class ListPermissions {
       if (untilMs > nowMs && this.#checks.size < maxChecks) break;
       this.#checks.delete(old);
     }
-    // Permissions do not depend on labels, and a label selector would make the API server search for a match.
+    // Omit the label selector. Permissions do not depend on it, and the API server would have to search for a match.
     const scope = { namespace, fieldSelector };
     const key = JSON.stringify([viewer.id, typeOf(resource), scope]);
     const known = this.#checks.get(key);

@@ -45,7 +45,7 @@ export class LiveEndpoint implements SocketEndpoint {
   readonly protocol = liveProtocol;
   readonly #shared: Omit<TabContext, 'viewer'>;
   readonly #sockets = new Map<WebSocket, AuthenticatedViewer>();
-  // Browsers never send pings, and answers to them would bypass the outbox.
+  // Automatic pongs are off, because they would bypass the outbox's flow control. Browsers never send pings.
   readonly #server = new WebSocketServer({
     noServer: true,
     clientTracking: false,

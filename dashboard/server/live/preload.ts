@@ -1,4 +1,4 @@
-/** Computes the overview before a browser asks for it. Its watches then stay open, and most pages use them. */
+/** Computes the overview before a browser asks for it. The watches that this opens stay open for other pages. */
 import { catchError, EMPTY, lastValueFrom, merge, take, takeUntil } from 'rxjs';
 import { aborted, after } from '../../../operations/watch/streams.ts';
 import type { LiveQuery } from '../../protocol/live.ts';
@@ -11,10 +11,10 @@ const queries: LiveQuery[] = [
   { view: 'list', types: ['nodes'] },
   { view: 'list', types: ['namespaces'] },
 ];
-/** Lists that take longer continue in the background. */
+/** How long to wait for the preload. Lists that take longer continue in the background. */
 const maxWaitMs = 5000;
 
-/** Never rejects: a page repeats a query that failed, and shows the error. */
+/** Runs the overview's queries once. Ignores errors, because the page repeats each query and shows its error. */
 export function preload(context: ViewContext, signal: AbortSignal): Promise<unknown> {
   const results = queries.map((query) =>
     viewOf(query, context).pipe(

@@ -105,12 +105,12 @@ export function objectsOf(collections: readonly Collection[]): AnyObject[] {
   return collections.flatMap(({ items }) => Array.from(items.values(), ({ object }) => object));
 }
 
-/** A view must leave these namespaces out of all its collections, or it would report their objects as missing. */
+/** Returns the namespaces that any collection omits. A view omits them everywhere, or objects would seem missing. */
 export function omittedNamespaces(collections: readonly Collection[]): string[] {
   return [...new Set(collections.flatMap(({ omitted }) => omitted))].sort();
 }
 
-/** The indexes are built on first use, because a list may be empty while its related collections are large. */
+/** Returns lookups of related objects. Their indexes are built lazily, because an empty list needs none. */
 export function surroundingsOf({ readable, refused }: Sources, nowMs: number): Surroundings {
   let related: Related | undefined;
   let runs: Map<string | undefined, AnyObject[]> | undefined;
@@ -119,7 +119,7 @@ export function surroundingsOf({ readable, refused }: Sources, nowMs: number): S
     healthOf(object) {
       if (isKind(object, Task)) return cachedTaskHealth(object, nowMs);
       if (isKind(object, Node)) return cachedNodeHealth(object);
-      // With an incomplete index, objects that the viewer may not see would count as missing.
+      // Ignore related objects if the viewer may not list all their kinds. Hidden objects would count as missing.
       const isComplete = !relatedKindsOf(object).some((kind) => refused.has(typeOf(kind)));
       const health = healthOf(
         object,
@@ -152,7 +152,7 @@ function cachedTaskHealth(task: Task, nowMs: number): Health {
 
 const nodeHealths = new WeakMap<Node, Health | undefined>();
 
-/** A node's health depends neither on the time nor on other objects. */
+/** Caches each node's health without expiry, because it depends neither on the time nor on other objects. */
 function cachedNodeHealth(node: Node): Health | undefined {
   if (!nodeHealths.has(node)) {
     const health = healthOf(node);
@@ -162,10 +162,10 @@ function cachedNodeHealth(node: Node): Health | undefined {
 }
 
 const pauseMs = { least: 100, most: 500 };
-/** Health also changes with time alone, for example when a grace period ends. */
+/** How often to recompute without a change. Health also depends on time, for example when a grace period ends. */
 const tickMs = 5000;
 
-/** Computes a result at once, and then after changes. The longer that takes, the more changes are batched. */
+/** Computes a result at once, and again after changes. The slower `compute` is, the longer changes are batched. */
 export function computed<T, Result>(
   clock: Clock,
   compute: (input: T) => Result,

@@ -118,7 +118,7 @@ const problems: View<'problems'> = ({ namespace }, context) =>
             ...problem,
             affected: affected.slice(0, maxAffected),
             affectedCount: affected.length,
-            // A shortened command would not work. The object's page shows the whole one.
+            // Omit long commands, which would not work if truncated. The object's page shows them in full.
             remedies: remedies.filter(({ command }) => command.length <= maxTextLength),
           }),
         ),

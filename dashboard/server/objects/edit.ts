@@ -26,7 +26,7 @@ import { mergeEdit } from './merge-edit.ts';
 import { planSummary } from './plan-summary.ts';
 import { editablePart, isSecret, objectDiff, shownObject } from './shown-object.ts';
 
-/** A status update between the read and the write is a conflict for the API server, but not for the user. */
+/** Retry on conflicts, because a status update between the read and the write does not invalidate the edit. */
 const maxAttempts = 5;
 
 interface Edit {
@@ -116,7 +116,7 @@ async function write(
 
 function versionOf(object: AnyObject): string {
   const { uid, resourceVersion } = object.metadata;
-  // A hash of a short secret value would reveal the value.
+  // Hash a Secret's resourceVersion instead of its content, because a short value could be guessed from its hash.
   const content = isSecret(object) ? resourceVersion : editablePart(shownObject(object));
   return createHash('sha256').update(canonicalJson({ uid, content })).digest('base64url');
 }

@@ -10,7 +10,7 @@ interface Sides {
 
 export interface Merged {
   value: unknown;
-  /** The paths of the fields that both sides changed differently. They get the edited value. */
+  /** The paths of the fields that the user and someone else changed differently. The user's value wins. */
   conflicts: string[];
 }
 
@@ -42,7 +42,7 @@ function fieldOf(value: unknown, key: string | number): unknown {
   return Object.hasOwn(Object(value), key) ? (value as Record<string, unknown>)[key] : undefined;
 }
 
-/** Only lists of named items, such as containers, are merged item by item. */
+/** Returns the items' names, or undefined unless all have one. Only lists of named items are merged by item. */
 function itemNames(list: unknown): unknown[] | undefined {
   if (!Array.isArray(list)) return undefined;
   const names = list.map((item) => fieldOf(item, 'name'));

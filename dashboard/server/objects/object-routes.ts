@@ -65,7 +65,7 @@ export function serveObjectRoutes(server: HttpServer, authenticator: Authenticat
   serve('/object/secret', secretValue);
   server.post<{ Body: string | undefined }>(
     editPath,
-    // The hook runs before the body is read, so anonymous callers cannot make the server buffer one.
+    // Authenticate before the body is read, so that anonymous callers cannot make the server buffer a large body.
     {
       bodyLimit: maxEditBytes,
       onRequest: async (request) => void (await authenticator.viewerOf(keyOf(request))),
@@ -78,7 +78,7 @@ export function serveObjectRoutes(server: HttpServer, authenticator: Authenticat
         edited: optionalText(fields, 'edited') ?? '',
         apply: optionalText(fields, 'apply'),
       };
-      // Planning needs the schemas, which are slow to load.
+      // Import the edit module on demand, because it needs the schemas, which are slow to load.
       const { editObject } = await import('./edit.ts');
       return editObject(await authenticator.viewerOf(keyOf(request)), edit, clock);
     },

@@ -12,13 +12,13 @@ export function isSecret({ apiVersion, kind }: AnyObject): boolean {
 }
 
 /**
- * Removes the records of `apply`, and hides the values of a Secret. Values that differ from those in
- * `previous` are marked, so that a diff shows them even if their size is the same.
+ * Removes managedFields and the last-applied annotation, and hides a Secret's values. Values that differ from those
+ * in `previous` are marked, so that a diff shows them even if their size is the same.
  */
 export function shownObject(object: AnyObject, previous?: AnyObject): AnyObject {
   const { managedFields: _fields, annotations: all = {}, ...rest } = object.metadata;
   const { [lastAppliedAnnotation]: _applied, ...own } = all;
-  // Other deployment tools also keep a copy of the manifest in an annotation.
+  // Hide annotations that look like a copy of the Secret's manifest, which other deployment tools also keep.
   const annotations = isSecret(object)
     ? mapValues(own, (text) => (/\b(data|stringData)"?\s*:/.test(text) ? '<hidden>' : text))
     : own;

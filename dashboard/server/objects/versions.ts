@@ -8,7 +8,7 @@ import type { ObjectVersion } from '../../protocol/http.ts';
 import { imagesOf } from '../../protocol/workloads.ts';
 import { isSecret, objectDiff, shownObject } from './shown-object.ts';
 
-/** A workload's page shows only the last few versions, and each diff takes milliseconds. */
+/** How many versions to return. Each diff takes milliseconds, so a workload's page asks for the brief list. */
 export const versionCounts = { brief: 3, full: 20 };
 
 /** Returns the versions, newest first. */

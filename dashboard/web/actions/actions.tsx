@@ -13,7 +13,7 @@ export interface ActionTarget {
   allowed: readonly string[];
 }
 
-/** The dialog is not a child of its button, which often disappears as a result of the action. */
+/** The action whose dialog is open. It is global, because an action often removes the button that started it. */
 export const askedAction = new BehaviorSubject<AskedAction | undefined>(undefined);
 
 export function useActionTarget(target: string, namespace: string | undefined): ActionTarget {

@@ -22,7 +22,7 @@ export function App() {
   const { path } = useRoute();
   const [page = ''] = path;
   const section = sectionOf(page);
-  // Discovery has no watch, so the pages that can show a new custom kind read it again.
+  // Discovery has no watch, so fetch the kinds again on each page under "All resources", which lists custom kinds.
   const fetched = useFetched<Kind[]>('/kinds', { version: firstPageOf(section) === 'resources' && page });
   const kinds = useRef(fetched.data);
   kinds.current = fetched.data ?? kinds.current;

@@ -3,7 +3,7 @@ import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
 
 export interface Section {
   title: string;
-  /** The section's pages, as tab titles by address. The first one is linked in the sidebar. */
+  /** Maps the address of each of the section's pages to its tab title. The sidebar links to the first page. */
   pages: Readonly<Record<string, string>>;
   /** Other types whose objects belong to the section. */
   types?: readonly string[];

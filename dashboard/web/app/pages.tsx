@@ -77,7 +77,7 @@ const kindViews = new Map<string, KindView<never>>([
   }),
 ]);
 
-/** The overview and the activity page need the kinds only for links, so they can request their data sooner. */
+/** Returns whether a page must wait for discovery. The overview and activity pages use kinds only for links. */
 export function needsKinds(page: string): boolean {
   return page !== '' && page !== 'cluster';
 }

@@ -32,7 +32,7 @@ export interface Connection {
 
 const reconnectMs = 1500;
 
-/** Why the connection is down, or undefined if it is not. */
+/** Why the connection is down, or undefined while it is up. */
 export const outage = new BehaviorSubject<string | undefined>(undefined);
 /** Emits when the connection or the cluster is back, so that other requests can be repeated. */
 export const recoveries = new Subject<void>();
@@ -73,7 +73,7 @@ function connect(key: string): Observable<Connection> {
   });
 }
 
-/** Browsers do not tell why a WebSocket failed. An HTTP request does, and it also renews an expired login. */
+/** Finds out why the WebSocket failed, which browsers hide, with an HTTP request. That also renews an expired login. */
 async function explainOutage(): Promise<void> {
   const lost = 'the connection to the dashboard server was lost';
   outage.next(outage.value ?? lost);

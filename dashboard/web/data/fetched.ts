@@ -1,4 +1,4 @@
-/** Fetches what has no watch: metrics, and answers that the server computes, such as a diagnosis. */
+/** Fetches data that has no watch: metrics, and results that the server computes, such as a diagnosis. */
 import { useLayoutEffect, useState } from 'preact/hooks';
 import {
   BehaviorSubject,

@@ -46,7 +46,7 @@ function subscribe({ socket, messages }: Connection, request: ClientMessage): Ob
   const answers = messages.pipe(
     filter(({ id }) => id === request.id),
     filter(({ error }) => {
-      // The page keeps its content, such as an open editor, while the login is renewed.
+      // Drop the error and renew the login, so that the page keeps its content, such as an open editor.
       const hasExpired = hasLogin && error?.reason === 'Unauthorized';
       if (hasExpired) void renewLogin(key);
       return !hasExpired;

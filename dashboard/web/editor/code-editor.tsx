@@ -1,6 +1,6 @@
 /**
- * CodeMirror, for YAML. It lives in a shadow root, where it uses adopted style sheets: in the document itself it
- * would add a style element, which the Content Security Policy forbids.
+ * A CodeMirror editor for YAML. It is mounted in a shadow root, where CodeMirror uses adopted style sheets. In the
+ * document itself, CodeMirror would add a style element, which the Content Security Policy forbids.
  */
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { yaml } from '@codemirror/lang-yaml';

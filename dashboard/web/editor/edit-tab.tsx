@@ -49,7 +49,7 @@ function Editor({ address, initial }: { address: ObjectAddress; initial: Draft }
   };
   const send = (): void => {
     setStep({ review, isBusy: true });
-    // Apply the text that was reviewed, even if the user typed on while the review was loading.
+    // Apply the text that was reviewed, even if the user kept typing while the review was loading.
     const request = { ...address, original, edited: review?.edited ?? edited, apply: review?.version };
     fetchJson<EditReview>('/object/edit', jsonPost(request)).then(
       (answer) => (review ? leave() : setStep({ review: { ...answer, edited } })),

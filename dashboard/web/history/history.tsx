@@ -15,7 +15,7 @@ import { Timeline } from './timeline.tsx';
 const Chart = lazy(async () => (await import('./chart.tsx')).Chart);
 const hourMs = 3_600_000;
 const spans = [1, 6, 24];
-/** Neither the metrics nor the journal have a watch. */
+/** How often to poll the metrics and the timeline, which have no watch. */
 const everyMs = 30_000;
 
 interface HistoryProps {
@@ -25,7 +25,7 @@ interface HistoryProps {
   name?: string | undefined;
   /** The object whose timeline is shown, such as `job/web`. */
   target?: string;
-  /** The timeline is also read again when this changes. */
+  /** A change of this value, such as the object's resourceVersion, fetches the timeline again. */
   version?: string | undefined;
 }
 

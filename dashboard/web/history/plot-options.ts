@@ -66,10 +66,7 @@ export function plotOptions({
   };
 }
 
-/**
- * Formats a tick on the time axis. A tick at midnight shows the date, and all other ticks show the time of
- * day.
- */
+/** Formats a tick on the time axis. A tick at midnight shows the date, and all others show the time of day. */
 function tickText(epochMs: number): string {
   const text = timeText(epochMs, 'minute');
   return text === '00:00' ? timeText(epochMs, 'day') : text;

@@ -1,6 +1,4 @@
-/**
- * Touch gestures on a chart: one finger pans, and two fingers zoom. Vertical swipes still scroll the page.
- */
+/** Touch gestures on a chart: one finger pans, and two fingers zoom. Vertical swipes still scroll the page. */
 import { moved, type Range, zoomed } from './range.ts';
 
 interface Shown {

@@ -17,7 +17,7 @@ export interface ListProps {
   query: ListQuery;
   /** What the list contains, in the plural. */
   noun: string;
-  /** What to do about an empty list. */
+  /** Advice to show if the list is empty. */
   hint?: ComponentChildren;
   /** Changes the default columns. */
   columns?: (columns: TableColumn<Row>[]) => TableColumn<Row>[];
@@ -31,7 +31,7 @@ export function ObjectList({ query, ...props }: ListProps) {
   return <List {...props} query={{ limit: 15, ...query }} choices={choices} choose={choose} />;
 }
 
-/** The list that makes up a page. It follows the chosen namespace, and keeps its choices in the address. */
+/** A full-page list. It follows the chosen namespace, and keeps its search, filter, order and offset in the URL. */
 export function PageList({ query, ...props }: ListProps) {
   const namespace = useNamespace();
   const { parameters } = useRoute();

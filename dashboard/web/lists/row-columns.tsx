@@ -60,7 +60,7 @@ function Name({ of: row }: { of: Row }) {
   );
 }
 
-/** The name of an event says nothing, so its reason and type take the places of the name and the health. */
+/** An event's name means nothing to users, so its reason and type replace the Name and Health columns. */
 function eventColumns(
   [reason, type, ...others]: TableColumn<Row>[],
   namespace: TableColumn<Row>,

@@ -15,7 +15,7 @@ interface Tokens {
 const begunItem = 'login';
 const renewalItem = 'renewal';
 let renewing: Promise<void> | undefined;
-/** How long another tab has to start a renewal. */
+/** How long to wait for another tab to start a renewal before logging out. */
 const otherTabMs = 2000;
 
 /** Tells the other tabs which bearer token the server has rejected, so that one of them renews it. */
@@ -68,11 +68,11 @@ async function renew(refused: string): Promise<void> {
     provider: '',
     key: undefined,
   };
-  // The refresh token may belong to an earlier login, if another tab has logged in since.
+  // If this tab has no refresh token for the rejected login, ask the other tabs. One may have logged in since.
   if (key !== refused) otherTabs.postMessage(refused);
   else
     await navigator.locks.request(renewalItem, { ifAvailable: true }, async (lock) => {
-      // A duplicated tab has the same refresh token, which the provider may accept only once.
+      // Skip if another tab is renewing. A duplicated tab has the same refresh token, which may be single-use.
       if (!lock) return;
       const tokens = await step<Tokens>('renew', renewal).catch(() => undefined);
       if (tokens && !isReplaced()) keep(renewal.provider, tokens);

@@ -10,9 +10,7 @@ export interface LogEnd {
 }
 
 export const maxLines = 5000;
-/**
- * The maximum length of a log line. Longer lines are split, because some programs never write a line break.
- */
+/** The maximum length of a log line. Longer lines are split, because some programs never write a line break. */
 const longestLine = 10_000;
 const pieces = new RegExp(`[^]{1,${longestLine}}`, 'g');
 

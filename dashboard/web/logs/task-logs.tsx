@@ -14,7 +14,7 @@ function logPath({ namespace = '', name }: Omit<ObjectAddress, 'type'>): string 
   return `/apis/gantry.dev/v1/namespaces/${encodeURIComponent(namespace)}/tasks/${encodeURIComponent(name)}/log`;
 }
 
-/** Starts with the least healthy task, and stays with it for as long as it exists. */
+/** Shows the log of one of a workload's tasks. Starts with the least healthy task, and keeps it while it exists. */
 export function WorkloadLogs(selection: Selection) {
   const tasks = useLive('list', { ...selection, types: ['tasks'], sort: 'Health', limit: maxPageSize });
   const [chosen, choose] = useState<string>();

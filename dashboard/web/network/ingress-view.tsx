@@ -9,7 +9,7 @@ import { Table } from '../ui/table.tsx';
 import { routesOf } from './ingress-routes.ts';
 import { ServicePath } from './service-path.tsx';
 
-/** Each drawn path takes two of the tab's subscriptions. */
+/** Limits the request paths that are drawn, because each uses two of the tab's `maxSubscriptions`. */
 const maxDrawnPaths = 20;
 
 export const ingressView: KindView<Ingress> = { Overview };

@@ -4,7 +4,7 @@ import type { ObjectAddress } from '../../protocol/kinds.ts';
 import { HistoryView } from '../history/history.tsx';
 import type { ViewProps } from './kind-view.ts';
 
-/** Returns undefined for a kind without metrics. */
+/** Returns the metrics scope of the object's kind, or undefined for a kind without metrics. */
 export function scopeOf({ type }: ObjectAddress): MeasurementScope | undefined {
   return measurementScopes.find((scope) => `${scope}s` === type);
 }

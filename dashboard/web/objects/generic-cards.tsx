@@ -10,7 +10,7 @@ import { Table } from '../ui/table.tsx';
 import { RelativeTime } from '../ui/time.tsx';
 import type { ViewProps } from './kind-view.ts';
 
-/** Shows the object's row of its list. */
+/** Shows the same columns for the object as the list of its kind does. */
 export function Summary({ address: { type, namespace, name } }: Pick<ViewProps, 'address'>) {
   const { data } = useLive('list', { types: [type], namespace, fieldSelector: nameSelector(name) });
   const cells = data?.rows[0]?.cells ?? [];

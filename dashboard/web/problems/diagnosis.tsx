@@ -12,10 +12,10 @@ import { Card, Loaded } from '../ui/panels.tsx';
 import { Status, toneOf } from '../ui/status.tsx';
 import { Placement } from './placement.tsx';
 
-/** A diagnosis may simulate the scheduler on a copy of the cluster. Its evidence, such as logs, has no watch. */
+/** Fetch rarely, because a diagnosis may simulate the scheduler. Poll, because evidence such as logs has no watch. */
 const refresh = { pauseMs: 3000, everyMs: 30_000 };
 
-/** Most scale-ups and rollouts need no explanation, because they are over within this time. */
+/** How long to wait before explaining a state that is not a problem. Most scale-ups and rollouts finish sooner. */
 const settlingMs = 3000;
 
 interface DiagnosisProps {

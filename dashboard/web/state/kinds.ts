@@ -9,7 +9,7 @@ export function useKinds(): readonly Kind[] {
   return useContext(KindsContext);
 }
 
-/** Without an apiVersion, Gantry's own and the core kinds take precedence, as on the command line. */
+/** Finds a reference's kind. Without an apiVersion, Gantry's and the core kinds win, as on the command line. */
 export function kindOf(kinds: readonly Kind[], { apiVersion, kind }: ObjectReference): Kind | undefined {
   const named = kinds.filter((one) => one.kind === kind);
   if (!apiVersion) return named.find(({ type }) => !type.includes('.')) ?? named[0];
@@ -17,7 +17,7 @@ export function kindOf(kinds: readonly Kind[], { apiVersion, kind }: ObjectRefer
   return named.find((one) => one.group === group);
 }
 
-/** Returns the plural with the capitals of the kind: `NetworkPolicies`. */
+/** Returns the kind's plural in CamelCase, such as `NetworkPolicies`. */
 export function pluralTitle({ type, kind }: Kind): string {
   return [...type.split('.')[0]!]
     .map((letter, at) => (kind[at]?.toLowerCase() === letter ? kind[at] : letter))

@@ -3,7 +3,7 @@ import type { ObjectReference } from '../../protocol/kinds.ts';
 import { kindOf, useKinds } from '../state/kinds.ts';
 import { objectAddress } from '../state/routing.ts';
 
-/** The text defaults to `job/web`. It is not a link if the cluster no longer serves the kind. */
+/** The text defaults to the form `job/web`. It is shown without a link if the cluster no longer serves the kind. */
 export function ObjectLink({
   to,
   text = `${to.kind.toLowerCase()}/${to.name}`,
@@ -26,7 +26,7 @@ export function ObjectLink({
   );
 }
 
-/** Links the name of an object, if there is one. */
+/** Returns a link with the object's name as its text, or nothing if `name` is unset. */
 export function nameLink(kind: string, name: string | undefined, namespace?: string) {
   return name && <ObjectLink to={{ kind, name, namespace }} text={name} />;
 }

@@ -38,7 +38,7 @@ export function Status({ state, text }: { state: HealthState | undefined; text?:
   ) : null;
 }
 
-/** Returns whether the health has a cause that a user wants to read. */
+/** Returns whether the object is not working normally, so that the page should show the reason. */
 export function needsExplanation(health: Health | undefined): health is Health {
   return health !== undefined && !isWorking(health);
 }

@@ -7,7 +7,7 @@ export interface TableColumn<T> {
   cell: (row: T) => ComponentChildren;
   /** `title` and `badge` make up the first line on a phone. `text` is prose, and `tools` are buttons. */
   role?: 'title' | 'badge' | 'text' | 'tools' | undefined;
-  /** The name by which the column sorts. Unset if it does not. */
+  /** The value of `Order.sort` that sorts by this column. Unset if the column is not sortable. */
   sort?: string | undefined;
 }
 

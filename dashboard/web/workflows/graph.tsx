@@ -83,7 +83,7 @@ export function StepGraph({
   );
 }
 
-/** dagre uses IDs as object keys, and a step may be called `constructor`. */
+/** Adds a prefix, because dagre uses IDs as object keys and a step may be called `constructor`. */
 const idOf = (name: string): string => `step/${name}`;
 
 function layOut(steps: readonly StepSummary[]): Graph {

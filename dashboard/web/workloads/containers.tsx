@@ -12,7 +12,7 @@ import { amountText, resourceTitle } from '../ui/units.ts';
 
 type Container = TemplateSpec['containers'][number];
 type ContainerState = NonNullable<Task['status']['containerStatuses']>[number]['state'];
-/** Links the first source that has a name. The keys are kinds. */
+/** Takes object names keyed by kind, and returns a link to the first object whose name is set. */
 type LinkTo = (sources: Record<string, string | undefined>) => ComponentChildren;
 
 interface ContainersProps {

@@ -38,8 +38,8 @@ export async function sendMail(
 ): Promise<string | undefined> {
   const { server, from, ca } = await serverOf(client);
   const { createTransport } = await import('nodemailer');
-  // Local relays such as Postfix offer STARTTLS with a self-signed certificate. Without a login, the same
-  // connection would be accepted without TLS, so there is nothing to protect.
+  // Do not verify a local relay's certificate: relays such as Postfix offer STARTTLS with a self-signed one.
+  // Without a login, Gantry would also send to that relay without TLS, so verification protects nothing.
   const isLocalRelay = isLoopback(server.host) && !server.auth && !server.secure && !ca;
   const transport = createTransport({
     ...server,

@@ -37,7 +37,7 @@ export function decideResend(
   return { firing, waitMs: Math.max(0, lastMs + resendMs - nowMs) };
 }
 
-/** An alert about a finished job, or about one run of a cron job, is not extended beyond its first day. */
+/** Returns whether the alert is about a finished job or one run of a cron job. Such an alert expires after a day. */
 function isAboutOneRun({ object, notification }: ObjectNotification): boolean {
   return notification.job !== undefined || 'completionTime' in object.status;
 }

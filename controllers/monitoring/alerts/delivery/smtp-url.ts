@@ -10,7 +10,7 @@ export interface SmtpServer {
   auth?: { user: string; pass: string };
 }
 
-/** Leaves room for a long token as the password. */
+/** The limit is high enough for a URL whose password is a long token. */
 const maxUrlLength = 8192;
 
 /**

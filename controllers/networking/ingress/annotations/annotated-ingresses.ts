@@ -28,7 +28,6 @@ interface Cluster extends DestinationLookup {
   secret(key: string): Secret | undefined;
 }
 
-/** A rule of an Ingress. */
 export interface RulePlace {
   site: string;
   /** The path as written. */
@@ -46,7 +45,7 @@ export class AnnotatedIngresses {
   /** The settings of each Ingress that has any, including the defaults of its class. */
   readonly #settings = new Map<Ingress, IngressSettings>();
   readonly #denied = new Set<Ingress>();
-  /** Each entry is `namespace/host`, because an Ingress must not affect a host of another namespace. */
+  /** Hosts with regular expression paths, as `namespace/host`, so that no Ingress affects another namespace. */
   readonly #patternSites = new Set<string>();
   readonly #tlsSites = new Set<string>();
   readonly #ruleSites = new Set<string>();
@@ -80,7 +79,7 @@ export class AnnotatedIngresses {
     return this.#denied.has(ingress);
   }
 
-  /** Returns whether the Ingress is meant for some clients only. */
+  /** Returns whether the Ingress has access control, whether or not Gantry can enforce it. */
   isProtected(ingress: Ingress): boolean {
     return this.isDenied(ingress) || restrictsClients(this.settingsOf(ingress));
   }
@@ -90,9 +89,9 @@ export class AnnotatedIngresses {
   }
 
   /**
-   * Returns whether a path is a regular expression. As in ingress-nginx, one Ingress that enables them does so for
-   * all paths of its hosts. Gantry exempts a path without regular expression syntax if its type is Exact, or if its
-   * Ingress has no ingress-nginx annotation.
+   * Returns whether a path is a regular expression. As in ingress-nginx, an Ingress that enables regular
+   * expressions does so for all paths of its hosts. Gantry exempts a path without regular expression syntax if its
+   * type is Exact, or if its Ingress has no ingress-nginx annotation.
    */
   isPattern(ingress: Ingress, { site, path }: Pick<RulePlace, 'site' | 'path'>, pathType: string): boolean {
     if (!this.#patternSites.has(siteKey(ingress, site))) return false;
@@ -100,7 +99,7 @@ export class AnnotatedIngresses {
     return looksLikePattern(path) || (isAnnotated && pathType !== 'Exact');
   }
 
-  /** Returns the plan for a rule, or undefined if the Ingress has no settings. */
+  /** Returns the plan for a rule, or undefined if the Ingress has no settings and its backend is in the cluster. */
   planFor(
     ingress: Ingress,
     place: RulePlace,

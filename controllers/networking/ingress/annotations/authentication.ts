@@ -10,7 +10,7 @@ import { passwordsIn } from './htpasswd.ts';
 interface Context {
   namespace: string;
   cluster: DestinationLookup & { secret(key: string): Secret | undefined };
-  /** Returns whether the namespace has an Ingress for the host. */
+  /** Returns whether the namespace owns the host and has an Ingress rule for it. */
   ownsHost(host: string): boolean;
 }
 
@@ -51,8 +51,8 @@ function authServiceOf(
   { url: { host, port, isHttps } }: ExternalAuth,
   { namespace, cluster, ownsHost }: Context,
 ): { service?: AuthService; problem?: string | undefined } {
-  // Route internally only to the namespace's own hosts. Another namespace could claim any other host and get the
-  // requests.
+  // Send the auth request through this proxy's routes only if the namespace owns the host. Otherwise another
+  // namespace could claim the host and receive the auth requests.
   if (host === undefined || (ownsHost(host) && port === (isHttps ? 443 : 80))) return { service: 'ingress' };
   const destination = destinationOf({ host, port, namespace }, cluster);
   const found = resolveDestination(destination, namespace, cluster);

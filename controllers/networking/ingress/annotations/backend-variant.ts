@@ -35,7 +35,7 @@ export function backendVariant(
   };
 }
 
-/** A Service that asks for verified TLS keeps it. */
+/** Applies the backend-protocol annotation, except to the servers of a Service that requires verified TLS. */
 function withProtocol(servers: ReadonlyMap<string, Server>, protocol: Protocol): Map<string, Server> {
   return new Map(
     [...servers].map(([name, server]) => [name, server.verified ? server : { ...server, protocol }]),

@@ -22,7 +22,7 @@ export function hashFormatOf(hash: string): HashFormat | undefined {
 export interface PasswordFile {
   /** Maps each user to a hash in a supported format. */
   users: ReadonlyMap<string, string>;
-  /** What is wrong with the Secret, to follow its name in a message. It quotes nothing from the Secret. */
+  /** What is wrong with the Secret, such as "does not exist". The text never quotes the Secret's content. */
   problem?: string;
 }
 

@@ -39,7 +39,7 @@ export function addPatternRoutes(patterns: readonly PatternRule[], tables: Route
     const name = planNameFor(`pattern ${site}${path}`);
     chains.get(site)?.push({ name, length: path.length, plan: { ...plan, when: { pattern: program } } });
   }
-  // A denied prefix stays in the table, so that no pattern can serve a path below it.
+  // Leave a denied prefix out of the chain, so that it keeps its 403 and no pattern can serve a path below it.
   const chained = [...tables.prefixes].filter(
     ([place, target]) => chains.has(siteOf(place)) && target !== forbidden,
   );

@@ -88,7 +88,7 @@ export class HostApprover {
     this.#internal = new Set([...clusterIps, ...published, ...tasks].map(canonicalAddress));
   }
 
-  /** `resolved` has the addresses of the host. */
+  /** Decides which addresses of the host the proxies may connect to. `resolved` is the result of its DNS lookup. */
   approve({ host, port }: { host: string; port: number }, resolved: readonly string[]): Approval {
     const all = resolved.map(canonicalAddress).sort();
     if (all.length === 0) return { problem: `${host} has no address in DNS` };

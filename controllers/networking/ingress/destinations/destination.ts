@@ -43,7 +43,7 @@ type Services = Pick<DestinationLookup, 'service'>;
 export const destinationKey = (destination: Destination): string =>
   `${'service' in destination ? destination.service : destination.host}:${destination.port}`;
 
-/** The key of the approval that applies to all destinations that have none of their own. */
+/** The key of the fallback approval, which applies to every destination that has no entry of its own. */
 export const anyOther = '*';
 
 const maxAliases = 3;

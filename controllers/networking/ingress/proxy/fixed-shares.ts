@@ -18,7 +18,7 @@ import type { ProxyPaths } from './layout.ts';
 
 const whole = 1_000_000;
 
-/** `nameOf` returns a backend's name in the running HAProxy process. */
+/** Returns the map entries shown above. `nameOf` returns a backend's name in the running HAProxy process. */
 export function shareEntries(
   { backends }: Pick<Routes, 'backends'>,
   nameOf = (backend: string): string => backend,
@@ -30,7 +30,7 @@ export function shareEntries(
     const key = nameOf(backend);
     const pools = [...groupBy(limited, ([, { share = 0 }]) => share)].map(([share, members], pool) => {
       for (const [at, [name]] of members.entries()) entries.set(`${key}/${pool}/${at}`, name);
-      // Round down, but not because of a floating-point error.
+      // Round down. Adding 1e-3 keeps a floating-point error from turning 50,000 into 49,999.
       return `${Math.floor(whole * share * members.length + 1e-3)}:${members.length}`;
     });
     entries.set(key, [key, ...pools].join(','));
@@ -38,7 +38,7 @@ export function shareEntries(
   return entries;
 }
 
-/** Must follow the `use-server` rule for session affinity, so that only new clients are divided. */
+/** Returns the rule that picks a server by share. It must follow the affinity rule, to divide only new clients. */
 export function shareDirective({ shares }: ProxyPaths): string {
   // HAProxy does not accept `be_name` in the server's name, so this repeats the frontends' choice of the backend.
   const pools = `var(txn.backend),field(1,|),map_str(${shares})`;

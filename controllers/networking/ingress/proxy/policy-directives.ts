@@ -10,7 +10,7 @@ import type { ProxyPaths } from './layout.ts';
 
 const isSet = (variable: string): string => `{ var(txn.${variable}) -m found }`;
 
-/** Rejects the paths that could bypass access control, on the hosts that have any. Runs before the plan. */
+/** Returns directives that reject ambiguous paths on hosts with access control. They run before the plan. */
 export const pathCheckDirectives = ({ protectedSites }: ProxyPaths): string => {
   const isProtected = `{ var(txn.site),map_str(${protectedSites}) -m found }`;
   return `  http-request deny deny_status 400 if !{ path -m beg / } ${isProtected}
@@ -35,13 +35,13 @@ export const policyDirectives = `  http-request set-var(txn.address) src,hex if 
   http-request set-header ${hopsHeader} %[var(txn.hops)] if ${isSet('hops')}
 `;
 
-/** Holds the rate limit state for each Ingress and client. An entry outlasts the longest burst. */
+/** The stick table with the rate limit state of each Ingress and client. Entries outlive the longest burst. */
 export const limitsTable = `backend limits
   stick-table type binary len 20 size 200k expire 1h store conn_cur,gpt(2)
 
 `;
 
-/** Returns the size of the largest headers that any route accepts, if that is more than usual. */
+/** Returns the largest header size that any route accepts, or undefined if HAProxy's default is enough. */
 export function largeHeaderBytes({ policies }: Pick<Routes, 'policies'>): number | undefined {
   let bytes = usualHeaderBytes;
   for (const { settings } of policies?.values() ?? []) bytes = Math.max(bytes, headerBytesOf(settings));
@@ -56,7 +56,7 @@ export function bufferSettings(headerBytes: number | undefined): string {
   return `  tune.bufsize ${headerBytes + 2 * 1024 + reservedBytes}\n  tune.maxrewrite ${reservedBytes}\n`;
 }
 
-/** All routes share one buffer size. If it is larger than usual, each route still keeps its own limit. */
+/** Enforces each route's own header limit. All routes share one buffer size, which the largest limit sets. */
 export const headerLimitDirectives = `  http-request set-var(txn.headers) int(${usualHeaderBytes}) if !${isSet('headers')}
   http-request deny deny_status 400 if { req.hdrs,length,sub(txn.headers) -m int gt 0 }
   http-response deny if { res.hdrs,length,sub(txn.headers) -m int gt 0 }
@@ -72,8 +72,8 @@ export function backendOptionDirectives(options: BackendOptions | undefined, pat
 }
 
 /**
- * The cookie is a hash of the server's name, so it selects the same task on every proxy. If that server is
- * gone or down, HAProxy chooses another one and the response replaces the cookie.
+ * Returns the session affinity directives. The cookie is a hash of the server's name, so it selects the same task
+ * on every proxy. If that server is gone or down, HAProxy chooses another and replaces the cookie.
  */
 const affinityDirectives = ({ affinity }: ProxyPaths): string =>
   `  use-server %[var(txn.cookie),map_str(${affinity})] if { var(txn.cookie),map_str(${affinity}) -m found }

@@ -6,7 +6,7 @@ import type { Draft } from '../../../../client/client.ts';
 import { durationMs } from '../../../../lib/duration.ts';
 import { hostRoot, hostTaskSpec, shortHash } from '../host-tasks.ts';
 
-/** A changed check gets a new job, because a rolling update would stop at the first unhealthy node. */
+/** Names the job by a hash of its spec, because a rolling update would stop at the first unhealthy node. */
 export function checkJob(check: NodeHealthCheck): Draft<Job> | undefined {
   const { name, uid } = check.metadata;
   const { command, period, nodeSelector } = check.spec;

@@ -15,7 +15,7 @@ export interface HealthInput {
   nodes: ReadonlyMap<string, Node>;
   /** The task that runs the command on each node. */
   tasks: ReadonlyMap<string | undefined, Task>;
-  /** Why the job for those tasks cannot be created. */
+  /** Why the PerNode job that runs the command could not be created. */
   jobProblem: string | undefined;
   inMaintenance: ReadonlyMap<string, string>;
   nowMs: number;
@@ -23,7 +23,7 @@ export interface HealthInput {
 
 export interface HealthDecision {
   status: NodeHealthCheck['status'];
-  /** These must be stored in one transaction with the status. */
+  /** The writes that must be stored in one transaction with the status. */
   writes: Write[];
 }
 

@@ -1,9 +1,9 @@
 /**
  * Computes the position and estimated start of each waiting job, and selects those worth writing. Pure functions.
  *
- * Invariant: the number of jobs whose stored values change after one admission does not grow with the length of
- * the queue, except by nine for each further digit. Positions are rounded, only the jobs at the front get an
- * estimate, and a small change of an estimate is not written.
+ * Invariant: one admission causes few writes even in a long queue: nine more for each digit of its length. To
+ * achieve this, positions are rounded, only the jobs at the front get an estimate, and a small change of an
+ * estimate is not written.
  */
 import { firstRounded, roundedPosition, type Waiting } from '../../../../api/kinds/jobs/queue-position.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../../../api/kinds/resources.ts';
@@ -20,7 +20,7 @@ import { predictStarts, type SimulatedJob } from './simulation.ts';
 
 /** Jobs from this position on get no estimate. */
 const firstTooFarBack = 100;
-/** An estimate is rewritten if it moves by more than this time, and by more than this part of the wait. */
+/** An estimate is rewritten only if it changes by more than both this time and `tolerancePart` of the wait. */
 const toleranceMs = 10_000;
 const tolerancePart = 0.2;
 
@@ -39,7 +39,7 @@ export interface Forecast {
   waiting: Waiting | undefined;
 }
 
-/** Returns the jobs whose `status.waiting` is out of date, with the new value. The front of each queue is first. */
+/** Returns the jobs whose `status.waiting` is out of date, with the new value, ordered by position in the queue. */
 export function decideForecasts(view: ForecastView): Forecast[] {
   return forecastsOf(view)
     .filter(({ job, waiting }) => !isCloseEnough(job.status.waiting, waiting, view.nowMs))
@@ -81,7 +81,7 @@ function forecastsOf({ queues, jobs, priorityClasses, tasksOf, nowMs }: Forecast
       else isAsked = true;
       if (isAsked) open.push({ applicant, waiting });
     }
-    // Assume that preempted tasks have terminated, and that the tasks they made room for have started.
+    // Assume that preempted tasks have terminated, and that the tasks that preempted them have started.
     const admitted = Math.min(tasks + reserved, wanted);
     addAmounts(used.get(applicant.queue)!, requests, -held);
     if (wanted === 0 || (admitted === 0 && empty.headroom(queue.metadata, requests) < minMember)) continue;

@@ -13,14 +13,14 @@ import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
 import { groupBy } from '../../../../lib/group-by.ts';
 
 const never = Number.POSITIVE_INFINITY;
-/** The duration of a short task varies by this much with the time that it takes to start. */
+/** An allowance for the varying startup time of tasks, which matters for short ones. */
 const slackMs = 10_000;
 
 /** The remaining work of a job. A time or duration that is unknown is infinite. */
 export interface Work {
   /** When each of the tasks that the queue has admitted or reserved will end. */
   endsMs: number[];
-  /** The number of tasks that have to run after those. */
+  /** The number of tasks that still have to run, in addition to those in `endsMs`. */
   tasksLeft: number;
   taskMs: number;
   /** When the job will exceed its deadline. For a job that has not started, `deadlineAfterMs` applies. */
@@ -74,7 +74,7 @@ export class Durations {
 function expectedDurationMs(samples: readonly number[], elapsedMs: number): number {
   const first = samples.findIndex((ms) => ms >= elapsedMs);
   if (first >= 0) return samples[(first + samples.length) >> 1]!;
-  // A task that has run twice as long as all similar tasks is not similar to them.
+  // If a task has already run twice as long as the longest sample, treat its duration as unknown.
   const longestMs = samples.at(-1);
   return longestMs === undefined || elapsedMs > 2 * longestMs + slackMs ? never : elapsedMs;
 }

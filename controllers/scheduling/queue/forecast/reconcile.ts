@@ -21,7 +21,7 @@ const all = (): string[] => ['forecasts'];
 const gatherMs = 2000;
 /** Bounds the load on the API server when many jobs are submitted at once. */
 const writesPerPass = 200;
-/** Estimates also change without an event, when a task runs longer than expected. */
+/** Recompute periodically, because a task that runs longer than expected changes estimates without an event. */
 const refreshMs = 60_000;
 
 const whenItMoves: Predicate<Job> = (change) =>

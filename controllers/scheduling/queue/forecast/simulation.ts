@@ -21,8 +21,8 @@ const horizonMs = 10 * 365 * 86_400_000;
 /** Bounds the cost of a simulation: the number of jobs and queues that all its steps may examine in total. */
 const budget = 20_000;
 /**
- * After a simulation step that costs more than this, the next step handles together all tasks that end within
- * a further tenth of the time simulated so far.
+ * A step that uses more of `budget` than this makes the next step coarser: the simulation skips ahead by a further
+ * tenth of the time simulated so far, and handles together all tasks that end by then.
  */
 const costlyStep = 200;
 /** Bounds the number of estimates, and with it the number of writes when all of them change. */
@@ -47,7 +47,7 @@ export interface Scenario {
 export interface Prediction {
   /** The predicted start time of each requested job, by UID: when its queue admits its first tasks. */
   startsMs: ReadonlyMap<string, number>;
-  /** False if the simulation reached one of its bounds before the last known end of a task. */
+  /** False if the simulation stopped early, because it reached `budget`, `maxStarts` or `horizonMs`. */
   isComplete: boolean;
 }
 
@@ -70,7 +70,7 @@ class Simulation {
   #ledger: Ledger;
   /** For each queue, the jobs that have tasks left to start. */
   readonly #lines: Progress[][];
-  /** The tasks that will end, the earliest last. */
+  /** The tasks whose end time is known, sorted so that the earliest is last. */
   readonly #ends: { atMs: number; progress: Progress; count: number }[];
   readonly #startsMs = new Map<string, number>();
   readonly #unstarted = new Set<Progress>();
@@ -177,7 +177,7 @@ class Simulation {
     return this.#ledger.headroom({ name }, requests) >= smallestGrant(progress);
   }
 
-  /** Ends tasks. A job keeps its admission while it has tasks left, so those start without competing again. */
+  /** Ends `count` tasks of a job. The job keeps its admission, so its remaining tasks start without competing again. */
   #end(progress: Progress, count: number): void {
     const { queue: name, requests } = progress.job.applicant;
     this.#run(progress, -count);
@@ -213,7 +213,7 @@ function smallestGrant(progress: Progress): number {
   return Math.max(1, Math.min(progress.job.applicant.minMember - progress.running, lacking(progress)));
 }
 
-/** Describes the tasks that a job lacks as a job of their own, because its running tasks count as fixed usage. */
+/** Returns an applicant for only the tasks that a job still lacks. Its running tasks count as fixed usage. */
 function applicantFor(progress: Progress, nowMs: number): Applicant {
   const { applicant } = progress.job;
   const wanted = lacking(progress);

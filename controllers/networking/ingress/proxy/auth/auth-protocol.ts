@@ -7,7 +7,7 @@
  * the request. The status comes last, so an incomplete verdict admits no one.
  */
 
-/** Counts how often proxies have sent a request to a destination that could lead back to them. */
+/** The header that detects loops. It counts how often proxies sent the request where it could return to them. */
 export const hopsHeader = 'x-gantry-hops';
 
 export const authTimeoutMs = 30_000;
@@ -35,7 +35,7 @@ export interface AuthVerdict {
   response?: readonly HeaderLine[];
 }
 
-/** Returns undefined if the question is not complete yet. */
+/** Parses HAProxy's authentication request. Returns undefined if the text is still incomplete. */
 export function parseQuestion(text: string): AuthQuestion | undefined {
   if (!text.endsWith('\r\n\r\n')) return undefined;
   const [ingress = '', hops = '', method = '', uri = '', ...lines] = text.slice(0, -4).split('\r\n');

@@ -31,7 +31,7 @@ export interface AuthServerOptions {
   logger: Logger;
 }
 
-/** Limits what a namespace with an unresponsive authentication service can hold open. */
+/** Limits a namespace's concurrent checks, which pile up if its authentication service does not respond. */
 const maxOpenPerNamespace = 500;
 
 export class AuthServer {
@@ -42,7 +42,7 @@ export class AuthServer {
   readonly #external: ExternalAuthClient;
   /** Limits the log lines for each Ingress. */
   readonly #warnings: TokenBuckets;
-  /** The number of questions in progress, by namespace. */
+  /** The number of authentication requests in progress, by namespace. */
   readonly #open = new Map<string, number>();
   #ingresses: ReadonlyMap<string, Authentication> = new Map();
 

@@ -67,7 +67,7 @@ export class ExternalAuthClient {
     };
     return new Promise((resolve, reject) => {
       const onResponse = (response: IncomingMessage): void => {
-        // Keep the connection only if the body, which nothing reads, has already arrived.
+        // The body is not needed. Reuse the connection if the body has already arrived, and close it otherwise.
         setImmediate(() => (response.complete ? response.resume() : response.destroy()));
         resolve(response.on('error', () => {}));
       };
@@ -91,7 +91,7 @@ export class ExternalAuthClient {
     });
   }
 
-  /** The PROXY protocol header gives HAProxy the client's address, and the scheme as the destination port. */
+  /** Connects to HAProxy. A PROXY protocol header passes the client's address, and the scheme as port 80 or 443. */
   #connectToProxy(question: AuthQuestion, isHttps: boolean): Socket {
     const client = headerOf(question, 'x-real-ip');
     const socket = createConnection({ path: this.#subrequestSocket });

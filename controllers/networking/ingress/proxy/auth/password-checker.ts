@@ -9,14 +9,14 @@ import { RecentMap } from '../../../../../lib/recent-map.ts';
 export type VerifyPassword = (password: string, hash: string) => Promise<boolean>;
 
 const maxWaiting = 64;
-/** The time that SHA-crypt takes grows with the length of the password. */
+/** Limits the hashing time, which for SHA-crypt grows with the length of the password. */
 const maxPasswordLength = 256;
 
 export class PasswordChecker {
   readonly #verify: VerifyPassword;
   readonly #thread = new InFlightLimit(1);
   readonly #queues = new Map<string, { turn: InFlightLimit; waiting: number }>();
-  /** Has only correct passwords, so that wrong ones cannot evict them. The keys are keyed hashes. */
+  /** Caches only correct passwords, so that wrong ones cannot evict them. The keys are HMACs, not plain text. */
   readonly #correct = new RecentMap<string, true>(10_000);
   readonly #key = randomBytes(32);
 
