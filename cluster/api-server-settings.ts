@@ -1,6 +1,4 @@
-/**
- * The API server settings that a user can pass to `gantry up`, `gantry server` and `gantry join --server`.
- */
+/** The API server settings that a user can pass to `gantry up`, `gantry server` and `gantry join --server`. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
@@ -23,10 +21,7 @@ export interface ApiServerSettings {
   apiServerFlags?: string[] | undefined;
 }
 
-/**
- * Merges the command-line options into the saved settings. A setting that the options omit keeps its saved
- * value.
- */
+/** Merges the command-line options into the saved settings. An omitted option keeps its saved value. */
 export function planApiServer(options: ApiServerOptions, known: ApiServerSettings = {}): ApiServerSettings {
   const file = options.auditPolicyFile ?? known.auditPolicyFile;
   const flags = options.apiserverFlag?.filter((flag) => flag !== '') ?? known.apiServerFlags;

@@ -55,7 +55,7 @@ function controlPlaneMemoryMb(): number {
 const growSlowly = '--heap-growing-percent=50';
 /** Enables lib/idle-collector.ts. */
 const exposeGc = '--expose-gc';
-/** Node.js 20 would spend 70 ms on parsing its bundled CAs. Only the API server uses them by default. */
+/** Skips Node.js's bundled CAs, which Node.js 20 takes 70 ms to parse. Only the API server uses them by default. */
 const skipBundledCas = '--use-openssl-ca';
 
 /** The Node.js and V8 flags of each role. Sizes are in MiB. */

@@ -24,16 +24,16 @@ export interface HangLimits {
 
 export const defaultHangLimits: HangLimits = { cpuMs: 20_000, asleepMs: 60_000 };
 
-/**
- * The maximum time that is counted between two observations. A longer gap means that the whole machine was
- * paused.
- */
+/** The most time that counts between two observations. A longer gap means that the whole machine was paused. */
 const maxStepMs = 5000;
-/** A process that is killed after this much CPU time without a heartbeat was computing, or exhausting memory. */
+/**
+ * The time without a heartbeat that counts as a stall. A process killed after this much CPU time was computing, or
+ * exhausting memory.
+ */
 const minStallMs = 2000;
 /** Two failures that are further apart than this are treated as unrelated. */
 const forgetAfterMs = 30 * 60_000;
-/** How often the limits may double when the component keeps hanging and no object is to blame. */
+/** How many times the hang limits may double if the component keeps hanging and no object caused the hangs. */
 const maxDoublings = 5;
 const msPerTick = 10;
 /** The signals with which Node.js ends itself after a fatal error. */
@@ -102,7 +102,7 @@ export class ProgressMonitor {
     const asleepMs =
       last.asleepMs + (mainThread.state === 'S' ? Math.min(maxStepMs, nowMs - last.seenAtMs) : 0);
     this.#stall = { beats: last.beats, cpuMs, asleepMs, ...seen };
-    // If restarts do not help and no object is to blame, the work may just be long, so the limits double each time.
+    // Repeated hangs that no object caused may just be long work, so double the limits after each restart.
     const isRecent = nowMs - this.#exitedAtMs < forgetAfterMs;
     const scale = 2 ** (isRecent ? Math.min(maxDoublings, Math.max(0, this.#unexplainedHangs - 1)) : 0);
     this.#isHung ||= cpuMs >= scale * this.#limits.cpuMs || asleepMs >= scale * this.#limits.asleepMs;
@@ -110,8 +110,8 @@ export class ProgressMonitor {
   }
 
   /**
-   * Notes that the process has exited, and returns its failure, if it had one. `signal` is unknown for a process
-   * that an earlier supervisor started.
+   * Records that the process has exited, and returns its failure, if it had one. `last` is its last heartbeat.
+   * `signal` is unknown for a process that an earlier supervisor started.
    */
   exited(last: HeartbeatRecord | undefined, signal: string | undefined, nowMs: number): Failure | undefined {
     const isRepeated = nowMs - this.#exitedAtMs < forgetAfterMs;
@@ -133,14 +133,14 @@ export class ProgressMonitor {
     const blamed = work ? { culprit: work } : {};
     if (this.#isHung) return { cause: 'hang', ...blamed };
     if (hasCrashed) {
-      // Shared code can throw while it serves any object, so the same work must cause the error twice.
+      // Blame the work only for its second uncaught error, because shared code can throw while serving any object.
       const isKnown = work !== undefined && this.#suspects.has(work.id);
       if (work) this.#suspects.add(work.id);
       return { cause: 'error', ...(isKnown ? blamed : {}) };
     }
     const wasComputing = this.#stall?.beats === beats && this.#stall.cpuMs >= minStallMs;
     if (wasComputing || abortSignals.includes(signal ?? '')) return { cause: 'abort', ...blamed };
-    // The kernel may have killed the process for its memory, or an administrator for any reason.
+    // SIGKILL may come from the OOM killer or from an administrator, so it is a failure only after a recent exit.
     return isRepeated && signal === 'SIGKILL' ? { cause: 'unknown' } : undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** Describes what is in quarantine (client/quarantine), for `gantry status`. */
+/** Lists the objects and namespaces that are in quarantine (client/quarantine), for `gantry status`. */
 import type { Lease } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
 import {

@@ -1,9 +1,9 @@
 /**
- * Runs a program's CommonJS bundle with the bytecode that V8 compiled in an earlier run (design 0087). The
- * entry scripts that build.mjs writes call it. The cache is optional, so no problem with it is an error.
+ * Runs a program's CommonJS bundle with the bytecode that V8 compiled in an earlier run (design 0087). The entry
+ * scripts that build.mjs writes call this module. The cache is optional, so all errors with it are ignored.
  *
- * Invariant: V8 executes a cache without verifying it, so it gets only an intact file that this user wrote for
- * this bundle and this Node.js, and that no other user can change.
+ * Invariant: V8 executes cached bytecode without verifying it. A cache file is therefore used only if it is intact,
+ * this user wrote it for this bundle and this Node.js, and no other user can change it.
  */
 import {
   closeSync,
@@ -36,10 +36,10 @@ export function runBundle(bundle: string): void {
   const directory = cacheDirectory(join(bundle, '../../..'));
   const { script, save } = compileBundle(bundle, directory && join(directory, basename(bundle, '.js')));
   if (save) {
-    // A failed run has compiled little of what the next run needs.
+    // Save the cache only on success, because a failed run has compiled little of what the next run needs.
     const onExit = (code: number): void => void (code === 0 && save());
     process.once('exit', onExit);
-    // A timer of `Clock` would keep the process alive.
+    // Use an unref'd timer, because a timer of `Clock` would keep the process alive.
     setTimeout(() => {
       process.off('exit', onExit);
       save();
@@ -58,7 +58,7 @@ export function compileBundle(
     new Script(source.toString('latin1'), { filename: bundle, cachedData });
   // Node.js 21, 22.0 and 22.1 lack crc32.
   if (cacheFile === undefined || typeof crc32 !== 'function') return { script: compile() };
-  // Of the source, V8 itself compares only the length.
+  // Include the source in the cache's checksum, because V8 itself checks only the source's length.
   const seed = crc32(source, crc32(process.version + process.arch));
   const script = compile(readCache(cacheFile, seed));
   if (script.cachedDataRejected === false) return { script };
@@ -68,7 +68,7 @@ export function compileBundle(
 /** Creates and returns this user's cache directory for the installation at `root`, if there is a safe one. */
 export function cacheDirectory(root: string): string | undefined {
   try {
-    // Under sudo, $HOME can be the home of another user.
+    // Take the home directory from the user database, because under sudo, $HOME can belong to another user.
     const directory = isOwn(statSync(root))
       ? join(root, '.code-cache')
       : join(userInfo().homedir, '.cache/gantry/code');
@@ -105,6 +105,6 @@ function writeCache(file: string, data: Buffer, seed: number): void {
     rmSync(file, { force: true });
     writeFileSync(file, Buffer.concat([data, checksum]), { flag: 'wx', mode: 0o644 });
   } catch {
-    // The disk is full or read-only, or another process was first. A partial file fails its checksum.
+    // The disk is full or read-only, or another process created the file. A partial file fails its checksum.
   }
 }

@@ -1,8 +1,6 @@
 /** Error helpers that do not depend on the API's error types. */
 
-/**
- * An anticipated failure, such as an `ApiError`. Logs show its reason and message, and leave out the stack.
- */
+/** An anticipated failure, such as an `ApiError`. Logs show its reason and message, and leave out the stack. */
 export abstract class ExpectedError extends Error {
   abstract readonly reason: string;
   /** The minimum delay before a retry, from Retry-After. */

@@ -9,9 +9,12 @@
 import type { Clock } from './clock.ts';
 import { nextTurn } from './in-turns.ts';
 
-/** A turn of this length is followed by a pause. After shorter turns of this total length, pending I/O runs. */
+/** A turn this long pauses its tenant. Shorter turns yield to pending I/O once they add up to this length. */
 const longTurnMs = 20;
-/** A turn also looks long if the whole process was suspended. The limit also lets many busy tenants use all the time. */
+/**
+ * Caps a tenant's pause, because a turn also looks long if the whole process was suspended. With many busy tenants,
+ * the cap also lets them use all of the process's time.
+ */
 const maxPauseMs = 2000;
 
 export class FairTurns {
@@ -43,7 +46,7 @@ export class FairTurns {
 
   async #serve(): Promise<void> {
     this.#isServing = true;
-    // The work that is already under way must not count for the first tenant.
+    // Let the work that is already under way finish, so that its time is not charged to the first tenant.
     await microtasksDone();
     for (const [tenant, waiting] of this.#ready) {
       const startMs = this.clock.monotonicMs();
@@ -63,7 +66,7 @@ export class FairTurns {
 
   #pause(tenant: string, waiting: (() => void)[], spentMs: number): void {
     this.#paused.set(tenant, waiting);
-    // With pauses only as long as their turns, two expensive tenants would fill each other's pauses.
+    // Pause longer if several tenants are paused. Otherwise two expensive tenants would fill each other's pauses.
     const pauseMs = spentMs * (2 * this.#paused.size - 1);
     this.clock.after(Math.min(pauseMs, maxPauseMs), () => {
       this.#paused.delete(tenant);
@@ -72,7 +75,7 @@ export class FairTurns {
   }
 }
 
-/** Node.js runs a `nextTick` callback that a microtask has queued only when no microtask is left. */
+/** Resolves once no microtask is left, which is when Node.js runs a `nextTick` callback queued by a microtask. */
 function microtasksDone(): Promise<void> {
   return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }

@@ -1,7 +1,7 @@
 /**
- * A component's heartbeat: a small file in which the process counts the turns of its event loop, so that its
- * supervisor can detect a hang (cluster/progress-monitor.ts, design 0099). While the process traces its work
- * (work-tracer.ts), the file also names the work in progress.
+ * A component's heartbeat: a small file with a counter that the process increments while its event loop runs, so
+ * that its supervisor can detect a hang (cluster/progress-monitor.ts, design 0099). While the process traces its
+ * work (work-tracer.ts), the file also names the work in progress.
  *
  * Invariant: a heartbeat that cannot be written is removed, so that a full disk never looks like a hang.
  */
@@ -12,9 +12,9 @@ export const heartbeatVariable = 'GANTRY_HEARTBEAT_FILE';
 /** The environment variable with which the supervisor passes a `Failure` of the previous process, as JSON. */
 export const failureVariable = 'GANTRY_LAST_FAILURE';
 
-/** A piece of work, in any form that survives JSON. Only the component itself interprets the other fields. */
+/** A JSON-serializable piece of work, such as a reconcile. Only the component interprets fields other than `id`. */
 export interface TracedWork {
-  /** The same for each attempt at the work. */
+  /** Identifies the work. It stays the same when the work is retried. */
   id: string;
 }
 

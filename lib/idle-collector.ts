@@ -20,10 +20,10 @@ export interface CollectedProcess {
 const intervalMs = 30_000;
 /** A process is idle if it used less than this fraction of a core during the last interval. */
 const idleCpuShare = 0.05;
-/** A collection makes the next burst of requests slower, so a short pause between bursts does not count. */
+/** The idle time before a collection. Collecting in a short lull would slow down the next burst of requests. */
 const minIdleMs = 5 * 60_000;
 const minGrowthBytes = 4 * 2 ** 20;
-/** A collection pauses the process for a time that grows with the heap. */
+/** Larger heaps are not collected, because a collection pauses the process for a time that grows with the heap. */
 const maxHeapBytes = 64 * 2 ** 20;
 
 /** Returns the loop that collects the garbage of `target`. The caller starts it. */

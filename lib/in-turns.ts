@@ -22,8 +22,8 @@ const sliceMs = 10;
 let lastSlice = Promise.resolve();
 
 /**
- * Divides work whose parts take unknown time. All work that is divided in this way shares one slice in each turn,
- * so the length of a turn does not depend on how much of it is in progress.
+ * Splits work of unknown duration into time slices. Only one slice of all TimeSlices runs in each turn of the event
+ * loop, so the length of a turn does not depend on how much such work is in progress.
  */
 export class TimeSlice {
   #startMs = systemClock.monotonicMs();

@@ -1,6 +1,6 @@
 /** Runs the calls that have the same key one at a time, in FIFO order. Calls with different keys run concurrently. */
 export class KeyedQueue {
-  /** The last call of each key that has any in progress. */
+  /** The most recently queued call of each key that has calls in progress. */
   readonly #last = new Map<string, Promise<unknown>>();
 
   /** Runs `call` once the key's earlier calls have ended, whether or not they succeeded. */

@@ -2,7 +2,10 @@
 
 export type DecimalMark = '.' | ',';
 
-/** Groups have three digits. In the Indian style, all but the last have two. */
+/**
+ * The number format for each decimal mark. Digit groups have three digits. In the Indian style, all groups but the
+ * last have two.
+ */
 const shapes: Record<DecimalMark, RegExp> = {
   '.': /^(\d*|[1-9]\d{0,2}(?:[,'’\s]\d{2,3})*[,'’\s]\d{3})(?:\.(\d*))?$/,
   ',': /^(\d*|[1-9]\d{0,2}(?:[.'’\s]\d{3})+)(?:,(\d+))?$/,
@@ -15,7 +18,7 @@ export function plainNumber(text: string, mark: DecimalMark): string | undefined
   return `${whole.replace(/\D/g, '') || '0'}${fraction && `.${fraction}`}`;
 }
 
-/** Returns the decimal mark that the texts prove, or undefined if they fit both marks or contradict each other. */
+/** Infers the decimal mark that the texts use. Undefined if they fit both marks or contradict each other. */
 export function decimalMarkOf(texts: Iterable<string>): DecimalMark | undefined {
   const proven = new Set<DecimalMark>();
   for (const text of texts) {

@@ -56,9 +56,9 @@ export async function repeat(
 }
 
 /**
- * An interval for waiting on another process, which on a slow machine needs the CPU time that frequent checks
- * would take. It starts at `minimumMs` and grows to a twentieth of the time waited, up to 2 s, so it lengthens
- * a long wait by at most 5%.
+ * Returns a poll interval for waiting on another process, which frequent checks would starve of CPU on a slow
+ * machine. The interval starts at `minimumMs` and grows to a twentieth of the time waited, up to 2 s, so it
+ * lengthens a long wait by at most 5%.
  */
 export function growingInterval(minimumMs: number): (waitedMs: number) => number {
   return (waitedMs) => Math.max(minimumMs, Math.min(waitedMs / 20, 2000));

@@ -11,7 +11,7 @@ export class ReplayableInput {
   #chunks: AsyncIterator<Buffer> | undefined;
   #file: Promise<FileHandle> | undefined;
   #bytes = 0;
-  /** The read of the source that is in progress. It stays once the source has ended or failed. */
+  /** The current read of the source. Its result is kept once the source has ended or failed, for later readers. */
   #reading: Promise<boolean> | undefined;
 
   constructor(source: AsyncIterable<Buffer>) {
@@ -47,7 +47,7 @@ export class ReplayableInput {
   }
 }
 
-/** Deletes the file's name at once, so that nothing remains if the process is killed. */
+/** Opens a temporary file and unlinks it at once, so that nothing remains if the process is killed. */
 async function namelessFile(): Promise<FileHandle> {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-input-'));
   try {

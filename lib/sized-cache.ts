@@ -38,8 +38,8 @@ export class SizedCache<K, V> {
 }
 
 /**
- * Emptying a slot frees its value at the next minor garbage collection. A value that is deleted from a Map
- * survives until a major one if the Map was resized meanwhile, because V8's former table still refers to it.
+ * Holds a cached value. Emptying the slot frees the value at the next minor garbage collection. A value deleted from a
+ * Map survives until a major one if the Map was resized meanwhile, because V8's old table still refers to it.
  */
 interface Slot<V> {
   value: V | undefined;

@@ -1,9 +1,9 @@
 /**
- * Keeps a supervised process's heartbeat, and finds out which work makes the process hang or crash (design 0099).
+ * Writes a supervised process's heartbeat, and finds out which work makes the process hang or crash (design 0099).
  *
- * Reconciles interleave at every `await`, so only async hooks can tell whose code is running. They are too slow
- * for everyday use. The tracer therefore enables them only for a while after a failure or a long stall, and
- * catches the work when it repeats the failure.
+ * Reconciles interleave at every `await`, so only async hooks can tell whose code is running. The hooks are too
+ * slow for everyday use. The tracer therefore enables them only for a while after a failure or a long stall, and
+ * identifies the work when the failure happens again.
  */
 import { type AsyncHook, createHook, executionAsyncResource } from 'node:async_hooks';
 import { freemem } from 'node:os';
@@ -16,11 +16,11 @@ import { stderrLogger } from './stderr-logger.ts';
 
 const beatEveryMs = 2000;
 const traceForMs = 10 * 60_000;
-/** A leader that computes for this long without a break cannot renew its Lease. */
+/** Computing for this long without a break is a stall, because a leader then cannot renew its Lease. */
 const stallMs = 10_000;
 /**
- * Work that starts with a fuller heap is not to blame if the process runs out of memory, keeps collecting or swaps.
- * The heap can grow only to its limit, and only by as much as the machine has available.
+ * Work is blamed for running out of memory, constant collection or swapping only if it started with the heap below
+ * this share of its maximum. The maximum is the heap limit, or less if the machine lacks free memory.
  */
 const maxHeapShare = 2 / 3;
 /** The async resources that continue the work that created them. Connections are shared, so they do not. */
@@ -60,7 +60,7 @@ export class WorkTracer {
   #beatAt: { ms: number; cpuMs: number };
   /** The attempt whose code is running. */
   #current: Attempt | undefined;
-  /** The attempt that the heartbeat names. It stays there until other code runs, which saves half of the writes. */
+  /** The attempt that the heartbeat file names. It is replaced only when other code runs, which halves the writes. */
   #published: Attempt | undefined;
   #publishedAtMs = 0;
 
@@ -146,13 +146,13 @@ export class WorkTracer {
   }
 
   #suspect(work: TracedWork): void {
-    // This runs inside of an async hook, where an exception would end the process.
+    // Call the listener from a timer, because this runs in an async hook, where an exception would end the process.
     if (this.#suspects.has(work.id))
       this.#clock.after(0, () => this.#onCulprit({ cause: 'hang', culprit: work }));
     this.#suspects.add(work.id);
   }
 
-  /** Requires CPU time as well, because time also passes while the machine is suspended or overloaded. */
+  /** A stall needs both elapsed and CPU time, because time also passes while the machine is suspended or overloaded. */
   #hasStalledSince(sinceMs: number): boolean {
     return this.#clock.monotonicMs() - sinceMs >= stallMs && this.#cpuMs() - this.#beatAt.cpuMs >= stallMs;
   }

@@ -25,7 +25,7 @@ export interface KindNames {
 }
 
 export interface Traits {
-  /** Where an object describes the tasks that it runs. Admission checks whatever it finds there. */
+  /** Where an object of this kind describes its tasks. Admission checks the spec at that path. */
   template: TemplateTrait | undefined;
   workload: WorkloadTrait | undefined;
   /** Set if an object starts runs on a cron schedule. The template is then the spec of each run. */

@@ -30,7 +30,7 @@ export function invalidCredentials(): DroppedConnection {
   return new DroppedConnection('credentials', "the client's credentials are no longer valid");
 }
 
-/** For a response that failed after its status code was sent. Only a closed connection can signal that. */
+/** The error for a response that failed after its status was sent, which only a closed connection can signal. */
 export function responseFailed(error: unknown): DroppedConnection {
   return new DroppedConnection('response_failed', messageOf(error));
 }

@@ -27,7 +27,10 @@ export interface Health {
   since?: string;
 }
 
-/** How long a scheduler, queue or Gateway may ignore an object that names it. After that, it probably does not exist. */
+/**
+ * How long a scheduler, queue or Gateway may ignore an object that names it. After that time, the scheduler, queue
+ * or Gateway probably does not exist.
+ */
 export const unprocessedGraceMs = 30_000;
 
 /** Returns whether the object needs attention. */

@@ -1,7 +1,10 @@
 /** The requests and the response with which a backup file is restored. The API server and its clients share these. */
 
 export const restorePath = '/restore';
-/** An older API server would ignore a parameter and restore the whole cluster, so one namespace has its own path. */
+/**
+ * The path that restores one namespace. A query parameter would be unsafe, because an older API server would ignore
+ * it and restore the whole cluster.
+ */
 export const namespaceRestorePath = '/restore-namespace';
 
 /** `keep` leaves an existing object as it is, and `skip` leaves out an object of the backup. */

@@ -23,7 +23,7 @@ interface Signature {
   value: Buffer;
 }
 
-/** Limits the work that a registry can cause. The last entries of a list are the newest. */
+/** The most entries to read from a list, to bound the work that a registry can cause. The last are the newest. */
 const maxEntries = 32;
 const maxSignatureBytes = 256 * 1024;
 const bundleType = 'application/vnd.dev.sigstore.bundle';
@@ -90,7 +90,7 @@ async function* tagSignatures(repository: RepositoryReader, digest: string): Asy
   }
 }
 
-/** Skips content that is missing, or too large for a signature, such as a bill of materials. */
+/** Reads a descriptor's content. Returns undefined if it is missing, or too large for a signature, like an SBOM. */
 async function contentOf(
   descriptor: unknown,
   read: (digest: string) => Promise<Buffer>,

@@ -159,7 +159,7 @@ async function checkAgentPorts(client: Client, nodes: readonly Node[]): Promise<
   return problemsOr(problems, ok('the API server reaches the agent of every Ready node'));
 }
 
-/** `service` is the `kubernetes` Service, whose annotations hold the Service ranges. */
+/** Finds nodes whose address is in a Service or task range. The `kubernetes` Service lists the Service ranges. */
 export function judgeNodeAddresses(nodes: readonly Node[], service: Service | undefined): Finding[] {
   const { ok, failure } = findingsOf('ranges');
   const annotations = service?.metadata.annotations ?? {};

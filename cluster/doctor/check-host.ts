@@ -22,7 +22,7 @@ const checks = new Map<CheckName, (host: Host) => Promise<Finding[]>>([
 
 export const hostCheckNames: readonly string[] = [...checks.keys()];
 
-/** Never rejects: a check that cannot run gives a warning. */
+/** Runs all host checks. Never rejects: a check that cannot run produces a warning. */
 export async function checkHost(host: Host): Promise<Finding[]> {
   const results = [...checks].map(([name, check]) =>
     check(host).catch((error: unknown) =>

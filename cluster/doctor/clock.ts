@@ -14,7 +14,7 @@ export const toleratedSkewMs = 10_000;
 export const synchronizeAdvice = 'run an NTP client, such as systemd-timesyncd or chrony, on every machine';
 
 export interface ClockFacts {
-  /** Undefined if the system does not say. */
+  /** Whether the clock is synchronized by NTP. Undefined if the system does not report it. */
   isSynchronized?: boolean | undefined;
   /** How far this machine's clock is ahead of the API server's. Undefined if no API server responded. */
   aheadMs?: number | undefined;

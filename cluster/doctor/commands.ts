@@ -33,7 +33,7 @@ export interface DoctorContext {
   clientVersion: string;
   /** Connects to the cluster of the current context. Rejects with ApiError NotFound if there is none. */
   connect: () => Promise<{ client: Client }>;
-  /** Whether the user named a cluster, which then has to exist. */
+  /** Whether the user selected a cluster explicitly. If so, a missing cluster is an error. */
   isClusterNamed: boolean;
 }
 

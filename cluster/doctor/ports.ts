@@ -73,8 +73,7 @@ async function checkPort(wanted: WantedPort, host: Host): Promise<Finding[]> {
   if (!taken.includes(true)) return [];
   const listener = listenerOn(port);
   const service = listener?.service === unitName ? undefined : listener?.service;
-  // On a running node, an optional port may belong to one of the tasks. Report it only if a systemd service
-  // holds it.
+  // On a running node, a task may hold an optional port. Report such a port only if a systemd service holds it.
   if ((await isRunning(wanted, host)) && (loss === undefined || service === undefined)) return [];
   const message = `port ${port}, which ${user} needs, is taken by ${nameOf(listener)}`;
   const stop = service

@@ -20,7 +20,7 @@ export interface ProgramFacts {
   name: string;
   /** Undefined if the program is not installed. */
   path?: string | undefined;
-  /** Whether only the user's PATH has the program, so that the component that runs it cannot find it. */
+  /** Whether the program is only in the user's PATH, where the component that runs it cannot find it. */
   isOutOfReach?: boolean;
   /** What the program prints when it is asked for its version. */
   versionText?: string | undefined;
@@ -63,7 +63,7 @@ async function examine(name: string, { home, userPath }: Host): Promise<ProgramF
   return { name, path, versionText, isOutOfReach: !inheritsPath && path !== inSystem };
 }
 
-/** `node` is the version of Node.js. */
+/** Reports programs that are missing, too old or outside the system directories. `node` is Node.js's version. */
 export function judgePrograms(
   programs: readonly ProgramFacts[],
   { node, hasApt }: { node: string; hasApt: boolean },
@@ -86,7 +86,7 @@ function missingPrograms(programs: readonly ProgramFacts[], hasApt: boolean): Fi
   const missing = programs.filter(({ path }) => path === undefined).map(({ name }) => name);
   const plugins = missing.filter((name) => name.startsWith('cni/')).map((name) => name.slice('cni/'.length));
   const commands = missing.filter((name) => !name.startsWith('cni/'));
-  // The install script takes the bridge plugin as proof that all plugins are installed.
+  // The install script checks only for the bridge plugin, so it installs the plugins only if that one is missing.
   const installs = { commands: hasApt, plugins: hasApt && plugins.includes('bridge') };
   const installed = [
     ...(installs.commands ? commands : []),
@@ -104,7 +104,7 @@ function missingPrograms(programs: readonly ProgramFacts[], hasApt: boolean): Fi
     );
   if (plugins.length > 0 && !installs.plugins)
     findings.push(
-      // Only tasks with host ports or bandwidth limits need the other plugins.
+      // Only tasks with host ports or bandwidth limits need plugins other than bridge and host-local.
       (plugins.includes('bridge') || plugins.includes('host-local') ? failure : warning)(
         `these CNI plugins are not installed: ${plugins.join(', ')}`,
         `install the CNI plugins, version 1.0 or newer, in one of ${cniDirectories.join(', ')}`,

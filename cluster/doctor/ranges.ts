@@ -20,7 +20,7 @@ import type { Host } from './host.ts';
 const { ok, warning, failure } = findingsOf('ranges');
 
 export interface Networks {
-  /** The addresses that the machine must be able to use. `owner` names each, as in `eth0`. */
+  /** The addresses that the machine must be able to use. `owner` is who has the address, such as `eth0`. */
   addresses: { address: string; owner: string }[];
   routes: { cidr: string; device: string }[];
 }
@@ -28,8 +28,8 @@ export interface Networks {
 export interface RangeSetting {
   ranges: ClusterRanges;
   /**
-   * Where the ranges come from. A cluster that is about to be created has the `default` ones, or those
-   * `chosen` with flags.
+   * Where the ranges come from: `cluster` for an existing cluster. A new cluster has the `default` ranges, or
+   * ranges `chosen` with flags.
    */
   origin: 'default' | 'chosen' | 'cluster';
 }
@@ -54,8 +54,7 @@ async function ownNetworks(): Promise<Networks> {
     addresses: Object.entries(networkInterfaces())
       .filter(([device]) => isForeign(device))
       .flatMap(([owner, all = []]) => all.map(({ address }) => ({ address, owner }))),
-    // Treat /1 routes like the default route, because a VPN often replaces the default route with two of
-    // them.
+    // Skip /1 routes as well as the default route, because a VPN often replaces the default route with two /1s.
     routes: routes
       .filter(({ device, bits }) => isForeign(device) && bits > 1)
       .map(({ device, destination, bits }) => ({ device, cidr: `${destination}/${bits}` })),

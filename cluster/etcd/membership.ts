@@ -22,10 +22,7 @@ import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 
 const pauseMs = 200;
-/**
- * The timeout for a membership change. It is long because a learner must first receive a full copy of the
- * data.
- */
+/** The timeout for a membership change. It is long because a learner must first receive a copy of all data. */
 const changeTimeoutMs = 120_000;
 
 /**

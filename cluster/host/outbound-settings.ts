@@ -44,7 +44,10 @@ export function outboundSettingsOf(env: Environment): OutboundVariables {
   return given;
 }
 
-/** Saves the variables. An unset variable keeps its saved value, because sudo drops variables. An empty one clears it. */
+/**
+ * Saves the proxy and CA variables. An empty variable clears its saved value. An unset one keeps it, because sudo
+ * drops variables.
+ */
 export async function saveOutboundSettings(home: Home, env: Environment): Promise<void> {
   const given = outboundSettingsOf(env);
   if (Object.keys(given).length === 0) return;

@@ -80,7 +80,7 @@ export function planRanges(
   const merged = (use: RangeUse): string => {
     const wanted = given[use] === undefined ? [] : readRanges(given[use], use, place);
     for (const range of wanted) refuseChange(range, use, known);
-    // `rangesOf` takes the first range of each family.
+    // List the flag's ranges before the saved ones, because `rangesOf` takes the first range of each IP family.
     return [...wanted.map(rangeText), ...(known?.ranges ? [known.ranges[use]] : [])].join(',');
   };
   const ranges = rangesOf({ ...place, ranges: { tasks: merged('tasks'), services: merged('services') } });

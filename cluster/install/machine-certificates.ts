@@ -39,10 +39,7 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
   await writeComponentKubeconfig(home, { cluster, url, user: 'node' });
 }
 
-/**
- * Returns this API server's URL, followed by the other API server URLs that the kubeconfig `file` already
- * lists.
- */
+/** Returns this API server's URL, followed by the other API server URLs that the kubeconfig `file` lists. */
 async function serversIn(file: string, url: string): Promise<string[]> {
   const { servers = [] } = existsSync(file) ? await loadClusterConfig([file]) : {};
   return [...new Set([url, ...servers])];
@@ -59,7 +56,7 @@ export async function writeComponentKubeconfig(
   home: MachineHome,
   { cluster, url, user }: ComponentKubeconfig,
 ): Promise<void> {
-  // pki/node.crt is the node's serving certificate.
+  // The node's client certificate is pki/node-client.crt, because pki/node.crt is its serving certificate.
   const base = `pki/${user === 'node' ? 'node-client' : user}`;
   const files = { 'client-certificate': `${base}.crt`, 'client-key': `${base}.key` };
   const file = kubeconfigIn(home, user);

@@ -1,6 +1,6 @@
 /**
- * Lets the supervisor check its etcd membership every few seconds at little cost. `checkMembership` opens two
- * TLS connections, so it runs only when a connection that stays open fails or shows a change.
+ * Lets the supervisor check its etcd membership every few seconds at little cost. The monitor keeps one connection
+ * open, and calls `checkMembership`, which opens two more, only if that connection fails or shows a change.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';

@@ -163,9 +163,7 @@ async function isListening(url: string): Promise<boolean> {
     .finally(() => socket.destroy());
 }
 
-/**
- * Returns a timestamped path next to etcd's data directory, such as `store.before-recovery-20260102T030405Z`.
- */
+/** Returns a timestamped path next to etcd's data directory, such as `store.before-recovery-20260102T030405Z`. */
 export function besideStore({ home, clock }: OnMachine, label: string): string {
   return `${home.store}.${label}-${compactTimestamp(clock.now())}`;
 }

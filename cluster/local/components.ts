@@ -109,7 +109,7 @@ function controllersFlags(home: ClusterHome, { controllers, bridge, serviceRange
     // Allow alert webhooks to reach loopback addresses and the subnet of the cluster's network bridge. Users
     // who try out alerts typically run the webhook receiver on this host or in a task.
     'notify-addresses': commaList('127.0.0.0/8', '::1', bridge && `${bridge.subnet}.0/24`),
-    // All local clusters use the same task range, so the host has routes only to their Services.
+    // Use Service IPs. All local clusters share one task range, so the host has routes only to their Services.
     'use-cluster-ips': Boolean(bridge && serviceRange),
     'load-balancer-addresses': bridge && balancerAddresses(bridge),
     controllers: controllers !== '*' && controllers,

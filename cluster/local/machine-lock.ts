@@ -15,9 +15,7 @@ const retryMs = 20;
 /** How long to wait for the lock. It is normally held for only a second or two. */
 const timeoutMs = 60_000;
 
-/**
- * Runs `body` while holding the machine-wide lock. Throws ApiError Timeout if the lock cannot be acquired.
- */
+/** Runs `body` while holding the machine-wide lock. Throws ApiError Timeout if the lock cannot be acquired. */
 export async function withMachineLock<T>(clock: Clock, body: () => Promise<T>): Promise<T> {
   const lock = await poll(() => claimUdpPort(lockPort), { clock, intervalMs: retryMs, timeoutMs });
   if (!lock)

@@ -108,9 +108,7 @@ async function controllersOf(list: string): Promise<string> {
   return list;
 }
 
-/**
- * Validates a `--mount` flag and makes its path absolute, because agents run in another working directory.
- */
+/** Validates a `--mount` flag and makes its path absolute, because agents run in another working directory. */
 function mountOf(flag: string): string {
   const [, directory = flag, access = ''] = /^(.*?)(:rw|:ro)?$/.exec(flag) ?? [];
   const path = resolve(directory);
@@ -121,10 +119,7 @@ function mountOf(flag: string): string {
   );
 }
 
-/**
- * Returns the number of real (not simulated) nodes. For a new cluster, it defaults to 3, or to 0 with
- * `--sim`.
- */
+/** Returns the number of real (not simulated) nodes. For a new cluster, it defaults to 3, or to 0 with `--sim`. */
 export function nodeCountOf(options: UpOptions, known: ClusterRecord | undefined): number {
   return wholeNumber(
     '--nodes',
@@ -231,9 +226,7 @@ async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number>
   return (await hasPort('scheduler', port)) ? port : ports.reserve(port);
 }
 
-/**
- * Returns the configuration of a new node in a local cluster. The node's addresses are derived from `index`.
- */
+/** Returns the configuration of a new node in a local cluster. The node's addresses are derived from `index`. */
 export async function planNode(
   { home, ports, bridge }: Pick<Plan, 'home' | 'ports'> & { bridge: Bridge | undefined },
   index: number,

@@ -33,10 +33,7 @@ export interface ApiSchemas {
 export interface MissingFeature {
   /** The object's kind and name, such as `Workflow default/release`. */
   object: string;
-  /**
-   * The paths of the missing fields, such as `spec.steps[1].approval`. Empty if the build lacks the whole
-   * kind.
-   */
+  /** The paths of the missing fields, such as `spec.steps[1].approval`. Empty if the build lacks the whole kind. */
   fields: string[];
 }
 
@@ -59,7 +56,7 @@ export async function schemasOfBuild(directory: string): Promise<ApiSchemas> {
   return JSON.parse(stdout) as ApiSchemas;
 }
 
-/** Returns the objects that `target` cannot serve. Those that users created come first. */
+/** Returns the objects that the `target` build cannot serve. Objects without an owner come first. */
 export async function missingFeatures(client: Client, target: ApiSchemas): Promise<MissingFeature[]> {
   const current = (await client.raw('/openapi/v2')) as ApiSchemas;
   const [unowned, owned]: [MissingFeature[], MissingFeature[]] = [[], []];

@@ -1,6 +1,4 @@
-/**
- * Reads a zip archive into the same entries as a tar archive, so that both are unpacked with the same checks.
- */
+/** Reads a zip archive into the same entries as a tar archive, so that both are unpacked with the same checks. */
 import { openPromise } from 'yauzl';
 import { readAll } from '../read-all.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';

@@ -1,7 +1,7 @@
 /** Socket options for every connection to a host name. */
 
 /**
- * If a name has several addresses, Node.js abandons each connection attempt but the last after 250 ms. That
- * is less than the round trip to a distant region. This timeout also leaves time to resend a lost SYN.
+ * Raises the timeout for each address of a host name. By default, Node.js tries the next address after 250 ms,
+ * which is less than the round trip to a distant region. Two seconds also leave time to resend a lost SYN.
  */
 export const connectOptions = { autoSelectFamilyAttemptTimeout: 2000 } as const;

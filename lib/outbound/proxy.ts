@@ -66,7 +66,7 @@ export function openTunnel(
       path: target,
       timeout: tunnelTimeoutMs,
     });
-    // The `signal` option would stay attached to the socket, which later requests may reuse.
+    // Handle the abort here, because the `signal` option would stay on the socket, which later requests may reuse.
     const abort = (): void => void request.destroy(signal?.reason);
     signal?.addEventListener('abort', abort, { once: true });
     request.once('close', () => signal?.removeEventListener('abort', abort));

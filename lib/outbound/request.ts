@@ -71,7 +71,7 @@ function tlsOptions({ tls, ca }: OutboundRequest): object {
   return tls ?? (ca ? { ca } : { secureContext: systemSecureContext() });
 }
 
-/** A DNS lookup cannot be canceled, so the request stops waiting for it instead. */
+/** Rejects as soon as `signal` aborts. Used for DNS lookups, which cannot be canceled. */
 function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal?.reason);

@@ -64,7 +64,7 @@ export async function proxyRoute(
 async function allowedAddress(host: string, { lookup }: Guard): Promise<string> {
   try {
     const found = (await promisify(lookup)(host, { all: true })) as LookupAddress[];
-    // Many proxies have no IPv6 route.
+    // Prefer an IPv4 address, because many proxies have no IPv6 route.
     return (found.find(({ family }) => family === 4) ?? found[0]!).address;
   } catch (error) {
     if (!/^(ENOTFOUND|EAI_AGAIN)$/.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
@@ -79,7 +79,7 @@ export const trustedHostsAdvice =
 export function parseProxy(name: string, value: string): URL {
   const text = value.includes('://') ? value.trim() : `http://${value.trim()}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  // An unencoded "/", "?" or "#" in a password makes the rest of the password look like a path or a query.
+  // Reject a path, query or fragment. It may be the rest of a password with an unencoded "/", "?" or "#".
   if (url && /^https?:$/.test(url.protocol) && url.pathname + url.search + url.hash === '/') return url;
   throw new Error(
     `${name} must be an http or https URL, such as http://user:password@proxy.example.com:3128; percent-encode special characters in the password`,

@@ -10,10 +10,7 @@ export const credentialsRecord = { namespace: systemNamespace, name: 'gantry-cre
 
 export type RecordData = Readonly<Record<string, string>>;
 
-/**
- * Parses the value of `key` in the credentials ConfigMap. Returns undefined if it is missing or is not a JSON
- * object.
- */
+/** Parses an entry of the credentials ConfigMap. Returns undefined if it is missing or is not a JSON object. */
 export function entryIn<T>(data: RecordData | undefined, key: string): T | undefined {
   const value = tryParseJson(data?.[key]);
   return typeof value === 'object' && value !== null ? (value as T) : undefined;

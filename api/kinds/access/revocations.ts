@@ -47,10 +47,7 @@ export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
 export class Revocations {
   /** The certificate revocations, indexed by their key in the ConfigMap `kube-system/gantry-credentials`. */
   readonly entries: ReadonlyMap<string, Revocation>;
-  /**
-   * The revocations, indexed by user and then by serial number. The serial '' means all certificates of the
-   * user.
-   */
+  /** The revocations, indexed by user and then by serial number. The serial '' covers all of a user's certificates. */
   readonly #byUser = new Map<string, Map<string, Revocation>>();
 
   constructor(data?: RecordData) {
@@ -61,10 +58,7 @@ export class Revocations {
     }
   }
 
-  /**
-   * Returns the revocation entry that applies to the certificate, or undefined if the certificate is not
-   * revoked. The lookup takes O(1) time.
-   */
+  /** Returns the revocation that applies to the certificate, or undefined if it is not revoked. Takes O(1) time. */
   of({ commonName, serialNumber, validFromMs = 0 }: PresentedCertificate): Revocation | undefined {
     const own = this.#byUser.get(commonName);
     if (!own) return undefined;

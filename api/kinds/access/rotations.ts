@@ -26,14 +26,9 @@ export interface RotationNames {
 }
 
 export interface ServerReport {
-  /**
-   * The last step of a credential rotation that this control plane server has completed, as `<rotation
-   * ID>/<phase>`.
-   */
+  /** The last rotation step that this control plane server has completed, as `<rotation ID>/<phase>`. */
   step: string;
-  /**
-   * The PEM signing request for the server's next intermediate CA. Set in the Prepare phase of a CA rotation.
-   */
+  /** The PEM signing request for the server's next intermediate CA. Set in the Prepare phase of a CA rotation. */
   request?: string;
 }
 
@@ -69,9 +64,7 @@ export type CaPhase = (typeof caPhases)[number];
 export interface CaRotation extends Rotation<CaPhase> {
   /** The PEM certificate of the new root CA. Unset during the Prepare phase. */
   root?: string;
-  /**
-   * The new intermediate CA certificate (PEM) of each control plane server, keyed by the server's address.
-   */
+  /** The new intermediate CA certificate (PEM) of each control plane server, keyed by the server's address. */
   authorities?: Record<string, string>;
 }
 

@@ -36,10 +36,7 @@ export function overdueAfterSeconds(arrivalSeconds: number | undefined): number 
 interface PendingMachines {
   /** The node pool's desired number of nodes minus its current number of nodes. */
   missing: number;
-  /**
-   * For each requested machine that has not joined yet, the number of seconds that the pool has waited for
-   * it.
-   */
+  /** The seconds that the pool has waited for each requested machine that has not joined yet. */
   awaitedSeconds: readonly number[];
   arrivalSeconds: number | undefined;
 }

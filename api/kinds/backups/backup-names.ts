@@ -51,7 +51,7 @@ interface Operation {
   status: { phase: string; startTime?: string };
 }
 
-/** Reports whether a backup or a restore has stopped running for good. */
+/** Reports whether a backup or a restore has stopped running and will not run again. */
 export function hasEnded({ status }: Operation): boolean {
   return ['Completed', 'Failed', 'Unknown', 'Missing'].includes(status.phase);
 }
@@ -66,7 +66,7 @@ export function isRestorable({ metadata, status }: Operation): boolean {
   return status.phase === 'Completed' && metadata.deletionTimestamp === undefined;
 }
 
-/** Returns the time of the data in a backup. A backup that never started has its time of creation. */
+/** Returns when a backup started to read its volume, or its creation time if it never started. */
 export function backupTimeMs({ metadata, status }: Operation): number {
   return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '') || 0;
 }
@@ -87,8 +87,8 @@ export function selectsClaim(
 }
 
 /**
- * Reports whether the password in a target's Secret has opened the target before. Such a password must be kept,
- * even while the target is unreachable.
+ * Reports whether the password in a BackupTarget's Secret has opened the target's repository before. Such a
+ * password must be kept, even while the target is unreachable.
  */
 export function hasWorkingPassword({
   status,

@@ -18,7 +18,7 @@ export function isOfClaim(backup: VolumeBackup, { metadata }: { metadata: Object
     : uid === metadata.uid;
 }
 
-/** A volume that keeps less than this share of its data may have been wiped. */
+/** A volume whose data shrinks below this fraction of its previous backup's size may have been wiped. */
 const wipedShare = 0.1;
 
 /**
@@ -38,8 +38,8 @@ export function irreplaceableBackups(backups: readonly VolumeBackup[]): VolumeBa
   const volumeOf = (backup?: VolumeBackup): string | undefined => backup?.status.claim?.volumeName;
   const ofFormerVolume = backups.find((one) => volumeOf(one) && volumeOf(one) !== volumeOf(backups[0]));
   const full = lastBeforeShrinking(backups);
-  // Also keep the first backup after the shrinking. Compared with a later and larger one, the shrinking might no
-  // longer look like a wipe, and the full backup would lose its protection.
+  // Also keep the first backup after the data shrank. If only a later, larger backup remained for comparison, the
+  // drop might no longer look like a wipe, and the full backup would lose its protection.
   const shrunk = full && backups[backups.indexOf(full) - 1];
   return [ofFormerVolume, full, shrunk].filter((one) => one !== undefined);
 }
@@ -63,7 +63,7 @@ export function newClaimBytes(backup: VolumeBackup): number {
   return Math.max(1, Math.ceil((2 * sizeBytes) / gibibyte)) * gibibyte;
 }
 
-/** The file system needs room for its own structures. */
+/** Adds a margin to the size of the files, because the file system needs space for its own metadata. */
 function withRoomToSpare(bytes: number): number {
   return (Math.ceil((bytes * 1.1) / mebibyte) + 64) * mebibyte;
 }

@@ -20,7 +20,7 @@ function keepsLess({ spec: present }: Schedule, { spec: next }: Schedule): boole
 
 /**
  * Returns the schedule's backups of each claim, except for the newest `retention.last`. Returns none if the `next`
- * spec keeps all that the `present` one keeps. `backups` are those of the schedule's namespace.
+ * spec retains every backup that the `present` spec retains. `backups` are those of the schedule's namespace.
  */
 export function backupsAtRisk(
   { present, next }: { present: Schedule | undefined; next: Schedule },

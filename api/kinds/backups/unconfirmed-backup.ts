@@ -1,11 +1,14 @@
-/** Marks a VolumeBackup whose data its target has yet to confirm (controllers/storage/backups/confirmation). Pure functions. */
+/**
+ * Marks a VolumeBackup as unconfirmed until its BackupTarget is found to hold the data
+ * (controllers/storage/backups/confirmation). Pure functions.
+ */
 import { withCondition } from '../../meta/conditions.ts';
 import { repositoryDirectory } from './backup-names.ts';
 import type { VolumeBackup } from './volume-backup.ts';
 
 type Status = VolumeBackup['status'];
 
-/** The reason of the Ready condition while nothing prevents the confirmation. */
+/** The reason of the Ready condition while a backup waits to be confirmed and no error is in the way. */
 export const unconfirmedReason = 'Unconfirmed';
 
 export function unconfirmedStatus(old: Status, nowMs: number): Status {

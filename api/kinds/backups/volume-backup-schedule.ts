@@ -92,7 +92,7 @@ export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
     ageColumn,
     conditionColumn('Message', 'Healthy', 'message'),
   ],
-  // The name becomes the value of a label.
+  // The schedule's name is used as a label value on its backups.
   strategy: { nameError: (name) => dnsLabelError(name), validate: scheduleCauses },
 });
 

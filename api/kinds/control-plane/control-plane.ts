@@ -27,10 +27,7 @@ export const controlPlanePath = '/control-plane';
 export const serverPath = (name: string): string => `${controlPlanePath}/servers/${name}`;
 
 export interface ControlPlaneReport {
-  /**
-   * The health of each API server. If the cluster's store is not etcd, both this list and `members` are
-   * empty.
-   */
+  /** The health of each API server. This list and `members` are empty if the cluster's store is not etcd. */
   apiServers: ApiServerReport[];
   members: MemberReport[];
 }

@@ -1,7 +1,4 @@
-/**
- * Reads the state of a Lease. This module does not import the Lease schema, so callers do not have to load
- * it.
- */
+/** Reads the state of a Lease without importing its schema, so that callers do not have to load the schema. */
 import type { Lease } from './lease.ts';
 
 /** Whether the lease has a holder and has not expired. */

@@ -20,11 +20,11 @@ const charactersPerStep = 10;
 const patternCharactersPerState = 4;
 /** A search for plain text compares this many pairs of characters in the time of one step. */
 const comparisonsPerStep = 200;
-/** The library records a stack trace for each error, also for one that `||` or `exists` then absorbs. */
+/** The steps charged per error. The CEL library records a stack trace even if `||` or `exists` absorbs the error. */
 const errorCost = 100;
 const timeZoneCost = 1000;
 const stepsPerClockReading = 64;
-/** The length of the longest string that a function or an operator reads. It exceeds that of any request. */
+/** The longest string that a function or an operator may read. No API request can contain a longer one. */
 export const maxOperandLength = 8 * 1024 * 1024;
 
 export interface CelLimits {
@@ -72,7 +72,7 @@ export class CelBudget {
       this.#isLate = systemClock.monotonicMs() > this.#deadlineMs;
     }
     if (!this.isExceeded) return;
-    // `all` and `exists` continue after an error, and a new stack trace for each item would be slow.
+    // Reuse the error: `all` and `exists` continue after one, and a stack trace for each item would be slow.
     this.#error ??= new Error('operation cancelled: actual cost limit exceeded');
     throw this.#error;
   }
@@ -82,7 +82,7 @@ export class CelBudget {
 interface Run {
   budget: CelBudget;
   sizes: WeakMap<object, number>;
-  /** The latest error, which has been charged. */
+  /** The latest error that was charged to the budget, so that it is not charged again as it propagates. */
   error?: unknown;
   /** For each comparison or search that is under way, the operand that was evaluated first. */
   firstOperands: Map<CelNode, unknown>;
@@ -106,10 +106,10 @@ export function meter(
   const evaluator = evaluatorOf(environment);
   const runNode = evaluator.run.bind(evaluator);
   const typeOf = evaluator.debugTypeDeep.bind(evaluator);
-  // The message of an error quotes the expression.
+  // An error's message quotes the expression, so its cost grows with the expression's length.
   const costOfError = errorCost + (root as CelNode).input.length / charactersPerStep;
   let current: Run | undefined;
-  // The library has no hook for this, but it evaluates every node below the root through this method.
+  // The CEL library has no hook for counting steps, but it evaluates every node below the root through `run`.
   evaluator.run = (node, scope) => {
     const run = current!;
     run.budget.spend(1);
@@ -125,7 +125,8 @@ export function meter(
     if (own) for (const cost of own) run.budget.spend(cost(value, run));
     return value;
   };
-  // To choose an overload, the library descends into the first member of an operand, and lists all keys of a map.
+  // To choose an overload, the library inspects an operand's first member and lists a map's keys. Charge for each
+  // inspection, and cache the type of each map.
   evaluator.debugTypeDeep = (value) => {
     if (typeof value !== 'object' || value === null) return typeOf(value);
     current!.budget.spend(1);
@@ -192,7 +193,7 @@ function durationCost(text: unknown): number {
 const patternSearches = new Set(['matches', linearMatch, 'find', 'findAll']);
 const textSearches = new Set(['contains', 'indexOf', 'lastIndexOf', 'replace', 'split']);
 
-/** A search can take one step for each pair of a position in the text and a state of the pattern. */
+/** Charges for a search, which can take one step for each pair of a text position and a pattern state. */
 function assignSearchCosts(call: CelNode, [text, pattern]: CelNode[], charge: Charge): void {
   if (!text || !pattern) return;
   const isPlain = textSearches.has((call.args as [string])[0]);
@@ -211,8 +212,8 @@ function assignSearchCosts(call: CelNode, [text, pattern]: CelNode[], charge: Ch
 const stepsPerInstruction = 40;
 
 /**
- * A pattern that is not a literal can come from the object under validation. It may differ in each call, and may
- * be written to follow all its paths at once.
+ * Returns the cost of compiling and running a pattern that is not a literal. Such a pattern can come from the
+ * object under validation, so it may differ in each call and may be crafted for the worst-case search time.
  */
 function computedPatternCost(pattern: unknown, textLength: number): number {
   if (typeof pattern !== 'string') return 0;

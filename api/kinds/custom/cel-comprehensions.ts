@@ -5,7 +5,7 @@
 import type { Environment } from '@marcbachmann/cel-js';
 import { entriesOf, type Macro, type MacroCall, mapOf, requireKind, variableName } from './cel-extension.ts';
 
-/** The key of an entry that passed the filter, and a function that evaluates the last argument for it. */
+/** One iteration that passed the filter: its key, and a function that evaluates the macro's last argument for it. */
 type Step = [key: unknown, evaluate: () => unknown];
 
 interface Comprehension {
@@ -78,7 +78,7 @@ function macroOf({ methodName, receiver, args }: MacroCall, { result, combine }:
   };
 }
 
-/** As with `&&` and `||`, an error counts only if no other step decides the result. */
+/** Reports whether a step evaluates to `wanted`. As with `&&` and `||`, an error is thrown only if none does. */
 function someStepIs(wanted: boolean, steps: Step[]): boolean {
   let failure: unknown;
   for (const [, evaluate] of steps) {

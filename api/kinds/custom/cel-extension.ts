@@ -58,7 +58,7 @@ export interface MacroCall {
   args: CelNode[];
 }
 
-/** The library passes its evaluator only to macros and functions. */
+/** Obtains the environment's evaluator through a dummy macro, because only macros and functions receive it. */
 export function evaluatorOf(environment: Environment): Evaluator {
   const probe = environment.parse('0');
   (probe.ast as unknown as CelNode).setMeta('macro', {

@@ -8,13 +8,13 @@ import { compilePattern, compileWork, patternSize } from './regular-expression.t
  */
 export const linearMatch = 'matchesInLinearTime';
 
-/** Each search of `findAll` may read the rest of the text, so this limits the matches times the text's length. */
+/** Limits the number of matches times the text's length in `findAll`, where each search may read the whole text. */
 const maxSearchedCharacters = 10_000_000;
 
 /** The CEL budget cannot interrupt a regex compilation or search, so these limit each to about 0.1 to 0.3 s. */
 const maxCompileWork = 50_000;
 const maxSearchWork = 5_000_000;
-/** A smaller pattern can search a text of any length, because it rarely follows many paths at once. */
+/** Patterns up to this size may search text of any length, because they rarely have many states active at once. */
 const ordinarySize = 300;
 
 /** Throws if the pattern is invalid or too expensive. */

@@ -42,7 +42,7 @@ function unnamedHasCalls(value: unknown, found: Place[]): Place[] {
   return unnamedHasCalls(value.args, found);
 }
 
-/** Changes only the text before and after each owner, because an owner may contain further calls. */
+/** Rewrites each `has(OWNER.field)` to bind OWNER to a variable. OWNER stays intact, as it may contain more calls. */
 function withBoundOwners(text: string, calls: readonly Place[]): string {
   const edits = calls.flatMap((call, count) => {
     const [argument, owner] = selectionIn(call);
@@ -118,7 +118,7 @@ function expandLiterals(node: unknown): void {
   expandLiterals(node.args);
 }
 
-/** The library's own map literals silently drop the keys `__proto__`, `constructor` and `prototype`. */
+/** Evaluates a map literal. The library's version silently drops `__proto__`, `constructor` and `prototype` keys. */
 function evaluateMap(evaluator: Evaluator, { args }: CelNode, scope: Scope): object {
   const keys = new Map<string, unknown>();
   return mapOf(

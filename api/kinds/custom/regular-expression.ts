@@ -1,12 +1,12 @@
 /**
- * Compiles the regular expressions of schemas and CEL with RE2, and estimates what that and a search cost. A
- * search takes at most one step for each pair of a character and an instruction.
+ * Compiles the regular expressions of schemas and CEL with RE2, and estimates the cost of compiling and searching.
+ * A search takes at most one step for each pair of a character and an instruction.
  */
 import { RE2JS } from 're2js';
 import { RecentMap } from '../../../lib/recent-map.ts';
 
 const compiled = new RecentMap<string, RE2JS>(200);
-/** Larger programs are not kept, so that the cache stays small. */
+/** Compiled patterns with more instructions than this are not cached, so that the cache stays small. */
 const maxKeptSize = 5000;
 
 /** Throws if the pattern is invalid. */
@@ -50,7 +50,7 @@ export function compileWork(pattern: string): number {
   return patternSize(pattern) + 200 * count(/\\[pP]/g) + 5000 * wideRanges;
 }
 
-/** Shorter texts are searched faster than their result is looked up. */
+/** Results are cached only for texts of at least this length. A shorter text is faster to search again. */
 const minRememberedLength = 1000;
 const recentResults = new Map<string, Map<string, boolean>>();
 

@@ -45,7 +45,7 @@ type JobSpec = JsonObject & {
   template: { spec: { volumes?: object[] } };
 };
 
-/** These fields depend on objects or controllers of the cluster in which the tasks run. */
+/** The spec fields that a job with a placement may not set. They depend on objects or controllers of one cluster. */
 const localFields = ['queue', 'after', 'outputs', 'indexEnv', 'resources'];
 const mutableFields: readonly string[] = [...forwardedFields, 'ttlSecondsAfterFinished', 'notify'];
 
@@ -72,7 +72,7 @@ export function jobPlacementCauses(spec: JobSpec, old?: JobSpec): Cause[] {
   ];
 }
 
-/** The placement's fields are validated when the controller creates the Gantry Job for the batch/v1 Job. */
+/** Checks the annotation's form. Its fields are validated when the controller creates the backing Gantry Job. */
 export function placementAnnotationCauses(job: KubeObject, old?: KubeObject): Cause[] {
   const field = `metadata.annotations[${placementAnnotation}]`;
   const placement = annotatedPlacement(job);

@@ -13,7 +13,7 @@ export const readableResources: ReadonlyMap<string, string[]> = new Map([
   ['gantry.dev', ['cronjobs', 'jobs', 'tasks', 'tasks/log']],
 ]);
 
-/** The hub identifies the member, and computes its free capacity from all nodes and pods. */
+/** The cluster-wide rules, with which the hub identifies the member and computes its free capacity. */
 export const hubClusterRules: PolicyRule[] = [
   { verbs: ['get'], apiGroups: [''], resources: ['namespaces'], resourceNames: [systemNamespace] },
   { verbs: read, apiGroups: [''], resources: ['nodes', 'pods'] },

@@ -13,7 +13,7 @@ export const hubLabel = 'gantry.dev/hub';
  */
 export const clustersPath = '/clusters';
 
-/** What the users of a namespace may know about a member that it can use. */
+/** The details of a member cluster that are shown to the users of a namespace that may use the member. */
 export interface MemberSummary {
   name: string;
   type?: MemberCluster['status']['type'];

@@ -23,7 +23,7 @@ export function ingressBackends(ingress: Ingress): RouteBackend[] {
   );
 }
 
-/** Leaves out backends in other namespaces, and those that get no requests. */
+/** Lists a route's backend Services, except for those in other namespaces and those with a weight of 0. */
 export function routeBackends(route: HTTPRoute): RouteBackend[] {
   const { namespace: own } = route.metadata;
   return (route.spec.rules ?? []).flatMap(({ backendRefs = [] }, rule) =>

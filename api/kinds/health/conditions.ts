@@ -17,7 +17,7 @@ export function byConditions(status: object | undefined, rules: ConditionRules):
   return undefined;
 }
 
-/** The status of a custom object can have any shape, so only the text fields of its conditions are kept. */
+/** Returns the conditions with only their string fields, because a custom object's status can have any shape. */
 function conditionsIn(status: { conditions?: unknown } | undefined): Condition[] {
   const all: unknown[] = Array.isArray(status?.conditions) ? status.conditions : [];
   return all.map(

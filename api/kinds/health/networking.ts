@@ -79,7 +79,7 @@ export function ingressHealth(ingress: Ingress, related: Related): Health {
   const isServed = ready !== '' || Boolean(ingress.status?.loadBalancer?.ingress?.length);
   const problems = problemsOf(ingress)
     .map((line) => health(/^[1-9]/.test(ready) ? 'Degraded' : 'Unavailable', ...splitAtColon(line)))
-    // The Services know whether their tasks are down, or are only starting.
+    // Prefer the health of the backend Services, which tells tasks that are down from tasks that are starting.
     .filter(({ reason }) => reason !== 'NoEndpoints' || !backends);
   return (
     worstOf([...problems, backends, certificate]) ??
@@ -109,21 +109,21 @@ export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
   );
 }
 
-/** Also for gRPC, TLS and TCP routes, which refer to Gateways and Services in the same way. */
+/** Returns the health of an HTTP, gRPC, TLS or TCP route. They all refer to Gateways and Services alike. */
 export function routeHealth(route: HTTPRoute, related: Related): Health {
   const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
   if (!accepted) return notAccepted(route, 'no Gateway has accepted the route', related.nowMs);
   return worstOf([accepted, backendsHealth(route, routeBackends(route), related)]) ?? accepted;
 }
 
-/** No controller writes a status if the Gateway or class that an object refers to does not exist. */
+/** The health of a Gateway or route that no controller has accepted, as when its class or Gateway does not exist. */
 function notAccepted({ metadata }: KubeObject, message: string, nowMs: number): Health {
   return Date.parse(metadata.creationTimestamp ?? '') + unprocessedGraceMs <= nowMs
     ? health('Unavailable', 'NotAccepted', message)
     : health('Progressing', 'Pending', `${message} yet`);
 }
 
-/** Returns the health of the worst of the backends, or undefined if all that are known can serve. */
+/** Returns the health of the worst backend Service, or undefined if every Service that was found is healthy. */
 function backendsHealth(
   from: KubeObject,
   backends: readonly RouteBackend[],

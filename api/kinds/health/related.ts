@@ -8,7 +8,7 @@ import { claimKeysOf } from '../tasks/task-references.ts';
 
 export interface Related {
   nowMs: number;
-  /** Without it, health is derived from the object alone, and may lack the cause. */
+  /** The related objects. If unset, health is derived from the object alone, and may not name the cause. */
   objects?: RelatedObjects;
 }
 

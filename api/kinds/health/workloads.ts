@@ -21,12 +21,12 @@ import { isTerminal } from '../tasks/task-phase.ts';
 import { byConditions } from './conditions.ts';
 import type { Related } from './related.ts';
 
-/** Prefers the Task, which has fields that its Pod view lacks. */
+/** Derives a Pod's health from its Task if that is available, because the Task has fields that the Pod lacks. */
 export function podHealth(pod: Task, { objects, nowMs }: Related): Health {
   return taskHealth(objects?.named(Task, pod, pod.metadata.name) ?? pod, new NextDeadline(nowMs));
 }
 
-/** Also for Deployments, StatefulSets and ReplicationControllers, which have the same counts. */
+/** Returns the health of a ReplicaSet, Deployment, StatefulSet or ReplicationController. */
 export function replicatedHealth(workload: ReplicaSet, related: Related): Health {
   const { spec, status } = workload;
   return workloadHealth(workload, { wanted: spec.replicas, ready: status.readyReplicas ?? 0 }, related);
@@ -109,7 +109,7 @@ export function lastRunFailure(
   };
 }
 
-/** A batch/v1 CronJob records no failures, so a run that ended without a later success stands for one. */
+/** A batch/v1 CronJob records no failures, so its last run counts as failed if it ended and no success followed. */
 export function batchCronJobHealth({ spec, status }: BatchCronJob): Health {
   if (spec.suspend) return health('Suspended', 'Suspended');
   const { active = [], lastScheduleTime = '', lastSuccessfulTime = '' } = status;

@@ -26,10 +26,7 @@ export interface MeasuredSeries {
   /** The namespace of the measured object. Set only for jobs and tasks. */
   namespace?: string;
   name: string;
-  /**
-   * The values of each metric. Each array has one value for each timestamp in `Measurements.times`, or null
-   * where there is no sample.
-   */
+  /** The values of each metric: one for each timestamp in `Measurements.times`, or null where there is no sample. */
   values: Partial<Record<Measure, (number | null)[]>>;
 }
 

@@ -3,7 +3,7 @@ import { defaultRegistry, type ImageName } from '../tasks/image-reference.ts';
 
 const dockerHubHosts = ['index.docker.io', 'registry-1.docker.io', 'registry.hub.docker.com'];
 
-/** Gives all spellings of a name one form, whatever the case of the host, its default port or its alias. */
+/** Normalizes an image name, so that the host's case, default port and aliases do not affect comparisons. */
 export function canonicalName(name: ImageName): ImageName {
   const registry = canonicalHost(name.registry);
   const isOfficial = registry === defaultRegistry && !name.repository.includes('/');
@@ -15,10 +15,10 @@ function canonicalHost(text: string): string {
   return dockerHubHosts.includes(host) ? defaultRegistry : host;
 }
 
-/** `name` must be canonical. The time is linear in its length, because any tenant can choose it. */
+/** Matches a canonical image name against a pattern, in time linear in the name, which any tenant can choose. */
 export function matchesImage(pattern: string, { registry, repository }: ImageName): boolean {
   const text = `${registry}/${repository}`;
-  // Whether the tokens so far match the prefix of each length.
+  // `matched[n]` is whether the pattern's tokens so far match the first n characters of the name.
   let matched = Array.from({ length: text.length + 1 }, (_, length) => length === 0);
   for (const token of pattern.match(/\*\*|./g) ?? []) {
     const isWildcard = token.startsWith('*');

@@ -11,7 +11,7 @@ import { isJsonObject } from '../../../lib/json.ts';
 export const imagePinsAnnotation = 'gantry.dev/stored-images';
 
 export interface ImagePin {
-  /** A node lets only tasks of this namespace use its copy of the image. */
+  /** The UID of the image's namespace. A node lets only tasks of that namespace use its copy of the image. */
   namespaceUid: string;
   /** Unset if the namespace stores images of this name, but not the requested version. */
   digest?: string;
@@ -27,7 +27,7 @@ export function imagePinsOf({
   try {
     return new Map(Object.entries<ImagePin>(JSON.parse(text)).filter(([, pin]) => isJsonObject(pin)));
   } catch {
-    // A user could write any text here under a release that did not know the annotation.
+    // Gantry versions that predate the annotation let users write any text in it.
     return new Map();
   }
 }

@@ -27,8 +27,8 @@ export function withVersion(versions: readonly ImageVersion[], added: ImageVersi
 }
 
 /**
- * Removes a tag, or a version by its digest or last tag. The platforms of a multi-platform image go with it,
- * unless they have a tag or belong to another image too.
+ * Removes a tag, or removes a whole version if `reference` is its digest or its last tag. The per-platform versions
+ * of a multi-platform image are removed too, unless they have a tag or also belong to another image.
  */
 export function withoutReference(versions: readonly ImageVersion[], reference: string): ImageVersion[] {
   const found = findVersion(versions, reference);

@@ -26,7 +26,7 @@ export const manifestMediaTypes: readonly string[] = [
   'application/vnd.docker.distribution.manifest.list.v2+json',
 ];
 
-/** Returns the repository for an image name. A path cannot hold the colon of a port, so that becomes `__`. */
+/** Returns the repository for an image name. The colon before a port becomes `__`, as paths cannot contain it. */
 export function repositoryOf(name: ImageName): string {
   return shortName(name).toLowerCase().replace(':', '__');
 }

@@ -19,7 +19,7 @@ import {
 
 export const maxVersions = 1000;
 export const maxTags = 1000;
-/** With more, an image with the most versions would not fit into one object. */
+/** The most layers that a version lists, so that an image with `maxVersions` versions still fits in one object. */
 export const maxLargeLayers = 10;
 
 const description =

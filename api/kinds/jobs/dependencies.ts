@@ -27,7 +27,7 @@ type Awaited = NonNullable<Dependency['condition']>;
 export type JobLookup = (name: string) => Job | undefined;
 
 export interface UnmetDependency {
-  /** The job to look at. For a failure, it is the root cause, which may be an indirect dependency. */
+  /** The job that the user should inspect. For a failure, this is the root cause, possibly an indirect dependency. */
   job: string;
   /** Every reason except WaitingForDependency needs action from the user. */
   reason:
@@ -169,9 +169,9 @@ function hasReached(job: Job, awaited: Awaited): boolean {
 function hasServiceReached(job: Job, awaited: Awaited): boolean {
   const { conditions, running = 0, replicas = 0, updatedReplicas = 0 } = job.status;
   const progress = conditionOf(conditions, 'Progressing')?.reason;
-  // Right after a release, the counts still describe the previous version.
+  // Right after this job's own dependencies are met, its task counts still describe its previous version.
   if (progress === waitingForDependency || isConditionTrue(conditions, 'Reverted')) return false;
-  // A partition keeps old tasks on purpose and indefinitely, unlike a canary update.
+  // Unlike a canary update, a partitioned update keeps old tasks indefinitely, so do not wait for them to go.
   if (progress === 'NewTasksAvailable' || (progress === 'CanariesReady' && job.spec.update.keep)) return true;
   const old = replicas - updatedReplicas;
   if (awaited === 'Started') return running > old;

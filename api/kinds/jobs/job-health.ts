@@ -21,7 +21,7 @@ type JobState = Parameters<typeof desiredTaskCount>[0] & {
   };
 };
 
-/** The number of recent outages from which a job is Degraded even while its tasks are ready. */
+/** A job with at least this many recent outages is Degraded, even while its tasks are ready. */
 export const minRepeatedOutages = 3;
 
 /** The reason of a job that its queue has not processed, usually because the Queue does not exist. */

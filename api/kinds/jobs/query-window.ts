@@ -6,7 +6,7 @@ export const lookbackSeconds = 120;
 
 const stringsAndComments = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|`[^`]*`|#.*/g;
 
-/** Returns an upper bound that disregards `offset` and `@`, or undefined if a range is not a plain duration. */
+/** Returns the most that a query looks back, ignoring `offset` and `@`. Undefined if a range is not a duration. */
 export function queryWindowMs(query: string): number | undefined {
   let selectorMs = lookbackSeconds * 1000;
   let subqueriesMs = 0;

@@ -24,7 +24,7 @@ interface QueuedJob {
   status: { waiting?: Waiting };
 }
 
-/** Positions from this one on are rounded. */
+/** The first queue position that is rounded. Lower positions are exact. */
 export const firstRounded = 10;
 
 /**

@@ -22,8 +22,8 @@ export function isStandalone({ metadata }: { metadata: Pick<Task['metadata'], 'l
 }
 
 /**
- * Returns whether no queue has admitted a task, although it counts against the queue of its namespace, if there is
- * one. Such a task is older than the namespace's label, or was created by a version that did not queue Pods.
+ * Returns whether a task never went through queue admission, although it counts against its namespace's queue, if any.
+ * Such a task predates the namespace's queue label, or was created by a Gantry version that did not queue Pods.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Pick<Task, 'metadata' | 'spec'>): boolean {
   return spec.reservation === undefined && !(queueLabel in labels) && !(frameworkLabel in labels);

@@ -1,10 +1,10 @@
-/** Finds the earlier specs under which controllers delete finished jobs or workflows sooner. Pure functions. */
+/** Detects when going back to an earlier spec would delete finished jobs or workflows sooner. Pure functions. */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { artifactsFinalizer } from '../names.ts';
 
 const limits = ['ttlSecondsAfterFinished', 'successfulJobsHistoryLimit', 'failedJobsHistoryLimit'];
 
-/** Returns the field of the spec with a limit on finished runs that is lower in `next`, if there is one. */
+/** Returns the name of a TTL or history limit field that is lower in `next` than in `present`, if there is one. */
 export function loweredRunLimit(present: AnyObject | undefined, next: AnyObject): string | undefined {
   const limitOf = ({ spec }: AnyObject, field: string): number => Number(spec?.[field] ?? Infinity);
   return present && limits.find((one) => limitOf(next, one) < limitOf(present, one));

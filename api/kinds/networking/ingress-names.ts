@@ -41,8 +41,5 @@ export const ingressDestinations = {
 /** The name of the ingress proxy job and of its service account. */
 export const ingressProxy = { namespace: systemNamespace, name: 'ingress' } as const;
 
-/**
- * The Secret that grants access to the metrics of all Ingress and Gateway proxies. The access token is stored
- * under the key `token`.
- */
+/** The Secret whose key `token` holds the token for reading the metrics of all Ingress and Gateway proxies. */
 export const proxyMetricsSecret = { namespace: systemNamespace, name: 'ingress-metrics' } as const;

@@ -17,7 +17,7 @@ import { readClassSettings, readTrafficSettings, type TrafficSettings } from './
 export type IngressSettings = AccessSettings & TrafficSettings;
 
 export interface InterpretedAnnotations {
-  /** Has only the settings that the annotations set. */
+  /** The settings that the annotations specify. It has no keys with undefined values. */
   settings: IngressSettings;
   /** Whether the Ingress must not be served, because Gantry cannot enforce its access control. */
   isDenied: boolean;

@@ -5,11 +5,11 @@
  */
 export const spreadHeader = 'gantry-spread-ms';
 
-/** The period grows quickly up to `maxExtensionMs`, and then only as far as a server needs for the reconnects. */
+/** The period grows by `atFirst` per node up to `maxExtensionMs`, but is never below `atLeast` per node. */
 const msPerNode = { atFirst: 60, atLeast: 12 };
 const maxSpreadMs = 60_000;
 const maxExtensionMs = 30_000;
-/** Up to this size, the jitter that every client applies is enough. */
+/** With up to this many nodes, the header is not sent, because the jitter that every client applies is enough. */
 const smallClusterNodes = 100;
 
 /** Returns the header's value, or undefined if a cluster of this size needs none. */

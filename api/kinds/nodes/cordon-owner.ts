@@ -19,7 +19,10 @@ export const leavingAnnotation = 'gantry.dev/leaves-pool';
  */
 export const cordonFinalizer = 'gantry.dev/cordons';
 
-/** Ignores a malformed annotation, because agents can write it and `gantry why` puts it in a command. */
+/**
+ * Returns the object that cordoned the node. Ignores a malformed annotation, because agents can write it and
+ * `gantry why` puts it in a command.
+ */
 export function cordonOwnerOf({ metadata }: Pick<KubeObject, 'metadata'>): string | undefined {
   return /^[a-z]+\/[a-z0-9-]+$/.exec(metadata.annotations?.[cordonedByAnnotation] ?? '')?.[0];
 }

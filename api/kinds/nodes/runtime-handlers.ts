@@ -1,12 +1,12 @@
 /** Reads the runtime handlers of a node, for the scheduler and for the API server's check of a binding. */
 import type { NodeStatus } from './node.ts';
 
-/** Stands for the handlers of a machine that does not exist yet. */
+/** The wildcard handler of a machine that has not been provisioned yet. It matches every runtime handler. */
 export const anyRuntimeHandler = '*';
 
 /**
- * Returns the names of a node's handlers. An agent without RuntimeClass support leaves the list in place after a
- * downgrade, and would run every task with runc. Entries from another version of the agent therefore do not count.
+ * Returns the names of a node's runtime handlers. Entries that another version of the agent wrote are ignored:
+ * after a downgrade, an agent without RuntimeClass support leaves the list in place, but runs every task with runc.
  */
 export function runtimeHandlersOf({ runtimeHandlers = [], nodeInfo }: NodeStatus): string[] {
   return runtimeHandlers

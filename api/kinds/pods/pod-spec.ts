@@ -47,7 +47,7 @@ export function asPodSpec(spec: Json, podOnlyFields?: string): Json {
   };
   if (podOnlyFields === undefined) return shown;
   const difference = JSON.parse(podOnlyFields) as Json;
-  // The class that a namespace requires replaces an empty name in a pod template.
+  // A namespace may have imposed a RuntimeClass. The pod template's empty runtimeClassName must not overwrite it.
   return applyDifference(
     shown,
     spec['runtimeClassName'] ? omitFields(difference, runtimeClassFields) : difference,
@@ -83,9 +83,9 @@ export function asTaskSpec(spec: Json, before?: Json): Json {
 }
 
 /**
- * Replaces the source of a volume whose type Gantry does not support with the type's name, in the field
- * `foreign`. A volume without this marker would be treated as an emptyDir. A stored task keeps
- * its marker even if the type is supported by now, because its volumes cannot change.
+ * Replaces the source of a volume whose type Gantry does not support with the type's name, in the field `foreign`.
+ * A volume without this marker would be treated as an emptyDir. A stored task keeps its marker even if Gantry has
+ * gained support for the type since, because a task's volumes cannot change.
  */
 function asTaskVolume(volume: Json, before: Json | undefined): Json {
   const stored = (before?.['volumes'] as Json[] | undefined)?.find(({ name }) => name === volume['name']);

@@ -26,10 +26,7 @@ interface Rule {
    * a scheduling gate keeps the pod pending.
    */
   pod?: 'runs' | 'refused';
-  /**
-   * Returns true for the values of this unsupported field that are harmless. If no function is given, only
-   * `false` and empty values count as harmless.
-   */
+  /** Returns true for the harmless values of this unsupported field. By default, only `false` and empty values are. */
   unless?: (value: unknown) => boolean;
   /** True if tasks have the field too, and only some of its values are unsupported. */
   inTasks?: true;
@@ -123,7 +120,7 @@ const certificateRules: readonly Rule[] = [
 const inContainers = (path: string): string[] =>
   ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `${list}${path}`);
 
-/** The objects within a pod spec to which each list of rules applies. A list stands for each of its items. */
+/** Maps paths in a pod spec to the rules for the objects there. A path through a list covers each of its items. */
 const rulesByPlace: readonly [places: string[], rules: readonly Rule[]][] = [
   [[''], podRules],
   [['securityContext', ...inContainers('.securityContext')], securityRules],

@@ -1,9 +1,9 @@
 /**
- * The record of how much a queue has borrowed beyond its guarantee, as an average in which the past fades with a
+ * Records how much a queue has borrowed beyond its guarantee, as an exponentially weighted average with a
  * half-life. Pure functions.
  *
- * The record holds the average at one time and the amount borrowed since. The average at any later time follows
- * from these, so the record changes only when the amount does.
+ * The record holds the average at one time, and the amount that has been on loan ever since. The average at any
+ * later time follows from these two, so the record changes only when the borrowed amount does.
  */
 import { humanDuration } from '../../../lib/duration.ts';
 import { timestamp } from '../../meta/object-meta.ts';

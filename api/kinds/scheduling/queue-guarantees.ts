@@ -1,4 +1,4 @@
-/** Compares the guarantees of a queue's children with its own terms, for a warning and for a condition. */
+/** Checks the guarantees of a queue's children against its own guarantee and limit, for warnings and conditions. */
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
 import type { Queue } from './queue.ts';
 import type { QueueTree } from './queue-tree.ts';

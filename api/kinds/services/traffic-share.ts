@@ -11,7 +11,7 @@ import type { Endpoint } from './endpoint-slice.ts';
 export const trafficShareHint = 'gantry.dev/traffic-share';
 
 export interface TrafficShare {
-  /** The endpoints that name the same job share the percentage. */
+  /** The name of the job. All endpoints that name the same job share `percent` between them. */
   job: string;
   /** A whole number from 0 to 100. */
   percent: number;
@@ -28,15 +28,15 @@ export interface Portion<T> {
 }
 
 export interface TrafficSplit<T> {
-  /** Empty if an even split over `others` is right. */
+  /** The groups of endpoints with a fixed share. Empty if all traffic is split evenly over `others`. */
   limited: Portion<T>[];
-  /** The members that share the rest evenly. Empty only if nothing may get traffic. */
+  /** The endpoints that share the remaining traffic evenly. Empty only if no endpoint may get traffic. */
   others: T[];
 }
 
 type Hinted = Pick<Endpoint, 'hints'>;
 
-/** Users can write EndpointSlices, so a malformed hint is treated as absent. */
+/** Returns an endpoint's traffic share. Users can write EndpointSlices, so a malformed hint counts as absent. */
 export function trafficShareOf({ hints }: Hinted): TrafficShare | undefined {
   const share = (hints as Record<string, Partial<TrafficShare> | null> | undefined)?.[trafficShareHint];
   if (!share) return undefined;
@@ -45,7 +45,7 @@ export function trafficShareOf({ hints }: Hinted): TrafficShare | undefined {
   return { job, percent, isExact: isExact === true, isStrict: isStrict === true };
 }
 
-/** Divides traffic among the endpoints. One that is missing from the result must get none. */
+/** Divides traffic among the endpoints. An endpoint that is missing from the result must get no traffic. */
 export function splitTraffic<T extends Hinted>(endpoints: readonly T[]): TrafficSplit<T> {
   const { groups, others } = groupByShare(endpoints);
   if (others.length === 0) return { limited: [], others: fallbackOf(endpoints) };
@@ -64,8 +64,8 @@ export function splitTraffic<T extends Hinted>(endpoints: readonly T[]): Traffic
 }
 
 /**
- * Returns the endpoints for a client that cannot apply weights, such as the receiver of a DNS answer. It includes
- * as many of a new version's first endpoints as keep an even split within the share. The order is preserved.
+ * Returns the endpoints for a client that cannot apply weights, such as the receiver of a DNS answer. Keeps only as
+ * many of a new version's endpoints as an even split allows within its share, taking the first ones, in order.
  */
 export function withinShares<T extends Hinted>(endpoints: readonly T[]): readonly T[] {
   const { groups, others } = groupByShare(endpoints);
@@ -96,7 +96,7 @@ interface Group<T> extends Portion<T> {
   isExact: boolean;
 }
 
-/** The slices of a Service change one by one, so the hints of a job may disagree. The lowest share applies. */
+/** Groups endpoints by job. EndpointSlices change one by one, so if a job's hints disagree, the lowest share wins. */
 function groupByShare<T extends Hinted>(endpoints: readonly T[]): { groups: Group<T>[]; others: T[] } {
   const groups = new Map<string, Group<T>>();
   const others: T[] = [];

@@ -4,7 +4,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
 import { closedObject, oneOf, optional, text, time } from '../shapes.ts';
 
-/** Clusters may have stored these kinds as custom resources, in any version. They are read like custom resources. */
+/** Older clusters may hold these kinds as custom resources of any version, so they are read like custom resources. */
 export const formerlyCustom = { storageVersion: 'v1', earlierVersions: [] } as const;
 
 export const deletionPolicyShape = oneOf(

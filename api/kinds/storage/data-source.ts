@@ -1,6 +1,6 @@
 /**
- * The data source of a PersistentVolumeClaim, and the marks that keep tasks away from its volume until a data
- * task has filled it. The API server, the scheduler and controllers/storage/volumes/populate share these. Pure functions.
+ * The data source of a PersistentVolumeClaim, and the annotations that keep tasks from using its volume until a data
+ * task has filled it. Shared by the API server, the scheduler and controllers/storage/volumes/populate. Pure functions.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
@@ -22,11 +22,11 @@ export const unpopulatedAnnotation = 'gantry.dev/unpopulated';
 export const populateNowAnnotation = 'gantry.dev/populate-now';
 /** The condition on a claim that reports whether its volume holds the data of its source. */
 export const populatedCondition = 'Populated';
-/** The reason of that condition while the source is usable, and a scheduler has yet to choose the node. */
+/** The reason of the Populated condition while the source is usable, but no scheduler has chosen a node yet. */
 export const waitsForConsumerReason = 'WaitForFirstConsumer';
-/** Its reason once the node that makes the copy has become unreachable or was removed. */
+/** The reason of the Populated condition if the node that makes the copy is unreachable or was removed. */
 export const nodeUnreachableReason = 'NodeUnreachable';
-/** Its reasons that do not mean that an attempt has failed. */
+/** The reasons of the Populated condition that report progress or success rather than a failed attempt. */
 export const progressReasons = ['Provisioning', 'Copying', 'CopyWaiting', populatedCondition];
 
 interface SourceFields {

@@ -12,7 +12,7 @@ import { hasData, provisionedByAnnotation } from './volume-names.ts';
 export const directoryProvisioner = 'gantry.dev/shared-directory';
 /** Finalizer on PersistentVolume, set by the shared directory controller. Waits for the reclaim policy. */
 export const directoryFinalizer = 'gantry.dev/shared-directory';
-/** The file that an administrator creates in the shared directory. An empty mount point lacks it. */
+/** The file that an administrator creates in the shared directory. It proves that the directory is mounted. */
 export const directoryMarker = '.gantry-volumes';
 
 export function isDirectoryVolume({ metadata }: { metadata: ObjectMeta }): boolean {

@@ -79,8 +79,8 @@ export function scaleDownMoveName({ metadata }: PersistentVolume): string {
 }
 
 /**
- * Reports whether a node pool with `moveVolumes` can get the volume off its node. A retained volume would leave
- * its old copy there.
+ * Reports whether a node pool with `moveVolumes` can move the volume off its node. A volume with the reclaim policy
+ * Retain does not qualify, because its old copy would stay on the node.
  */
 export function leavesOnScaleDown(volume: PersistentVolume, moves: readonly VolumeMove[]): boolean {
   const { claimRef, persistentVolumeReclaimPolicy } = volume.spec;
@@ -91,7 +91,7 @@ export function leavesOnScaleDown(volume: PersistentVolume, moves: readonly Volu
       metadata.name === scaleDownMoveName(volume),
   );
   const isMovable = isProvisioned(volume) && claimRef?.uid !== undefined && !isDataMissing(volume);
-  // A move needs a bound claim. The volume of a snapshot has none, and neither has one that is still being filled.
+  // A move needs a bound claim. A volume that holds a snapshot, or is still being filled, has no bound claim.
   if (holdsSnapshot(volume) || isUnpopulated(volume)) return false;
   return isMovable && persistentVolumeReclaimPolicy === 'Delete' && !hasFailed;
 }

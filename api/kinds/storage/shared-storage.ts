@@ -52,7 +52,7 @@ export interface SharedSettings {
   /** How much of its disk a new node contributes, as a quantity. */
   nodeSize: string;
   monitors: Monitor[];
-  /** Whether the monitors may form a new, empty Ceph cluster. Once they have formed one, this stays false. */
+  /** Whether the monitors may form a new, empty Ceph cluster. Permanently false once the cluster has been formed. */
   isNew: boolean;
 }
 

@@ -30,7 +30,7 @@ export interface MountingNode {
   volumeTypes?: readonly string[] | undefined;
 }
 
-/** Stands for all volume types, on a node that the cluster autoscaler has not created yet. */
+/** The wildcard volume type of a node that the cluster autoscaler has not created yet. It matches every type. */
 export const anyVolumeType = '*';
 
 /** Returns the name of the volume's source field, such as `nfs`. For a CSI volume, returns `csi/<driver>`. */
@@ -54,7 +54,7 @@ export function missingVolumeType(
   return volumeTypes.includes(anyVolumeType) ? undefined : types.find((type) => !volumeTypes.includes(type));
 }
 
-/** Converts the `allowedTopologies` of a StorageClass. Returns undefined if the class allows every node. */
+/** Converts a StorageClass's `allowedTopologies` to node selector terms. Undefined if it allows every node. */
 export function topologyTermsOf({
   allowedTopologies = [],
 }: {
@@ -93,8 +93,8 @@ export function unmetCondition(
 }
 
 /**
- * Returns the one access mode that governs a claim. ReadWriteOnce prevails over ReadOnlyMany, because tasks of
- * such a claim may write.
+ * Returns the one access mode that governs a claim with several. ReadWriteOnce prevails over ReadOnlyMany, because
+ * the tasks of a claim with both may write.
  */
 export function accessModeOf({
   spec,

@@ -35,7 +35,6 @@ export const volumeModeShape = withDefault(
   'Filesystem',
 );
 
-/** The schema of a PersistentVolumeClaim's spec. */
 export const claimSpecShape = closedObject(
   {
     accessModes: accessModesShape,

@@ -11,7 +11,7 @@ type Termination = NonNullable<ContainerState['terminated']>;
 
 /** The number of restarts that counts as a crash loop. A single crash may be a one-off. */
 const minRestarts = 2;
-/** The limits of how long a container must run to leave a crash loop. The agent resets its backoff at `most`. */
+/** The bounds on how long a container must run to end a crash loop. The agent resets its backoff after `most`. */
 export const stableRunMs = { least: 60_000, most: 600_000 };
 /** How long a new container may fail its readiness probe, after the probe's initial delay. */
 const readinessGraceMs = 30_000;

@@ -38,7 +38,7 @@ function termsOf({ affinity }: Placement): readonly NodeSelectorTerm[] {
   return affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
 }
 
-/** A node must match only one of the terms, so another term would allow more nodes. */
+/** Rejects changes that widen the node selector terms. Terms are ORed, so adding one would allow more nodes. */
 function termCauses(terms: readonly NodeSelectorTerm[], old: readonly NodeSelectorTerm[]): Cause[] {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms';
   if (old.length === 0) return [];

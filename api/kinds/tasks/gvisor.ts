@@ -4,14 +4,14 @@ import { forbidden } from '../causes.ts';
 import type { Container } from './task-container.ts';
 import type { TaskSpec } from './task-schema.ts';
 
-/** The name identifies gVisor, because the API server cannot inspect the program behind a handler. */
+/** Recognizes gVisor by the handler's name, because the API server cannot inspect the program behind a handler. */
 export function isGvisor(handler: string | undefined): boolean {
   return handler !== undefined && /^(runsc|gvisor)(-|$)/.test(handler);
 }
 
 /**
- * Reports whether a handler uses gVisor's network stack. One that ends in `-hostinet` passes sockets through to the
- * node's kernel instead, within the task's network namespace.
+ * Reports whether a runtime handler uses gVisor's network stack. A handler whose name ends in `-hostinet` passes
+ * sockets through to the node's kernel instead, within the task's network namespace.
  */
 export function usesNetstack(handler: string | undefined): boolean {
   return isGvisor(handler) && !handler?.endsWith('-hostinet');

@@ -1,4 +1,4 @@
-/** Compares a port with those on which the agent has seen a task listen (`status.listeningPorts`). Pure functions. */
+/** Checks whether a task listens on a port, as reported by its agent in `status.listeningPorts`. Pure functions. */
 import type { Task } from './task-schema.ts';
 
 /**

@@ -21,7 +21,7 @@ export type TaskOutputs = { texts: Record<string, string> } | { problem: string 
 /** The content of an output's file, or what is wrong with the file, such as "is a symbolic link". */
 export type OutputFile = { content: string } | { problem: string };
 
-/** `files` has one entry for each of the task's outputs, in the same order. */
+/** Validates a task's output files and returns their text. `files` is in the order of the task's `outputs`. */
 export function checkOutputs(
   { outputs = [], maxOutputBytes = maxTaskOutputBytes }: Pick<TaskSpec, 'outputs' | 'maxOutputBytes'>,
   files: readonly OutputFile[],
@@ -82,7 +82,7 @@ function normalize(written: string, type: Output['type']): OutputFile {
   return problem === undefined ? { content: JSON.stringify(value) } : { problem };
 }
 
-/** A regular expression such as /\n+$/ would take quadratic time on a file with many blank lines. */
+/** Uses a loop, because a regular expression such as /\n+$/ takes quadratic time on many blank lines. */
 function withoutFinalNewlines(text: string): string {
   let end = text.length;
   while (text[end - 1] === '\n') end--;

@@ -15,7 +15,7 @@ import type { Task } from './task-schema.ts';
 
 /** How long batch work may wait for free capacity before that counts as a problem. */
 const capacityGraceMs = 600_000;
-/** The reasons of a task that gets no node. The scheduler's other reasons are steps of a placement. */
+/** The reasons that mean that a task cannot be scheduled. The scheduler's other reasons report progress. */
 export const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed', 'NotScheduled'];
 
 export function taskHealth(task: Task, time: NextDeadline): Health {
@@ -70,7 +70,7 @@ function unscheduled(task: Task, time: NextDeadline): Health {
       'NotScheduled',
       `scheduler ${schedulerName} has not processed the task; check that it is running`,
     );
-  // Other schedulers do not say whether free capacity is all that the task lacks.
+  // Only Gantry's scheduler sets `status.pending`. With other schedulers, assume that the task may fit later.
   const mayFitLater =
     !status.pending ||
     status.pending.nodePool !== undefined ||

@@ -40,7 +40,7 @@ const causesByReason = new Map<string | undefined, TerminationCause>([
   ['Fenced', 'NodeLost'],
 ]);
 
-/** Takes a bound task that has reached a terminal phase, or its last state before it was removed. */
+/** Returns why a bound task terminated. Pass the task in a terminal phase, or its last state before removal. */
 export function terminationCauseOf({
   metadata,
   spec,
@@ -56,7 +56,7 @@ export function terminationCauseOf({
   if (status.phase === 'Succeeded') return 'Completed';
   // A task is removed without a grace period if its node is gone, or if it only held a Reservation's capacity.
   if (status.phase !== 'Failed') return spec.reservation === undefined ? 'NodeLost' : 'Deleted';
-  // An eviction for exceeding the task's own limits is no disruption.
+  // A task that was evicted for exceeding its own limits has no disruption condition, and so counts as Failed.
   if (known || !disruption) return known ?? 'Failed';
   return status.reason === 'Evicted' ? 'NodePressure' : 'NodeLost';
 }

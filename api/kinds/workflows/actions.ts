@@ -137,7 +137,7 @@ function decideResets(
   };
   decide(definition.steps, false);
   decide(definition.onExit ?? [], resets.size > 0);
-  // Later services come first, because a service may itself need an earlier one.
+  // Visit later service steps first, because restarting one also restarts the earlier services that it needs.
   for (const [service, users] of [...serviceUsers(definition)].reverse())
     if ([...users].some((name) => resets.has(name))) resets.set(service, 'Restart');
   return resets;

@@ -1,6 +1,6 @@
 /**
- * Runs the checks of a workflow definition whose time is not proportional to its size. A job template, for example,
- * is checked against each step that uses it.
+ * Runs the slow checks of a workflow definition in time slices. Their time is not proportional to the definition's
+ * size: a job template, for example, is checked against each step that uses it.
  */
 import { TimeSlice } from '../../../lib/in-turns.ts';
 import { type Cause, maxCauses } from '../../meta/api-error.ts';

@@ -66,7 +66,7 @@ export function definitionCauses(definition: WorkflowDefinition, path: string): 
   ];
 }
 
-/** The remaining checks of a definition for which `definitionCauses` has found nothing. */
+/** Yields the slower checks of a definition. Run them only if `definitionCauses` has found no errors. */
 export function* definitionChecks(definition: WorkflowDefinition, path: string): Checks {
   const tooLarge = [...sizeCauses(definition, path), ...expressionSizeCauses(definition, path)];
   yield tooLarge;
@@ -147,7 +147,7 @@ function duplicateCauses(entries: readonly [name: string, path: string][]): Caus
   });
 }
 
-/** Suggesting names for thousands of mistakes would take seconds. */
+/** Limits the "did you mean" suggestions, because computing them for thousands of mistakes would take seconds. */
 const maxSuggestions = 10;
 
 /** Checks that a step depends only on steps listed before it, which rules out dependency cycles. */

@@ -30,7 +30,7 @@ interface Scope {
 const maxExpressions = 30_000;
 const maxExpressionCharacters = 512 * 1024;
 
-/** Limits the time that it takes to check a definition, and to load a run of it. */
+/** Limits the number and length of a definition's expressions, and so the time to check it and to load a run. */
 export function expressionSizeCauses(definition: WorkflowDefinition, path: string): Cause[] {
   const sources = [
     ...stepsOf(definition).flatMap((step) => expressionsOf(step).map(({ source }) => source)),
@@ -44,7 +44,7 @@ export function expressionSizeCauses(definition: WorkflowDefinition, path: strin
   );
 }
 
-/** `templates` are the templates that steps call, as far as they are known. */
+/** Checks every expression of a definition. `templates` has the known templates among those that steps call. */
 export function* expressionChecks(
   definition: WorkflowDefinition,
   path: string,

@@ -1,4 +1,7 @@
-/** Schemas of the fields that hold CEL expressions. Without quotes, YAML reads a CEL literal as another type. */
+/**
+ * Schemas of the fields that hold CEL expressions. Their errors advise quotes, because YAML reads an unquoted CEL
+ * literal such as 3 or false as another type.
+ */
 import { stringMap, text, withErrorHint } from '../shapes.ts';
 
 const quotingHint = (example: string): string => `write the CEL expression in quotes, as in '${example}'`;

@@ -1,10 +1,10 @@
-/** Converts the JSON values of a workflow to CEL values and back. A value is either kept whole, or refused. */
+/** Converts the JSON values of a workflow to CEL values and back. A conversion that would lose data throws. */
 import { UnsignedInt } from '@marcbachmann/cel-js/evaluator';
 import type { CelBudget } from '../custom/cel-budget.ts';
 import { mapOf } from '../custom/cel-extension.ts';
 import type { ValueType } from './values.ts';
 
-/** Without a declared type, whole numbers become integers. */
+/** Converts a JSON value to a CEL value. Whole numbers become CEL integers, unless `type` is `number`. */
 export function toCel(value: unknown, type?: ValueType): unknown {
   if (typeof value === 'number')
     return type !== 'number' && Number.isSafeInteger(value) ? BigInt(value) : value;
@@ -14,13 +14,13 @@ export function toCel(value: unknown, type?: ValueType): unknown {
 }
 
 const maxDepth = 100;
-/** A list or a map takes more time and memory than a scalar. */
+/** The extra budget steps for copying a list or a map, which takes more time and memory than a scalar. */
 const containerCost = 10;
 
 /**
- * Returns a copy that JSON can represent, but whose numbers keep their CEL types. Throws an Error if there is none,
- * or if its JSON would have more than `maxCharacters`. A value that takes little memory can be far larger than that,
- * because it may contain the same list many times.
+ * Returns a copy of a CEL value that JSON can represent, but whose numbers keep their CEL types. Throws an Error if
+ * JSON cannot represent the value, or would need more than `maxCharacters`. Even a value that takes little memory
+ * can exceed that limit, because it may contain the same list many times.
  */
 export function plainValue(root: unknown, budget: CelBudget, maxCharacters: number): unknown {
   let characters = 0;
@@ -50,7 +50,7 @@ function scalarOf(value: unknown): unknown {
   return value;
 }
 
-/** The keys of a JSON object are strings, so a number or a bool becomes its text. */
+/** Returns the entries of a CEL map. Number and bool keys become text, because JSON keys are strings. */
 function membersOf(value: object): [key: string, member: unknown][] {
   if ([null, Object.prototype].includes(Object.getPrototypeOf(value))) return Object.entries(value);
   if (!(value instanceof Map))

@@ -32,8 +32,8 @@ const roots = { parameters: 'dyn', steps: 'dyn', workflow: 'dyn' } as const;
 const itemRoots = { ...roots, item: 'dyn', index: 'int' } as const;
 
 /**
- * Compiles an expression. `perItem` declares `item` and `index`. Throws an Error if it is invalid. A program holds
- * on to the values of its last evaluation, so it must not be cached.
+ * Compiles an expression, and throws an Error if it is invalid. `perItem` declares the variables `item` and
+ * `index`. Do not cache the result, because the program keeps the values of its last evaluation in memory.
  */
 export function compileExpression(source: string, perItem: boolean): Expression {
   const program = compileCel(source, { variables: perItem ? itemRoots : roots });
@@ -99,7 +99,7 @@ export function resultType(
   for (const [index, reference] of references.toReversed().entries()) {
     const known = reference.isOptional ? undefined : typeOf(reference);
     const node = known && reference.nodes[known.length - 1];
-    // The range of a node such as `(steps).a` starts inside the parentheses.
+    // Skip a node such as `(steps).a`. Its range starts inside the parentheses, so it cannot be replaced.
     if (!node || source.slice(node.start, node.end).includes(')')) continue;
     variables[`value_${index}`] = celTypes[known.type];
     source = `${source.slice(0, node.start)}value_${index}${source.slice(node.end)}`;

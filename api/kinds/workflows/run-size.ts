@@ -5,7 +5,7 @@
 import type { WorkflowDefinition } from './definition.ts';
 import { jobSpecOf, stepsOf } from './workflow-state.ts';
 
-/** The limit for the jobs of one workflow, and for the sub-workflows of one run with their jobs. */
+/** The size limit for the jobs of one workflow, and also for all sub-workflows of one run with their jobs. */
 export const maxRunBytes = 128 * 1024 ** 2;
 
 const sizes = new WeakMap<object, number>();

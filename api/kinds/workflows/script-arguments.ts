@@ -25,7 +25,7 @@ interface Interpreter {
   leadingOperands?: number;
 }
 
-/** An entry without `option` runs its first operand, unless that names a file. */
+/** The programs that run code from an argument. Those without `option` run their first operand, except after `-f`. */
 const interpreters: readonly Interpreter[] = [
   {
     name: /^((a|ba|da|k|mk|z|c|tc|fi|ya)?sh)$/,
@@ -68,15 +68,15 @@ const interpreters: readonly Interpreter[] = [
 ];
 
 /**
- * An unknown entrypoint may have long options with one dash, such as `-subject`. Only a group of common shell flags,
- * each at most once, therefore counts: `-c`, `-lc` or `-euxc`.
+ * Treats an image's unknown entrypoint as a shell. It may have long options with one dash, such as `-subject`, so
+ * only a group of common shell flags without repeats introduces code: `-c`, `-lc` or `-euxc`.
  */
 const shellEntrypoint: Interpreter = {
   ...interpreters[0]!,
   option: /^-(?![a-zA-Z]{0,9}([a-zA-Z])[a-zA-Z]{0,9}\1)[eEfiluvx]{0,8}c[eEfiluvx]{0,8}o?$/,
 };
 
-/** Bounds the search after each name of an interpreter, because a command may consist of nothing else. */
+/** The most words to examine after an interpreter's name, because a command may repeat such names many times. */
 const maxOptions = 50;
 const maxWordsPerCommand = 200;
 const codeOption = /^(-[a-z]{0,5}[ce]|-{1,2}(command|eval|exec|execute|script|run|query|sql))(=|$)/i;
@@ -91,14 +91,14 @@ export function scriptArguments({ words, followsEntrypoint }: Command): ScriptAr
       for (const script of scriptsOf(interpreter, words.slice(at + 1, at + 1 + maxOptions)))
         certain.add(script);
   }
-  // Many programs have an option such as `-c CONFIG`, but its value is a single word.
+  // Many programs have an option such as `-c CONFIG`, so count its value as a script only if it has shell syntax.
   if (followsEntrypoint && words[0]?.startsWith('-'))
     for (const script of scriptsOf(shellEntrypoint, words.slice(0, maxOptions)))
       if (shellSyntax.test(script)) certain.add(script);
   const possible = words.filter((word, at) => {
     if (certain.has(word)) return false;
     const followsOption = codeOption.test(words[at - 1] ?? '');
-    // Such an argument is the whole script if the entrypoint is a shell.
+    // If the entrypoint is a shell, the word after a leading `-c` is the whole script, even without shell syntax.
     if (followsEntrypoint && at === 1 && followsOption) return true;
     const mayBeCode = followsOption || codeOption.test(word) || (followsEntrypoint && at === 0);
     return mayBeCode && /[\s;|&<>`'"]/.test(word);
@@ -120,7 +120,7 @@ function scriptsOf(
       // What follows the option in the same word is code, unless it is only more option letters.
       if (/^[a-zA-Z]*$/.test(word.slice(start.length))) takesScript = true;
       else scripts.push(word);
-      // In `-co pipefail`, one word has both kinds of option.
+      // In `-co pipefail`, one word both introduces code (`c`) and takes the next word as its value (`o`).
       if (withValue?.test(word)) at++;
     } else if (option === undefined && word === '-f') break;
     else if (/^[-+]\S*$/.test(word)) {
@@ -128,7 +128,7 @@ function scriptsOf(
     } else if (takesScript) {
       scripts.push(word);
       takesScript = false;
-      // Perl and others accept several scripts, but the next operand is an argument of the script.
+      // Perl and others accept several `-e` scripts. Any other word after a script is an argument of that script.
       if (!option?.test(args[at + 1] ?? '') && leadingOperands === 0) break;
     } else if (++operands > leadingOperands) break;
   }

@@ -15,7 +15,7 @@ interface Paste {
   reference: string;
 }
 
-/** The pastes of a job, by the name of each variable whose value reaches one, directly or through other variables. */
+/** Maps each variable whose value ends up in code, directly or through other variables, to where that happens. */
 type Pastes = Record<keyof ScriptArguments, Map<string, Paste>>;
 
 /** Returns why the job may not receive the environment variables `names`, or undefined if it may. */
@@ -53,7 +53,7 @@ function pastesIn({ template: { spec } }: StepJobSpec): Pastes {
     for (const level of ['certain', 'possible'] as const) {
       const direct = scripts.flatMap((found) => found[level]).flatMap(referencedIn);
       const references = new Map(direct.map((name) => [name, name]));
-      // A variable can refer only to those before it.
+      // Follow references backwards, because a variable can refer only to the variables listed before it.
       for (const { name, value = '' } of (container.env ?? []).toReversed()) {
         const reference = references.get(name);
         if (reference !== undefined)
@@ -68,7 +68,7 @@ function pastesIn({ template: { spec } }: StepJobSpec): Pastes {
 
 const placeholder = /\{\{=? ?(?:(?:workflow|inputs|parameters|steps|tasks|item)\.[\w.-]{1,100}|item) ?\}\}/;
 
-/** Warns about text that a user expects Gantry to replace. It may also be meant for the program, so it is allowed. */
+/** Warns about placeholders such as `{{item}}`. They are not rejected, because the program may interpret them. */
 export function placeholderWarnings({ template: { spec } }: StepJobSpec, path: string): string[] {
   return (['initContainers', 'containers'] as const).flatMap((field) =>
     (spec[field] ?? []).flatMap((container, index) => {
@@ -93,9 +93,9 @@ function commandsOf(container: Container): Command[] {
   ];
 }
 
-/** `$$` is an escaped dollar sign, so `$$(NAME)` is not a reference. */
+/** Returns the names in the text's `$(NAME)` references. `$$` is an escape, so `$$(NAME)` is not a reference. */
 function referencedIn(text: string): string[] {
-  // Without a closing parenthesis ahead, each `$(` would start a search to the end of the text.
+  // Cut the text after the last `)`. Otherwise each unclosed `$(` would start a search to the end of the text.
   const closed = text.slice(0, text.lastIndexOf(')') + 1);
   return [...closed.matchAll(/\$\$|\$\(([^)]*)\)/g)].flatMap(([, name]) => name ?? []);
 }

@@ -23,7 +23,7 @@ export interface StartedRecord {
 
 export const maxStartedRanges = 500;
 
-/** Returns whether the record holds the time. Check `isPruned` before you conclude that it had no run. */
+/** Returns whether the scheduled time is recorded as started. If not, check `isPruned` before assuming no run. */
 export function hasStarted(record: StartedRecord, scheduledMs: number, { sinceMs = 0 }: Schedule): boolean {
   const time = timestamp(scheduledMs);
   return (record.startedRanges ?? []).some(
@@ -43,7 +43,7 @@ export function prunedMessage({ prunedUntil }: StartedRecord): string {
   return `the cron workflow no longer records which times up to ${prunedUntil} had a run; start the backfill after that time, or use --rerun to run every time in its range`;
 }
 
-/** Adds a time of `current`, and joins it to the ranges next to it. A full record loses its oldest range. */
+/** Records a time of the schedule `current`, merging adjacent ranges. A full record drops its oldest range. */
 export function withStarted(record: StartedRecord, scheduledMs: number, current: Schedule): StartedRecord {
   const { startedRanges: ranges = [], prunedUntil } = record;
   const pruned = prunedUntil === undefined ? {} : { prunedUntil };

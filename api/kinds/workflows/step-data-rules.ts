@@ -61,7 +61,7 @@ export function storeCauses({ artifactStore }: WorkflowDefinition, at: string): 
   ];
 }
 
-/** The field paths are relative to the job's spec. */
+/** Checks that a step's job is compatible with its data flow. The field paths are relative to the job's spec. */
 function jobCauses(step: WorkflowStep, job: StepJobSpec): Cause[] {
   const hasResult = Boolean(step.outputs?.length || step.artifacts?.outputs?.length);
   const isFanOut = step.forEach !== undefined;

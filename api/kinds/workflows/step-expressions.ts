@@ -14,7 +14,7 @@ export interface StepExpression {
   perItem?: boolean;
 }
 
-/** `templates` are the templates that steps may call, as far as they are known. */
+/** Returns all expressions of a step. `templates` has the known templates among those that steps may call. */
 export function expressionsOf(
   step: WorkflowStep,
   templates: readonly NamedDefinition[] = [],
@@ -28,7 +28,7 @@ export function expressionsOf(
       ? []
       : [{ source: step.forEach, field: 'forEach', result: 'list' as const }]),
     ...(step.artifacts?.inputs ?? []).flatMap(({ step: producer, index }, position): StepExpression[] => [
-      // An input artifact needs its step in the same way as an expression that refers to that step.
+      // Treat an input artifact as a reference to the step that produces it, so that the same ordering rules apply.
       { source: `steps[${JSON.stringify(producer)}].phase`, field: `artifacts.inputs[${position}].step` },
       ...(index === undefined
         ? []

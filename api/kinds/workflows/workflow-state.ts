@@ -38,7 +38,7 @@ export function templatePath(name: string): string {
   return `workflowtemplate/${name}: spec`;
 }
 
-/** A warning has no reason, so the CLI recognizes this one by its text. */
+/** Returns the warning about a missing template. The CLI matches its text, because warnings have no reason code. */
 export function templateNotFound(name: string): string {
   return `WorkflowTemplate "${name}" not found in this namespace`;
 }
@@ -99,8 +99,8 @@ export function isWorkflowFinished({ status }: { status: Pick<WorkflowStatus, 'p
 export const maxWorkflowNameLength = maxJobNameLength - 2;
 
 /**
- * Returns the name of the Job or sub-workflow that runs one attempt of a step. A first job is named
- * `WORKFLOW-STEP` if that fits. Other names end in a hash, which keeps them apart from those of other steps.
+ * Returns the name of the Job or sub-workflow that runs one attempt of a step. The Job of the first attempt is named
+ * `WORKFLOW-STEP` if that fits. All other names end in a hash, so that they differ between steps and attempts.
  */
 export function childNameOf(
   { metadata }: { metadata: { name: string } },

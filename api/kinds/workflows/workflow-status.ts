@@ -62,7 +62,7 @@ const stopShape = closedObject(
 
 const templateCopyShape = closedObject({
   name: text('The name of the WorkflowTemplate.'),
-  // The template was validated when it was stored. Its schema here would only double the size of OpenAPI.
+  // The template was validated when it was stored. Repeating its schema would double the OpenAPI document's size.
   spec: Type.Unsafe<WorkflowDefinition>(opaqueObject('The spec of the WorkflowTemplate.')),
 });
 

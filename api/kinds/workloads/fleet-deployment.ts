@@ -206,7 +206,7 @@ export const fleetDeploymentKind = defineKind<FleetDeployment>({
       for (const port of fleet.spec.service?.ports ?? []) port.targetPort ||= port.port;
     },
     beginDeletion: ({ metadata }) => {
-      // The garbage collector may remove `orphan` before the controller sees it.
+      // Orphan the member objects here: the garbage collector may remove `orphan` before the controller sees it.
       if (metadata.finalizers?.includes('orphan'))
         metadata.finalizers = metadata.finalizers.filter((name) => name !== memberObjectsFinalizer);
     },
@@ -218,7 +218,7 @@ export const fleetDeploymentKind = defineKind<FleetDeployment>({
   },
 });
 
-/** The defaults and rules of a Deployment apply to the fields that both kinds have. */
+/** Casts a FleetDeployment, so that a Deployment's defaults and validation apply to the fields that both have. */
 const asDeployment = (fleet: KubeObject): Deployment => fleet as Deployment;
 
 function clusterCauses({ spec: { clusters } }: FleetDeployment): Cause[] {

@@ -67,7 +67,7 @@ export function runtimeClassCauses(runtimeClass: RuntimeClass): Cause[] {
 const operators = ['Equal', 'Exists'];
 const effects = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
 
-/** Checks what the schema checks in a task's own tolerations. */
+/** Checks the values of a RuntimeClass's toleration, as the Task schema does for a task's own tolerations. */
 function tolerationValueCauses(
   { operator, effect, tolerationSeconds = 0 }: Toleration,
   path: string,

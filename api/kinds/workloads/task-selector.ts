@@ -3,7 +3,7 @@ import { formatLabelSelector, type LabelSelector } from '../../meta/label-select
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 
-/** A workload without `spec.selector` is a Gantry Job, or runs its tasks through a job of the same name. */
+/** Returns the selector as text. A workload without `spec.selector` gets one for the Gantry Job of its name. */
 export function taskSelectorOf({ metadata, spec }: AnyObject): string {
   const selector = (spec?.['selector'] ?? {}) as LabelSelector | Record<string, string>;
   // A ReplicationController's selector is a plain map of labels.

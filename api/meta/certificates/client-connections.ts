@@ -21,9 +21,7 @@ const cached = Symbol('client certificate');
 
 type CachingSocket = TLSSocket & { [cached]?: ClientCertificate | null };
 
-/**
- * Returns the client certificate of a connection, cached per socket. Undefined unless a trusted CA signed it.
- */
+/** Returns a connection's client certificate, cached per socket. Undefined unless a trusted CA signed it. */
 export function certificateOf(socket: CachingSocket): ClientCertificate | undefined {
   if (socket[cached] === undefined) socket[cached] = socket.authorized ? readPeer(socket) : null;
   return socket[cached] ?? undefined;
@@ -64,9 +62,7 @@ export class ClientConnections {
       if (isRefused(certificate)) socket.destroy(invalidCredentials());
   }
 
-  /**
-   * Replaces the trusted root CAs, and closes connections whose certificates chain only to a removed root.
-   */
+  /** Replaces the trusted root CAs, and closes connections whose certificates chain only to a removed root. */
   trust(bundle: string): void {
     const previous = this.#bundle;
     this.#bundle = bundle;

@@ -24,7 +24,7 @@ export interface LivenessMonitorOptions {
   onUnresponsive: () => void;
 }
 
-/** A new request can shorten `quietMs`, so the next check follows it within this time. */
+/** The longest delay from a new request to the next check, because the request may have shortened `quietMs`. */
 const shortCheckMs = 1_000;
 /**
  * If this process stalls, for example on a busy machine, a probe can time out while its response is waiting
@@ -72,7 +72,7 @@ export class LivenessMonitor {
     return this.#options.clock.after(delayMs, this.#check);
   }
 
-  /** An imminent check stays, so that a busy client does not set a timer for each request. */
+  /** Cancels the next check unless it is imminent, so that a busy client does not set a timer for each request. */
   #cancelLongTimer(): void {
     if (!this.#hasLongTimer) return;
     this.#timer?.cancel();

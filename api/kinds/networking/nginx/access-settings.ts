@@ -103,7 +103,7 @@ function readExternalAuth(reader: AnnotationReader): ExternalAuth | undefined {
   const requestRedirect = reader.read('auth-request-redirect', anyUrl);
   const headers = reader.read('auth-response-headers', listOf(passedHeader, 'names of end-to-end headers'));
   reader.accept('auth-always-set-cookie', /^true$/);
-  // These only save requests to the service, so the Ingress is protected without them.
+  // These annotations only reduce the load on the authentication service, so ignoring them exposes nothing.
   for (const name of ['cache-key', 'cache-duration', 'keepalive', 'keepalive-requests', 'keepalive-timeout'])
     reader.skip(`auth-${name}`);
   if (!reader.has('auth-url'))
@@ -118,7 +118,7 @@ function readExternalAuth(reader: AnnotationReader): ExternalAuth | undefined {
   };
 }
 
-/** Adds the URL of the request to the sign-in URL, unless that already has the parameter. */
+/** Appends the request's URL to the sign-in URL as a query parameter, unless the sign-in URL has that parameter. */
 function withReturnUrl(signIn: string, parameter: string): string {
   if (['?', '&'].some((sign) => signIn.includes(`${sign}${parameter}=`))) return signIn;
   return `${signIn}${signIn.includes('?') ? '&' : '?'}${parameter}=\${scheme}://\${http_host}\${escaped_request_uri}`;

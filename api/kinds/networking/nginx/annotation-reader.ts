@@ -8,7 +8,7 @@ export const nginxPrefix = 'nginx.ingress.kubernetes.io/';
 
 export interface InvalidAnnotation {
   key: string;
-  /** What is wrong, to follow the key in a message. */
+  /** What is wrong with the annotation, as a phrase that follows its key in a message. */
   fault: string;
   /** Whether serving the Ingress without this annotation could expose what its author meant to protect. */
   restrictsAccess: boolean;
@@ -41,12 +41,12 @@ export class AnnotationReader {
     return value;
   }
 
-  /** Accepts an annotation if its value describes what the proxy does anyway. */
+  /** Marks an annotation as supported if its value asks for behavior that the proxy always has. */
   accept(name: string, value: RegExp): void {
     if (value.test(this.#textOf(name))) this.readKeys.add(nginxPrefix + name);
   }
 
-  /** Reports an annotation that Gantry does not implement, and whose absence exposes nothing. */
+  /** Reports an annotation as unsupported, but as safe to ignore, so that the Ingress is still served. */
   skip(name: string): void {
     const key = nginxPrefix + name;
     this.readKeys.add(key);

@@ -25,7 +25,7 @@ export type PathPattern = { program: PathProgram } | { problem: string };
 const maxPatternLength = 500;
 /** A program must fit in one HAProxy map entry. */
 const maxProgramLength = 8_000;
-/** The instructions of all paths of an Ingress, which bounds the time that compiling them takes. */
+/** The limit on the instructions of all paths of an Ingress together. It bounds the time to compile them. */
 const maxInstructions = 20_000;
 
 const known = new WeakMap<Ingress, ReadonlyMap<string, PathPattern>>();
@@ -65,7 +65,7 @@ function compileAll(paths: readonly string[]): Map<string, PathPattern> {
 function compile(path: string, budget: { instructions: number }): PathProgram {
   if (budget.instructions <= 0) throw new Error('the Ingress has too many; split it into several Ingresses');
   if (path.length > maxPatternLength) throw new Error(`it is longer than ${maxPatternLength} characters`);
-  // No byte is that large, and folding the case of a large range takes milliseconds.
+  // Reject codes above \xFF: no byte can match them, and case-folding a large range takes milliseconds.
   if (/\\x\{0*[1-9a-f][0-9a-f]{2}/i.test(path)) throw new Error('it has a character code above \\xFF');
   // The proxy matches the bytes of the decoded path.
   const expression = Buffer.from(path)
@@ -91,7 +91,7 @@ function instructionText(instruction: Instruction): string {
   return op < operations.length ? `${operations[op]}.${out}.${arg}` : `r.${out}.${byteRanges(instruction)}`;
 }
 
-/** A repeat count produces the same instruction up to 1,000 times. */
+/** Caches the byte ranges of instructions, because a repeat count emits the same instruction up to 1,000 times. */
 const knownRanges = new Memo<string, string>(1000);
 
 function byteRanges(instruction: Instruction): string {

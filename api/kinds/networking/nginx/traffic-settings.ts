@@ -31,7 +31,7 @@ export interface ClassSettings {
   sslRedirect?: boolean;
   /** Whether to redirect HTTP to HTTPS for all hosts. */
   forceSslRedirect?: boolean;
-  /** 0 means no limit. */
+  /** The maximum size of a request body. 0 means no limit. */
   maxBodyBytes?: number;
   maxHeaderBytes?: number;
   connectTimeoutMs?: number;
@@ -55,7 +55,7 @@ export interface TrafficSettings extends ClassSettings {
 
 /** All routes share the proxy's buffers, so their size is limited. */
 const maxHeaderBytes = 128 * 1024;
-/** As in nginx, where the kernel gives up on a connection after this time. */
+/** The longest connect timeout. In nginx too, the kernel gives up on a connection attempt after this time. */
 const maxConnectTimeoutMs = 75_000;
 
 export function readClassSettings(reader: AnnotationReader): ClassSettings {
@@ -120,7 +120,7 @@ function readCors(reader: AnnotationReader): Cors | undefined {
   const origins = reader.read('cors-allow-origin', listOf(origin, 'origins such as https://example.com'));
   const hasCredentials = reader.read('cors-allow-credentials', boolean);
   const cors = {
-    // The defaults are the most permissive values, so an invalid value must not fall back to them.
+    // An invalid origin or credentials value must not fall back to the default, which is the most permissive.
     origins: origins?.map((each) => each.toLowerCase()) ?? (reader.has('cors-allow-origin') ? [] : ['*']),
     hasCredentials: hasCredentials ?? !reader.has('cors-allow-credentials'),
     methods: names('cors-allow-methods') ?? usualMethods,

@@ -112,7 +112,7 @@ const checks = new Map<string, Check>([
   ),
 ]);
 
-/** The schema accepts any object, so that volumes that were stored without these checks can still be deleted. */
+/** Validates a PersistentVolume's `csi` source. The schema does not, so that old invalid volumes can be deleted. */
 function persistentCauses({ source }: SourceSpec<object>, old: SourceSpec<object> | undefined): Cause[] {
   if (!old) return newSourceCauses(setFields(source));
   const [next, before] = [setFields(source), setFields(old.source)];

@@ -2,7 +2,7 @@
 import { forbidden } from '../../causes.ts';
 import { defineVolumeType } from './volume-type.ts';
 
-/** Go clients write an empty creationTimestamp into every template. */
+/** The metadata fields that a claim template may set. Go clients always send an empty creationTimestamp. */
 const allowedMetadata = ['labels', 'annotations', 'creationTimestamp'];
 
 export const ephemeral = defineVolumeType({

@@ -57,7 +57,7 @@ export const hostPath = defineVolumeType({
       ),
     protobuf: { field: 3, messages },
     validate(spec, old) {
-      // An empty type equals an unset one, and protobuf clients send only the latter.
+      // Treat an empty `type` as unset, because protobuf clients omit an empty one.
       if (old) return immutableCauses('hostPath', { type: '', ...spec.source }, { type: '', ...old.source });
       const { path, type = '' } = spec.source ?? {};
       const isValidPath = typeof path === 'string' && isPlainPath(path);

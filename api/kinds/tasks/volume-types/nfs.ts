@@ -21,7 +21,7 @@ export const nfs = defineVolumeType({
       ),
     protobuf: { field: 7, messages },
     validate: (source, path) => nfsCauses(source, path),
-    // The node connects with its own address and as root, so a task could mount every export that the node may.
+    // The node mounts as root from its own address, so a task could reach every export that is open to the node.
     podSecurity: {
       level: 'privileged',
       advice: 'ask an administrator for an nfs PersistentVolume, and use it through a persistentVolumeClaim',
@@ -63,7 +63,10 @@ export function nfsHostOf(server: string): string {
   return server.replace(/^\[(.*)\]$/, '$1');
 }
 
-/** The server and path become an argument of mount.nfs, so they must not look like an option or another server. */
+/**
+ * Validates an NFS source. The server and path become an argument of mount.nfs, so they must not look like an
+ * option or another server.
+ */
 export function nfsCauses({ server, path, readOnly }: Record<string, unknown>, field: string): Cause[] {
   const causes: Cause[] = [];
   const host = typeof server === 'string' ? nfsHostOf(server) : '';

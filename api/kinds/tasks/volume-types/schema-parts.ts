@@ -8,7 +8,7 @@ import * as fileSources from './file-sources.ts';
 
 const others = { claimSpecShape, claimSpecCauses, downwardItemsShape };
 
-// The type names the modules, because the package's declarations could not spell out their private types.
+// Use `typeof` of whole modules, because the package's declaration files cannot name their private types.
 export type SchemaParts = typeof shapes & typeof fileSources & typeof others;
 export const schemaParts: SchemaParts = { ...shapes, ...fileSources, ...others };
 

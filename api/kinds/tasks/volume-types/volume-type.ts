@@ -1,10 +1,10 @@
 /**
- * What a volume type declares about itself. Validation, pod security, node authorization, the scheduler, the CLI
- * and the dashboard ask the declarations, which volume-types.ts lists. The node agent's part of each type is in
- * nodeagent/volumes/plugins.
+ * The interface that each volume type implements. Validation, pod security, node authorization, the scheduler, the
+ * CLI and the dashboard read these declarations, which volume-types.ts lists. The node agent's part of each type is
+ * in nodeagent/volumes/plugins.
  *
- * Invariant: a declaration imports no schema and no module of Node.js, because every program and the dashboard's
- * pages load it. Its functions receive the schema builders as an argument, and only the API server calls those.
+ * Invariant: a declaration imports no schema and no Node.js module, because every program and the dashboard load
+ * it. The functions that need schema builders receive them as an argument, and only the API server calls them.
  */
 import type { Static, TSchema } from 'typebox';
 import { sameJson } from '../../../../lib/json.ts';
@@ -13,9 +13,9 @@ import { forbidden } from '../../causes.ts';
 import type { ClaimTemplate, SchemaParts } from './schema-parts.ts';
 
 export interface VolumeType<I extends TSchema, P extends TSchema> {
-  /** The type as a source in a task's `volumes`, or false if a task cannot have it. */
+  /** How the type works in a task's `volumes`, or false if tasks cannot use it there. */
   inline: InlineSource<I> | false;
-  /** The type as the source of a PersistentVolume, or false if a PersistentVolume cannot have it. */
+  /** How the type works as the source of a PersistentVolume, or false if PersistentVolumes cannot use it. */
   persistent: PersistentSource<P> | false;
 }
 
@@ -29,8 +29,8 @@ export function defineVolumeType<I extends TSchema = never, P extends TSchema = 
 interface Source<S extends TSchema, V> {
   schema(parts: SchemaParts): S;
   /**
-   * The source's field number in Kubernetes' protobuf encoding, and its message followed by those that only this
-   * type needs (api/kinds/protobuf/notation.ts). False if clients can send the source only as JSON.
+   * The source's field number in Kubernetes' protobuf encoding. `messages` has the source's message, and then any
+   * that only this type needs (api/kinds/protobuf/notation.ts). False if clients can send the source only as JSON.
    */
   protobuf: { field: number; messages: readonly [string, ...string[]] } | false;
   /** Returns the name that a node must list in `status.volumeTypes`. Defaults to the name of the type. */
@@ -40,7 +40,7 @@ interface Source<S extends TSchema, V> {
 export interface InlineSource<S extends TSchema = TSchema, V = Static<S>> extends Source<S, V> {
   /** Makes the checks that the schema cannot express. `path` is the field path of the source. */
   validate(source: V, path: string, parts: SchemaParts): Cause[];
-  /** The strictest Pod Security level that allows the type. `advice` ends the error in a stricter namespace. */
+  /** The strictest Pod Security level that allows the type. `advice` is appended to a stricter level's error. */
   podSecurity:
     | { level: 'restricted' }
     | { level: 'baseline' | 'privileged'; advice: string; mayMountOverProcAndSys: boolean };
@@ -57,7 +57,7 @@ export interface InlineSource<S extends TSchema = TSchema, V = Static<S>> extend
   needsNodeSupport: boolean;
 }
 
-/** Namespaced objects are in the task's namespace. */
+/** An object that a volume refers to. A namespaced object is in the task's namespace. */
 export type VolumeReference =
   | {
       kind: 'ConfigMap' | 'Secret' | 'Upload' | 'PersistentVolume' | 'PersistentVolumeClaim';
@@ -70,13 +70,13 @@ export type VolumeReference =
 
 export interface PersistentSource<S extends TSchema = TSchema, V = Static<S>> extends Source<S, V> {
   /**
-   * Called if the volume has this source, or had it before the update. A stored volume that fails a check must
-   * remain updatable, or it could not be deleted.
+   * Validates a PersistentVolume that has this source, or had it before the update. A stored volume that fails a
+   * check must remain updatable, or it could not be deleted.
    */
   validate(spec: SourceSpec<V>, old: SourceSpec<V> | undefined): Cause[];
   /**
-   * Returns the path if the volume is a path on a node, or undefined if it is mounted from elsewhere. A path is
-   * bound to a node if the volume's affinity selects only that node, and then needs no mounter.
+   * Returns the path if the volume is a path on a node, or undefined if it is mounted from elsewhere. If the
+   * volume's affinity selects exactly one node, the path belongs to that node, and needs no mounter.
    */
   pathOnNode(source: V): unknown;
   /** Whether the mounter applies `spec.mountOptions`. If not, the API server warns about them. */
