@@ -6,7 +6,7 @@ import type { CommandFlag } from './command-flags.ts';
 
 type Entry = readonly [term: string, description: string];
 
-/** Each description fits on one line, so that the overview fits in 40 lines of 80 columns. */
+/** Keep each description to one line, so that the overview fits in 40 lines of 80 columns. */
 const everydayCommands: Record<string, Record<string, string>> = {
   'Set up a cluster': {
     up: 'start a local cluster',

@@ -13,7 +13,7 @@ export function withPlainWaitFlags(words: readonly string[], row: CommandRow): s
   const has = (name: string): boolean => row.flags?.some(({ flags }) => flags.startsWith(name)) ?? false;
   if (!has('--timeout ')) return [...words];
   const wait = has('--wait') ? ['--wait'] : [];
-  // In a list of names, a bare number such as 2024 is one of them.
+  // If the command takes a list of names, a bare number such as 2024 is a name, not a duration.
   const isDuration = (word = ''): boolean =>
     durationMs(word) !== undefined && !(row.arguments?.includes('...') && /^\d+$/.test(word));
   const rest = [...words];
@@ -21,7 +21,7 @@ export function withPlainWaitFlags(words: readonly string[], row: CommandRow): s
   while (rest.length > 0 && rest[0] !== '--') {
     const word = rest.shift()!;
     const value = word === '--wait' && isDuration(rest[0]) ? rest.shift() : /^--wait=(.*)$/.exec(word)?.[1];
-    // `--wait 0` waits for no time, whereas `--timeout 0` means no limit.
+    // `--wait 0` means do not wait, but `--timeout 0` means no limit, so use the shortest timeout instead.
     if (value !== undefined) plain.push(...wait, `--timeout=${durationMs(value) === 0 ? '1ms' : value}`);
     else if (word === '--wait') plain.push(...wait);
     else if (word !== '--no-wait' || wait.length === 0) plain.push(word);

@@ -5,7 +5,7 @@ import { formatTable } from '../../lib/terminal/table.ts';
 import type { NodeSurvey } from '../../operations/volumes/node-survey.ts';
 import type { TargetSurvey } from '../../operations/volumes/restored-backups.ts';
 
-/** The maximum number of rows for objects that are only put back. All other changes are listed in full. */
+/** The maximum number of rows for objects that are put back without a note. All other changes are listed in full. */
 const maxPlainRows = 200;
 
 export function previewText(
@@ -39,7 +39,7 @@ function rowsOf(changes: readonly RestoreChange[]): string {
   return formatTable(rows) + (more > 0 ? `  … and ${more} more objects are put back\n` : '');
 }
 
-/** Returns the report with each node's answer on the volumes that are put back, and on their claims. */
+/** Adds notes to the report's volumes and claims that say whether their nodes still have the data. */
 export function withNodeAnswers(report: RestoreReport, { paths }: NodeSurvey): RestoreReport {
   const ofVolumes = new Map<string, string>();
   const ofClaims = new Map<string, string>();
@@ -57,7 +57,7 @@ export function withNodeAnswers(report: RestoreReport, { paths }: NodeSurvey): R
   }
   const changes = report.changes.map((change) => {
     const { kind, name, detail } = change;
-    // Replace the API server's note on a claim, which only says that the claim's node has yet to answer.
+    // Replace the API server's note on a claim, which only says that the claim's node has not confirmed the data.
     if (kind === 'PersistentVolumeClaim')
       return { ...change, detail: ofClaims.get(keyOf({ metadata: change })) ?? detail };
     const answer = kind === 'PersistentVolume' ? ofVolumes.get(name) : undefined;
@@ -83,7 +83,7 @@ export function withPrunedBackups(report: RestoreReport, { backups }: TargetSurv
   return { ...report, changes };
 }
 
-/** Names the backup from which each of these claims is restored if it is Lost. */
+/** Formats a table of the backup from which each of `claims` would be restored if it became Lost. */
 export function claimSourcesText(claims: readonly string[], directory: string, survey: TargetSurvey): string {
   if (claims.length === 0) return '';
   const held = [...survey.backups]

@@ -69,7 +69,7 @@ export const restore: CommandFunction<RestoreOptions> = async (context, [file = 
     await send();
     io.out(scope ? `The objects of namespace ${namespace} were restored.\n` : 'The backup was restored.\n');
   }
-  // This also runs without changes, so that an interrupted restore of the volumes continues.
+  // Restore the volumes even if no object changed, so that repeating the command resumes an interrupted restore.
   if (scope) return restoreVolumes(context, { ...scope, report: plan });
   if (hasChanges) await reportUnconfirmed(context);
   return 0;
@@ -77,7 +77,7 @@ export const restore: CommandFunction<RestoreOptions> = async (context, [file = 
 
 type NamespaceScope = Pick<NamespaceVolumesRequest, 'namespace' | 'directory'>;
 
-/** Prints the plan, after comparing it with the backup targets if it involves their backups. */
+/** Prints the plan. If it restores claims or VolumeBackups, first checks which backups the backup targets hold. */
 async function preview(
   { io, session, clock, signal }: CommandContext,
   plan: RestoreReport,
@@ -128,7 +128,7 @@ async function restoreVolumes(
   return failures > 0 ? exitCodes.failed : 0;
 }
 
-/** Says which nodes and volumes have not come back, and what to do about them. */
+/** Prints the nodes that have not reported and the claims that are Lost or unconfirmed, with the next steps. */
 async function reportUnconfirmed(context: CommandContext): Promise<void> {
   const { io } = context;
   const { client } = await context.session();

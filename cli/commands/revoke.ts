@@ -35,9 +35,7 @@ export interface RevokeOptions {
 }
 
 const secondMs = 1000;
-/**
- * The prefix shared by the user names of three components: the API server, the controllers and the scheduler.
- */
+/** The prefix of the user names of the API server, the controllers and the scheduler. */
 const componentPrefix = 'system:gantry-';
 const adminName = 'gantry-admin';
 

@@ -50,7 +50,7 @@ interface Deployment {
   /** Writes the manifests, waits for them if `wait` is set, and returns the exit code. */
   write: (manifests: Manifest[]) => Promise<number>;
   wait?: boolean | undefined;
-  /** The value of -o, which reserves standard output for the objects. */
+  /** The value of -o. If it is set, standard output is reserved for the objects, and messages go to standard error. */
   output?: string | undefined;
 }
 
@@ -66,7 +66,7 @@ export async function deployProject(
   const print = (line: string): void => (output ? io.err(`${line}\n`) : io.out(`${line}\n`));
   const local = await localClusterOf(context);
   const isLocal = local !== undefined;
-  // Fail before the builds, which take long and move tags.
+  // Run these checks before the image builds, which take long and change which images the tags refer to.
   if (local && local.nodes.length > 0 && !local.bridge)
     throw new ApiError(
       'BadRequest',
@@ -110,7 +110,7 @@ async function imagesOf(
   const images = await provideImages(project, {
     tools: () => buildTools(context),
     namespace: (await context.session()).namespace,
-    // The nodes of a local cluster have no route to the internet.
+    // The nodes of a local cluster have no route to the internet, so copy the images into the cluster.
     copiesImages: isLocal,
     signal,
     onOutput: (service, line) => io.err(`${service} | ${stripVTControlCharacters(line)}\n`),

@@ -36,7 +36,7 @@ function valueText({ value, valueFrom = {} }: EnvVariable): string {
   return field === undefined ? value : `<${field}>`;
 }
 
-/** A newer API server may serve a type that this program does not know. */
+/** Falls back to the field's name, because a newer API server may have a volume type that this CLI does not know. */
 function sourceText({ name: _name, ...sources }: Volume): string {
   const [found] = inlineSourcesOf(sources);
   return found ? found.type.describe(found.source) : Object.keys(sources).join();

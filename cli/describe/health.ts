@@ -2,7 +2,7 @@
 import { causeText, type Health, isWorking } from '../../api/meta/health.ts';
 import { type Entry, line, timestampWithAge } from './outline.ts';
 
-/** Inserts the health below the object's name, unless there is nothing to explain. */
+/** Inserts the health and its cause below the object's name and namespace, unless the object is working. */
 export function withHealth(entries: Entry[], health: Health | undefined, nowMs: number): Entry[] {
   if (!health || isWorking(health)) return entries;
   const since = timestampWithAge(health.since, nowMs);

@@ -4,7 +4,7 @@ import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
 import type { CommandContext } from '../command.ts';
 
-/** Returns undefined for a job that runs in this cluster. With `follow`, waits until the job has a member. */
+/** Returns undefined for a job that runs in this cluster. With `follow`, first waits until the job has started. */
 export async function clusterOfJob(
   { session, clock, signal }: CommandContext,
   name: string,

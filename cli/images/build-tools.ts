@@ -6,7 +6,7 @@ import { installPackages, packagesScript } from '../../cluster/host/system-packa
 import type { BuildTools } from '../../operations/build/build-tools.ts';
 import type { CommandContext } from '../command.ts';
 
-/** How long buildah gets to stop after Ctrl-C, so that the files with the credentials are deleted. */
+/** How long the CLI waits for buildah to stop after Ctrl-C, so that it can delete the temporary credential files. */
 const exitTimeoutMs = 7000;
 
 export async function buildTools(context: CommandContext): Promise<BuildTools> {

@@ -13,7 +13,7 @@ import type { WatchContext } from '../../operations/watch/streams.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 
-/** Returns the exit code. The rollback may take as long again as the release was given. */
+/** Returns the exit code. A rollback gets its own timeout, of the same length as that of the rollout. */
 export async function followRelease(
   { io, clock, signal }: CommandContext,
   client: Client,

@@ -10,7 +10,7 @@ export interface ConvertedSources {
   conversion?: Conversion;
 }
 
-/** Finds every error that needs no cluster to be found. */
+/** Reads the files and converts a Compose project. Throws for the errors that can be found without a cluster. */
 export async function convertSources(
   context: CommandContext,
   options: FileOptions,

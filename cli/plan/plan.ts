@@ -58,7 +58,7 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
     const { client } = await context.session();
     return printLossPlan({ client, json, profile, ...lossOf(args) }, io);
   }
-  // This command's --profile is a scheduling profile.
+  // Here --profile names a scheduling profile, so it must not select a Compose profile.
   const manifests = await readManifests(context, { ...options, profile: undefined });
   const session = await context.session();
   const wanted = await desiredObjects(manifests, session, options);
@@ -68,9 +68,7 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   return result.placementPlanned && (result.queued > 0 || result.tasks.some(isPending)) ? exitCodePending : 0;
 };
 
-/**
- * Prints what would happen to tasks if the given nodes were drained or lost. Returns the command's exit code.
- */
+/** Prints what would happen to tasks if the given nodes were drained or lost. Returns the exit code. */
 export async function printLossPlan(
   { json, ...options }: Omit<LossOptions, 'onWarning'> & { json: boolean },
   io: Output,

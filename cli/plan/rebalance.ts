@@ -43,10 +43,7 @@ export const rebalance: CommandFunction<RebalanceOptions> = async (context, _arg
   return rebalanceAndReport({ client, clock, signal, timeoutMs, profile, ...wanted }, io);
 };
 
-/**
- * Runs the rebalance and prints each move. Returns exit code 1 if a move failed or the command was
- * interrupted.
- */
+/** Runs the rebalance and prints each move. Returns exit code 1 if a move failed or the command was interrupted. */
 export async function rebalanceAndReport(
   run: Omit<RebalanceRun, 'onWarning' | 'onMove'>,
   io: Output,

@@ -24,7 +24,7 @@ export interface RunInputOptions {
   openStream: Session['openStream'];
   clock: Clock;
   warn(text: string): void;
-  /** Called if a task cannot get its input, and would wait for it without end. */
+  /** Called if the input cannot be sent to a task, which would otherwise wait for it forever. */
   giveUp(reason: string): void;
 }
 
@@ -35,14 +35,14 @@ interface Attempt {
 }
 
 const retryMs = 1000;
-/** Enough for an API server to restart. A proxy that passes no WebSockets fails every try. */
+/** Enough tries to outlast an API server restart. Limited, because a proxy that blocks WebSockets fails every try. */
 const maxAttachTries = 120;
 const emptyCheckMs = 100;
 const silenceWarningMs = 60_000;
 
 /**
- * Returns undefined if the input has already ended without data, as the pipes from cron and from many CI systems
- * have. Such a run needs neither a connection to its tasks nor the permission to attach.
+ * Wraps standard input so that it can be replayed. Returns undefined if it has already ended without data, as under
+ * cron and in many CI systems. Such a run needs neither a connection to its tasks nor the permission to attach.
  */
 export async function openInput(
   source: AsyncIterable<Buffer>,
@@ -59,7 +59,7 @@ export async function openInput(
 export class RunInput {
   readonly #options: RunInputOptions;
   readonly #input: ReplayableInput;
-  /** The newest attempt of each index. */
+  /** The newest attempt for each task index. */
   readonly #attempts = new Map<number, Attempt>();
   readonly #finished = new AbortController();
 
@@ -87,7 +87,7 @@ export class RunInput {
     });
   }
 
-  /** Stops sending. Returns why the run has no result, if a task got only a part of the input. */
+  /** Stops sending. Returns an error message if a task got only part of the input; the run then has no result. */
   async finish(): Promise<string | undefined> {
     this.#finished.abort();
     const attempts = [...this.#attempts.values()];
@@ -139,7 +139,7 @@ export class RunInput {
     await Promise.all([sending, exit]);
   }
 
-  /** Returns undefined if the task ends first. */
+  /** Opens a stream to the task's standard input, with retries. Returns undefined if the task ends first. */
   #attach({ task, ended: { signal } }: Attempt): Promise<ChannelSocket | undefined> {
     const query = attachQuery({ stdin: true, stdout: false, stderr: false, tty: false });
     query.set('container', containerName);

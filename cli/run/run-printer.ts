@@ -12,7 +12,7 @@ import type { CommandContext } from '../command.ts';
 
 type Streams = Pick<CommandContext, 'io' | 'terminal'>;
 
-/** A longer line, such as a progress bar that never ends its line, is printed in pieces. */
+/** The buffer limit for an incomplete line. A longer line, such as a progress bar, is printed in pieces. */
 const maxHeldBytes = 1024 * 1024;
 const lineFeed = Buffer.from('\n');
 
@@ -66,7 +66,7 @@ export function runPrinter(streams: Streams, { array, group }: RunRequest): RunL
   };
 }
 
-/** Writes one stream of one task. With a prefix, it writes only whole lines, so that tasks do not mix. */
+/** Writes one output stream of one task. With a prefix, writes only whole lines, so that tasks do not share a line. */
 class OutputWriter {
   readonly #streams: Streams;
   readonly #stream: OutputStream;

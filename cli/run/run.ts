@@ -60,7 +60,7 @@ async function submitAndFollow(
   if (options.output !== undefined && (format.type === 'table' || (dryRun === 'none' && !options.detach)))
     throw new UsageError('-o prints the job as yaml, json or name, and requires --dry-run or --detach');
   const inputType = context.terminal.inputType();
-  // Programs such as Node.js and sshd give every command a socket, whether or not they have input for it.
+  // Do not warn of a socket: Node.js, sshd and others give every command one, whether or not they have input for it.
   if (options.detach && (inputType === 'pipe' || inputType === 'file'))
     say(context, 'warning: with --detach, the program gets no standard input; upload a file for it to read');
   const mayHaveInput = inputType !== 'none' && !options.detach && dryRun === 'none';
@@ -129,7 +129,7 @@ async function attach(
   following.release();
   const inputProblem = await input?.finish();
   if (!outcome) {
-    // Print the command first, so that the user has it if the process exits before the cluster responds.
+    // Print the delete command first, so that the user has it if this process exits before the cluster responds.
     say(context, `cancelling, as with: gantry delete ${reference(job)}`);
     await cancelRun(client, job).then(
       () => say(context, `job/${name} cancelled`),
@@ -159,7 +159,7 @@ function reportOutcome(
   return exitCode;
 }
 
-/** Explains the two global flags that mean something else in Slurm or Docker. */
+/** Opens the session. Adds a hint if -n or --name seems to be used with its Slurm or Docker meaning. */
 async function openSession(context: CommandContext, { name, namespace }: GlobalOptions): Promise<Session> {
   if (/^\d+$/.test(namespace ?? ''))
     say(context, `warning: -n ${namespace} selects a namespace; for several tasks, use --array or --nodes`);

@@ -59,7 +59,7 @@ function hasBucketOptions({ region, caFile, instanceRole, proxy }: TargetOptions
   return (region ?? caFile ?? instanceRole ?? proxy) !== undefined;
 }
 
-/** Reports whether the target is ready. */
+/** Saves the BackupTarget and waits for the cluster to check it. Returns whether the target is ready. */
 async function setUp(context: CommandContext, place: string, options: TargetOptions): Promise<boolean> {
   const { io, env, clock, signal } = context;
   const { target: name } = options;
@@ -74,7 +74,7 @@ async function setUp(context: CommandContext, place: string, options: TargetOpti
   const { secret, newPassword } = await saveTarget(client, { name, location, values }, clock.now());
   const { status } = await untilChecked(client, name, { secret, clock, signal });
   const { status: ready, reason, message } = conditionOf(status.conditions, 'Ready') ?? {};
-  // Show a new password only once it has opened the target, which then has a repository ID.
+  // Show a generated password only after it has opened the target's repository, which `repositoryId` proves.
   if (newPassword !== undefined && status.repositoryId) {
     io.out(
       `The backups are encrypted with this password:\n\n  ${newPassword}\n\nStore it outside the cluster now. Without it, nobody can read the backups once the cluster is lost.\n`,
@@ -97,7 +97,7 @@ async function setUp(context: CommandContext, place: string, options: TargetOpti
   return ready === 'True';
 }
 
-/** Reads the S3 credentials. New keys without a session token remove the stored token, which fits only the old keys. */
+/** Reads the S3 credentials. New keys without a session token remove the stored token, which is for the old keys. */
 function keysOf(env: CommandContext['env']): TargetRequest['values'] {
   const {
     AWS_ACCESS_KEY_ID: accessKeyId,

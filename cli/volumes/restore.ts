@@ -43,7 +43,7 @@ export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [n
   const claims = items.filter(({ status }) => status.phase === 'Lost');
   const unconfirmed = items.flatMap((claim) => {
     const { reason, message } = conditionOf(claim.status.conditions, confirmedCondition) ?? {};
-    // A claim that only a mount can confirm never becomes Lost, so there is nothing to wait for.
+    // Skip a claim whose data can be confirmed only by mounting it. It never becomes Lost, so waiting would not help.
     return message === undefined || reason === notMountedReason ? [] : [`${keyOf(claim)}: ${message}`];
   });
   for (const text of unconfirmed)

@@ -10,7 +10,7 @@ import { machineRows } from '../describe/node-pool.ts';
 import { boundTaskText, pendingTaskText } from './task-text.ts';
 import { workflowSourceText, workflowText } from './workflow-text.ts';
 
-/** Leaves out what `cause` has already said. */
+/** Omits the facts that `cause`, the cause line of the diagnosis, already contains. */
 export function detailsText(explanation: Details, cause: string, nowMs: number): string {
   switch (explanation.type) {
     case 'Autoscaler':

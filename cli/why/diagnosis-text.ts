@@ -23,7 +23,7 @@ export function diagnosisText(diagnosis: Diagnosis, details: readonly Details[],
     summaryLines(diagnosis, nowMs).join('\n'),
     chain.length > 1 ? formatTable(chain.map(chainRow)) : '',
     ...details.map((each) => detailsText(each, diagnosis.cause ?? '', nowMs)),
-    // The summary has already shown a log of one line.
+    // Skip a log that has only one line, because the summary has already shown that line.
     ...evidence
       .filter(({ type, lines }) => type !== 'Log' || lines.length > 1)
       .map(({ title, lines }) => [`${title}:`, ...lines].join('\n  ')),
@@ -42,7 +42,7 @@ function summaryLines({ object, health, cause, evidence }: Diagnosis, nowMs: num
   const state = `${referenceTo(object)} ${stateText({ object, health }, nowMs)}`;
   if (cause === undefined) return [health?.message ? `${state}: ${health.message}` : state];
   const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
-  // A stack trace or a version banner often follows the line that says what went wrong.
+  // Prefer the last line that names an error, because a stack trace or a version banner often follows it.
   const telling =
     log.findLast((line) => !/^\s/.test(line) && /error|fatal|panic|exception/i.test(line)) ?? log.at(-1);
   return [

@@ -69,12 +69,12 @@ async function inCluster(hub: Session, { cluster }: WhyOptions): Promise<Session
   return session;
 }
 
-/** Repeats the flags that chose the cluster, so that a pasted command cannot change another one. */
+/** Appends the flags that selected the cluster to each suggested command, so that it cannot act on another cluster. */
 function inSameCluster(
   remedies: readonly Remedy[],
   { kubeconfig, context, name, cluster }: WhyOptions,
 ): Remedy[] {
-  // A command for an object of a member cluster would act on the hub.
+  // Suggest no commands for an object in a member cluster, because they would act on the hub.
   if (cluster !== undefined) return [];
   const flags = Object.entries({ kubeconfig, context, name }).map(([flag, value]) =>
     value ? ` --${flag} ${shellWord(value)}` : '',

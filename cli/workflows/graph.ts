@@ -71,18 +71,18 @@ export function graphLines(
 }
 
 /**
- * Returns the text that replaces the lines `drawn`, which end above the cursor, with `lines`. A terminal that has
- * narrowed to `columns` since has wrapped the old lines, so each can take several rows.
+ * Returns the terminal output that replaces the lines `drawn`, which end above the cursor, with `lines`. If the
+ * terminal has since narrowed to `columns`, it has wrapped the old lines, so each can take several rows.
  */
 export function redrawText(drawn: readonly string[], lines: readonly string[], columns: number): string {
   const rows = drawn.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns)), 0);
   const up = rows === 0 ? '' : `\r\u001b[${rows}A`;
-  // Rows that are only overwritten can stay marked as wrapped, and would be joined when the terminal widens.
+  // Erase wrapped rows first. If only overwritten, they can stay marked as wrapped, and join when the terminal widens.
   const erase = rows > drawn.length ? '\u001b[J' : '';
   return `${up}${erase}${lines.map((line) => `${line}\u001b[K\n`).join('')}\u001b[J`;
 }
 
-/** Returns the graph's part of each row, or undefined if it is too wide. */
+/** Returns the graph columns at the start of each step's row, or undefined if the graph is too wide. */
 function edgeRows(steps: readonly StepSummary[]): string[] | undefined {
   const lastDependent = new Map(
     steps.flatMap(({ name, after }) => after.map((other) => [other, name] as const)),

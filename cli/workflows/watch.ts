@@ -14,7 +14,7 @@ import { graphLines, redrawText } from './graph.ts';
 import { durationText, oneLine, progressText } from './step-text.ts';
 
 interface View {
-  /** How often the view needs the progress of fan-outs. */
+  /** The interval at which to poll the progress of fan-out steps. */
   progressMs: number;
   show(workflow: Workflow, progress: FanOutProgress): void;
   close(): Promise<void>;
@@ -36,7 +36,7 @@ export async function watchWorkflow(context: CommandContext, workflow: Workflow)
   let progress: FanOutProgress = new Map();
   const ended = new AbortController();
   const showProgress = async (): Promise<void> => {
-    // The watch must also work during an outage, and for a user who may not list jobs.
+    // Ignore errors, because the watch must also work during an outage, and for a user who may not list jobs.
     progress = await fanOutProgress({ client, signal: ended.signal }, last).catch(() => progress);
     view.show(last, progress);
   };

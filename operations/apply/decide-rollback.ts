@@ -27,7 +27,7 @@ const whenScaledPaths = [
   'spec.identity.claimRetention.whenScaled',
 ];
 
-/** Returns why a rollback leaves the object as it is, if it does. */
+/** Returns the reason why a rollback skips the object, or undefined if the object can be reverted. */
 export function whyKept({ resource, object, verb }: AppliedObject): string | undefined {
   if (verb === 'created') return 'it is new, and a rollback deletes nothing';
   if (isGantryJob(object) && object.spec?.['type'] === 'Batch') return 'a batch job cannot be undone';
@@ -82,7 +82,7 @@ function contentOf({
   return copyJson({ ...content, metadata: { name, labels, annotations } });
 }
 
-/** Returns the spec fields whose earlier values could delete claims, or would undo a later scaling. */
+/** Returns the spec fields not to revert, because that could delete claims or undo scaling done after the apply. */
 function protectedFields({ applied, live }: Versions<AnyObject>): string[] {
   if (whenScaledPaths.some((path) => valueAt(live, path) === 'Delete'))
     return [...retentionFields, 'replicas', 'ordinals', 'scale'];
@@ -105,7 +105,7 @@ function adoptConfigPins(applied: AnyObject, live: AnyObject): void {
   }
 }
 
-/** Lists are compared as a whole, as they are applied. Appends to `conflicts`. */
+/** Returns `live` with the apply undone, treating each list as one value, as apply does. Appends to `conflicts`. */
 function reverted(
   { before, applied, live }: Versions<unknown>,
   path: readonly string[],

@@ -15,8 +15,8 @@ import { errorAt } from './source-text.ts';
 
 export class JobOrder {
   /**
-   * The objects in the order in which to apply them. Jobs that wait, are waited for or rerun come last, so that
-   * a migration sees the new ConfigMaps and Secrets. The other objects keep their order.
+   * The objects in the order in which to apply them. Jobs linked by `spec.after` and rerunnable jobs come last, so
+   * that a migration sees the new ConfigMaps and Secrets. The other objects keep their order.
    */
   readonly objects: readonly DesiredObject[];
   readonly #jobs = new Map<string, DesiredObject[]>();

@@ -20,7 +20,7 @@ import { lastAppliedAnnotation, withLastApplied } from './three-way-merge.ts';
 
 export class PendingTemplates {
   readonly #client: Client;
-  /** The new definitions, by `namespace/name`. */
+  /** The definitions of the WorkflowTemplates that the manifests create or change, by `namespace/name`. */
   readonly #definitions = new Map<string, WorkflowDefinition>();
 
   constructor(client: Client) {
@@ -41,10 +41,10 @@ export class PendingTemplates {
     if (![...used.keys()].some(pending)) return send(wanted);
     const [planned] = await applyTogether(this.#client, [wanted], { parameters: {}, clientDryRun: true });
     const isWorkflow = object.kind === Workflow.kind;
-    // A Workflow keeps the templates that it was created with.
+    // An existing Workflow keeps the templates that it was created with, so the changed ones do not affect it.
     if (isWorkflow && planned!.before) return send(wanted);
     const { template: name, ...overrides } = spec;
-    // The server must still see, and refuse, a spec that has both a template and steps.
+    // Do not inline into a spec that has both a template and steps, so that the API server still refuses it.
     const own = spec.steps ? undefined : pending(name);
     const inlined = own ? { ...own, ...overrides } : spec;
     const calls = await templatesUsedBy(inlined, async (one) => used.get(one));
@@ -54,7 +54,7 @@ export class PendingTemplates {
     try {
       checked = await send({ ...wanted, object: withWorkflowSpec(object, inlined) });
     } catch (error) {
-      // The steps of a sub-workflow cannot take the place of the step that calls it.
+      // A called template cannot be inlined, so the error may come from its old or missing version. Only warn.
       if (called === undefined || !hasReason(error, 'Invalid')) throw error;
       const warning = `was not validated, because it calls WorkflowTemplate "${called}", which these manifests create or change`;
       return {
@@ -82,7 +82,7 @@ function existing(used: UsedTemplates): NamedDefinition[] {
   return [...used].flatMap(([name, spec]) => (spec ? [{ name, spec }] : []));
 }
 
-/** Repeats the API server's checks of calls with the new templates. Throws ApiError Invalid. */
+/** Runs the API server's checks of the steps that call templates, against `used`. Throws ApiError Invalid. */
 async function checkCalls(accepted: AnyObject, used: UsedTemplates): Promise<void> {
   const { allCallChecks } = await import('../../api/kinds/workflows/definition-rules.ts');
   const isWorkflow = accepted.kind === Workflow.kind;
@@ -103,7 +103,7 @@ function withWorkflowSpec(object: AnyObject, workflowSpec: WorkflowSpec): AnyObj
   return { ...object, spec: object.kind === Workflow.kind ? workflowSpec : { ...object.spec, workflowSpec } };
 }
 
-/** Puts the name of the template back into the result of a dry run. */
+/** Replaces the inlined steps in the result of a dry run with the template reference that the manifest has. */
 function asWritten(checked: AnyObject, written: AnyObject): AnyObject {
   const { annotations } = checked.metadata;
   if (annotations?.[lastAppliedAnnotation] !== undefined)

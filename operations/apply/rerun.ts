@@ -27,7 +27,7 @@ import { lastAppliedOf } from './three-way-merge.ts';
 export interface RerunWait {
   clock: Clock;
   signal: AbortSignal;
-  /** On the monotonic clock. */
+  /** When to stop waiting, on the monotonic clock. */
   deadlineMs: number;
   /** Called once for each job that has to wait. */
   onWait(job: string): void;
@@ -100,7 +100,7 @@ function isPartOf(part: unknown, whole: unknown): boolean {
   return part === undefined || part === null || String(part) === String(whole);
 }
 
-/** Throws if the API server would refuse the new job. The server checks that the name is free last. */
+/** Throws if the API server would refuse the new job. Ignores AlreadyExists, which the server checks last. */
 export async function validateNewRun(
   client: Client,
   { resource, object }: DesiredObject,
@@ -109,7 +109,7 @@ export async function validateNewRun(
   await client.create(resource, object, { ...parameters, dryRun: true }).catch(undefinedIf('AlreadyExists'));
 }
 
-/** Returns the new job as the API server would store it. The dry run needs a name that is free. */
+/** Returns the new job as the API server would store it. Uses `generateName`, because the old job has the name. */
 export async function previewNewRun(
   client: Client,
   { resource, object }: DesiredObject,
@@ -142,7 +142,7 @@ export async function deletePreviousRun(
     throw waitError(`the previous run to finish; ${advice}`, signal);
 }
 
-/** Returns whether the job is gone. */
+/** Deletes the job unless it is running. Returns whether the job is gone. */
 async function deleteIfIdle(client: Client, { metadata }: Job): Promise<boolean> {
   for (;;) {
     const job = await client.get(Job, metadata).catch(undefinedIfNotFound);
@@ -158,7 +158,7 @@ async function deleteIfIdle(client: Client, { metadata }: Job): Promise<boolean>
   }
 }
 
-/** A job that cannot start, or is between two attempts, is not running. The new manifest may be its fix. */
+/** A job that cannot start, or is between attempts, does not count as running, because the new manifest may fix it. */
 async function isRunning(client: Client, job: Job): Promise<boolean> {
   if (isFinished(job)) return false;
   const { namespace, name, uid } = job.metadata;

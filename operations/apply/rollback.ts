@@ -16,12 +16,12 @@ export interface RollbackResult extends Pick<AppliedObject, 'resource' | 'object
   write?: Write;
 }
 
-/** Controllers keep writing the status of workloads that are rolling out. */
+/** The transaction can conflict many times, because controllers keep writing the status of workloads in a rollout. */
 const maxAttempts = 20;
 
 /**
- * Reads each object as it was just before the transaction, because another client may have changed it after the
- * apply read it. Call this at once, while the store still has that revision.
+ * Sets `before` to each object as it was just before the apply's transaction, because another client may have
+ * changed it after the apply read it. Call this right after the apply, while the store still has that revision.
  */
 export function withExactOriginals(
   client: Client,
@@ -49,7 +49,7 @@ export async function rollBack(client: Client, applied: readonly AppliedObject[]
     const writes = steps.flatMap(({ write }) => write ?? []);
     if (writes.length === 0) return steps;
     try {
-      // A later server-side apply takes over the fields of this manager without a conflict.
+      // Write as apply's field manager, so that a later server-side apply takes over these fields without a conflict.
       const written = (await client.transact(writes, { fieldManager: applyManager })) as AnyObject[];
       return steps.map((step) => (step.write ? { ...step, object: written.shift()! } : step));
     } catch (error) {

@@ -45,7 +45,7 @@ export class ServerDryRun {
   }
 
   #missingFor({ resource, object }: DesiredObject): 'kind' | 'namespace' | undefined {
-    // Only a kind that a CustomResourceDefinition in the manifests defines has no verbs.
+    // A resource has no verbs only if discovery lacks it, and a CustomResourceDefinition in the manifests defines it.
     if (resource.verbs.length === 0) return 'kind';
     return this.#newNamespaces.has(object.metadata.namespace ?? '') ? 'namespace' : undefined;
   }

@@ -21,7 +21,7 @@ export function workflowSpecOf({ apiVersion, kind, spec }: AnyObject): WorkflowS
   return isJsonObject(found) ? found : undefined;
 }
 
-/** Definitions by the name of their template. A template that does not exist has none. */
+/** Definitions by template name. The value is undefined for a template that does not exist. */
 export type UsedTemplates = ReadonlyMap<string, WorkflowDefinition | undefined>;
 
 /** Returns the templates that a spec uses, directly or through other templates. */

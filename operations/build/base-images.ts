@@ -52,13 +52,13 @@ async function imageOf(request: PlatformRequest, name: ImageName): Promise<Local
   const known = request.pull
     ? undefined
     : await inspectImage(request, qualifiedName(name)).catch(() => undefined);
-  // The cache has one image for each name, which a build for another platform may have pulled.
+  // Check the platform: the cache has one image for each name, and a build for another platform may have pulled it.
   if (known && `${request.platform}/`.startsWith(`${known.platform}/`)) return known;
   const args = ['pull', '--policy=always', `--platform=${request.platform}`, qualifiedName(name)];
   return inspectImage(request, await buildah(request, { args, failure, onLine: request.onOutput }));
 }
 
-/** `fetch` adds the image to the cache, and returns its ID. */
+/** Returns the image from the build cache. On a miss, calls `fetch`, which must pull the image and return its ID. */
 async function cached(
   request: PlatformRequest,
   name: ImageName & { digest: string },

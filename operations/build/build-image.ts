@@ -24,7 +24,7 @@ export interface BuildRequest
 }
 
 export interface BuiltImage {
-  /** The first name, pinned by digest. It stays the same when the whole build comes from the cache. */
+  /** The first of `tags`, pinned by digest. The digest stays the same when the whole build comes from the cache. */
   image: string;
   digest: string;
   tags: string[];
@@ -37,7 +37,7 @@ export async function buildImage(request: BuildRequest): Promise<BuiltImage> {
   if (!first) throw new ApiError('BadRequest', 'the image needs a name, such as shop:2');
   const secretFlags = (request.secrets ?? []).map((secret) => secretFlag(secret, request.env));
   const files = await readBuildFiles(request);
-  // The registry starts while the build runs. The first failure stops the other activity.
+  // Start the cluster's registry while the build runs. If either fails, abort the other.
   const failed = new AbortController();
   const linked = { ...request, signal: AbortSignal.any([request.signal, failed.signal]) };
   setMaxListeners(0, linked.signal);

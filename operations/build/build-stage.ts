@@ -25,17 +25,17 @@ export interface StageRequest extends Runner {
 
 export interface Workspace {
   request: StageRequest;
-  /** Deleted after the build. */
+  /** A temporary directory, which is deleted after the build. */
   directory: string;
   /** The build context without its ignored files. */
   context: string;
-  /** The IDs of the stages that are built, and of the images that they read. */
+  /** The image IDs of the stages that have been built, and of the images that those stages read. */
   ids: Map<Stage | LocalImage, string>;
 }
 
 /** The steps for one run of buildah. */
 interface Part {
-  /** Undefined for `scratch`. */
+  /** The ID of the base image, or undefined for `FROM scratch`. */
   baseId: string | undefined;
   triggers: string[];
   steps: Step[];
@@ -129,7 +129,8 @@ async function buildPart(
 
 function buildFlags({ triggers, steps }: Part, request: StageRequest): string[] {
   const { buildArgs = {}, secretFlags = [], network = 'host' } = request;
-  // The steps contain the values of their arguments. Triggers do not, and proxy variables need no ARG.
+  // Pass the build arguments only if the base image has ONBUILD triggers, because the steps already contain their
+  // values. Always pass the proxy variables, which apply without an ARG.
   const passed = Object.entries(buildArgs).filter(
     ([name]) => triggers.length > 0 || /^(https?|ftp|no|all)_proxy$/i.test(name),
   );
@@ -146,7 +147,7 @@ function buildFlags({ triggers, steps }: Part, request: StageRequest): string[] 
   ];
 }
 
-/** Shows the Dockerfile's own instructions in place of the steps that buildah got, which contain argument values. */
+/** Prints progress with the Dockerfile's own instructions, because buildah's steps contain argument values. */
 class Progress {
   readonly #steps: readonly Pick<Step, 'line' | 'written'>[];
   readonly #request: StageRequest;
@@ -159,7 +160,7 @@ class Progress {
 
   onLine(text: string): void {
     const { onOutput, noCache } = this.#request;
-    // The output of a RUN may not end with a line break.
+    // buildah's STEP marker can start in the middle of a line, if the output of a RUN did not end with a line break.
     const at = text.search(new RegExp(`STEP ${this.#index + 2}(/\\d+)?: [A-Z]+ `));
     if (at !== -1) this.#index++;
     const { line, written } = this.#steps[this.#index] ?? {};

@@ -11,7 +11,7 @@ export interface BuildTools {
   client: Client;
   /** The cluster's address and the user's credentials, which buildah needs to push. */
   config: ClusterConfig;
-  /** The environment of the programs. */
+  /** The environment variables for buildah and skopeo. */
   env: Readonly<Record<string, string | undefined>>;
   /** Holds base images and cached layers. */
   cacheDirectory: string;
@@ -47,7 +47,7 @@ export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
       env: { TMPDIR: path('tmp'), ...run.env },
     });
   } finally {
-    // An interrupted buildah leaves its store mounted. Any command that ends normally unmounts an idle store.
+    // An interrupted buildah leaves its store mounted. Run any other command, which unmounts an idle store on exit.
     if (runner.signal.aborted)
       await execa('buildah', [...store, 'containers'], { env: runner.env, reject: false });
   }
@@ -72,7 +72,7 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   const lastLineOf = async (from: 'stdout' | 'stderr'): Promise<string> => {
     let [last, error] = ['', ''];
     for await (const line of child.iterable({ from })) {
-      // The caller reports buildah's error, without the Go values in these lines.
+      // Hide buildah's error lines, which contain dumps of Go values. The caller reports the error without them.
       if (!/^Error: building at STEP |&imagebuilder\.Step\{/.test(line)) run.onLine?.(line, from);
       if (line.trim() !== '') last = line;
       if (from === 'stderr' && line.startsWith('Error: ')) error = line;
@@ -108,7 +108,7 @@ export async function withPrivateDirectory<T>(
     return await work(directory);
   } finally {
     const remove = (): Promise<void> => rm(directory, { recursive: true, force: true });
-    // The copy of a build context can have read-only directories.
+    // The copy of a build context can have read-only directories, so make them writable if the removal fails.
     await remove().catch(() => execa('chmod', ['-R', 'u+rwX', directory], { reject: false }).then(remove));
   }
 }

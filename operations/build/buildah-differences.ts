@@ -34,15 +34,15 @@ import {
 
 export interface Build {
   target: Stage;
-  /** 28 for buildah 1.28. */
+  /** buildah's minor version, such as 28 for 1.28. */
   minorVersion: number;
   network: 'host' | 'none';
   noCache: boolean;
-  /** Changes with each build that does not use the cache. */
+  /** A random value that each --no-cache build replaces, so that later builds do not reuse older layers. */
   generation: string | undefined;
 }
 
-/** A stage as buildah gets it. */
+/** A stage after the guards have rewritten it for buildah. */
 export interface GuardedStage {
   stage: Stage;
   steps: Step[];
@@ -219,7 +219,7 @@ const differences: readonly Difference[] = [
           `buildah cannot run the base image's trigger ${JSON.stringify(unguarded)} as Docker does`,
         );
       guarded.skipsCache = triggersOf(base).some((text) => noCache || /^(?!RUN\s).*\$/i.test(text));
-      // The evaluation has already put the triggers of a stage into the stages that are built on it.
+      // Keep ONBUILD only in the target stage. evaluate.ts has already copied the others into the derived stages.
       const own = guarded.steps.filter(({ keyword }) => keyword === 'ONBUILD');
       replaceAtEnd(guarded, 'ONBUILD', guarded.stage === target ? own : []);
     },
@@ -286,7 +286,7 @@ function eachMount(rewrite: (mount: Mount, step: Step, stage: Stage) => Mount): 
   ]);
 }
 
-/** Removes the steps with the keyword, and adds others at the end of the stage. */
+/** Removes the steps that have `keyword`, and appends `added` to the stage. */
 function replaceAtEnd(guarded: GuardedStage, keyword: string, added: readonly Step[]): void {
   guarded.steps = [...guarded.steps.filter((step) => step.keyword !== keyword), ...added];
 }

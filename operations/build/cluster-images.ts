@@ -52,7 +52,7 @@ export async function findStored(
   }
 }
 
-/** Finds nothing for users other than administrators, because agents accept only those. */
+/** Returns undefined unless the user is an administrator, because node agents refuse all other users. */
 export async function findOnNodes(
   { client, config, signal, onOutput }: ToolRequest,
   name: ImageName,
@@ -62,7 +62,7 @@ export async function findOnNodes(
     const ready = (await client.list(Node, { signal })).items.filter(
       ({ status }) => status.daemonEndpoints && isConditionTrue(status.conditions, 'Ready'),
     );
-    // A node's status lists only its largest images, and lags behind a load.
+    // Fall back to any ready node, because a node's status lists only its largest images, and lags behind a load.
     const node =
       ready.find(({ status }) => status.images?.some(({ names }) => names?.includes(reference))) ?? ready[0];
     if (!node) return undefined;

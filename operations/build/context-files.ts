@@ -13,7 +13,7 @@ export interface ContextFilter {
   rules: readonly IgnoreRule[];
   /** The paths and patterns that the Dockerfile reads, relative to the context. */
   sources: readonly string[];
-  /** Never selected, even if it is in the context. */
+  /** The build cache, which is never selected, even if it is inside the context. */
   cacheDirectory: string;
   signal: AbortSignal;
 }
@@ -26,14 +26,14 @@ export interface ContextFile {
 }
 
 interface Visit {
-  /** The segments of the source that are still to match. */
+  /** The path segments of the COPY source that remain to be matched. */
   rest: readonly string[];
   /** The ignore rules that match the path or one of its parents. */
   matching: readonly IgnoreRule[];
   links: number;
 }
 
-/** As in Linux. */
+/** The maximum length of a chain of symbolic links, as in Linux. */
 const maxLinks = 40;
 
 /** Returns each directory before its content. Throws the errors of the file system. */
@@ -45,10 +45,10 @@ export async function listContext({
   signal,
 }: ContextFilter): Promise<ContextFile[]> {
   const files = new Map<string, ContextFile>();
-  /** Each source, with the number of links that led to it. */
+  /** Maps each source path to the number of symbolic links that were followed to reach it. */
   const wanted = new Map(sources.map((source) => [source, 0]));
 
-  /** Returns whether it selected anything. */
+  /** Visits the directory's entries, and returns whether any of them was selected. */
   async function visitContent(directory: string, { rest, matching, links }: Visit): Promise<boolean> {
     const names = (await readdir(join(context, directory))).filter(segmentMatcher(rest[0]));
     let isAnyKept = false;
@@ -92,7 +92,7 @@ export function isWithin(path: string, source: string): boolean {
   );
 }
 
-/** The segments end before a `**`, which can stand for any number of directories. */
+/** Splits a source into path segments. Stops before a `**`, which can stand for any number of directories. */
 function segmentsOf(source: string): string[] {
   const segments = source.split('/').filter((segment) => segment !== '' && segment !== '.');
   return segments.includes('**') ? segments.slice(0, segments.indexOf('**')) : segments;

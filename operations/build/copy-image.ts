@@ -13,7 +13,7 @@ import { hasContent, preparePush, qualifiedName, withRegistryLogin } from './reg
 
 export interface CopyRequest extends ToolRequest {
   image: string;
-  /** Whether to copy the image even if the cluster has it. A name that a build or a push created is never copied. */
+  /** Whether to copy the image even if the cluster has it. An image that users built or pushed is never overwritten. */
   always?: boolean;
 }
 
@@ -57,7 +57,7 @@ export async function copyImage(request: CopyRequest): Promise<{ copied: boolean
       }),
     );
   } catch (error) {
-    // The user may go on to build an image of this name, which must not count as a copy.
+    // Delete the empty StoredImage, or an image that the user later builds under this name would count as a mirror.
     const preconditions = { resourceVersion: created?.metadata.resourceVersion };
     if (created) await client.delete(StoredImage, metadata, { preconditions }).catch(() => {});
     throw error;

@@ -6,9 +6,9 @@ export interface Heredoc {
   name: string;
   /** The lines between the instruction and the delimiter. */
   text: string;
-  /** `<<-EOF` removes leading tabs. */
+  /** True for `<<-EOF`, which removes leading tabs. */
   stripsTabs: boolean;
-  /** `<<"EOF"` keeps variables as they are. */
+  /** True for `<<"EOF"`, which turns off variable substitution. */
   isQuoted: boolean;
 }
 
@@ -65,7 +65,7 @@ export function parseDockerfile(text: string): Dockerfile {
   return { escape: mark, instructions };
 }
 
-/** Reads the directives at the top of the file. */
+/** Returns the escape character that the directives at the top of the file set. Throws for an unknown `# syntax`. */
 function escapeCharacterOf(lines: readonly string[]): string {
   let mark = '\\';
   for (const [index, line] of lines.entries()) {
@@ -123,7 +123,7 @@ function withoutQuotes(word: string): string {
   return word.replace(/\\(.)|"([^"]*)"|'([^']*)'/g, '$1$2$3');
 }
 
-/** A comment or a semicolon may follow the list. Any other text makes it a command, as in `[ "$A" ] && make`. */
+/** Parses a JSON list, which only a comment or a semicolon may follow. `[ "$A" ] && make` is a shell command. */
 function listOf(text: string): string[] | undefined {
   const [json] = /^\[[\s,]*(?:"[^"\\]*(?:\\.[^"\\]*)*"[\s,]*)*\]/.exec(text) ?? [];
   if (json === undefined || !/^\s*(;\s*)?(#|$)/.test(text.slice(json.length))) return undefined;
@@ -143,7 +143,7 @@ function readHeredocs(instruction: Instruction, lines: readonly string[], index:
     const name = withoutQuotes(delimiter);
     let end = last + 1;
     while (end < lines.length && (dash ? lines[end]!.replace(/^\t+/, '') : lines[end]) !== name) end++;
-    // With a space, this may be the operator in `$(( 1 << 2 ))`.
+    // A `<<` followed by a space and without a closing line may be the shift operator, as in `$(( 1 << 2 ))`.
     if (end === lines.length && attached === '') continue;
     if (end === lines.length) throw errorAtLine(line, `the here-document has no closing line ${name}`);
     const text = lines.slice(last + 1, end).map((each) => `${each}\n`);

@@ -54,7 +54,7 @@ export function matcherOf(pattern: string): (path: string) => boolean {
   return (path) => expression.testExact(path);
 }
 
-/** Returns the rules that match a path or one of its parents. `ofParent` is the result for its directory. */
+/** Returns the rules that match a path or one of its parents. `ofParent` is the result for the parent directory. */
 export function matchingRules(
   rules: readonly IgnoreRule[],
   path: string,

@@ -111,7 +111,7 @@ class Evaluation {
     const inherited = isStage(base) ? this.#states.get(base)! : initialState(base);
     const state: StageState = { ...structuredClone(inherited), triggers: [] };
     const scope = { ...this.#globalScope, state, sourceOf: (name: string) => this.#sourceOf(name, platform) };
-    // buildah runs the triggers of an image itself, but they can set variables.
+    // buildah runs a base image's ONBUILD triggers itself. Evaluate them here only to track the variables they set.
     for (const text of triggersOf(base))
       if (/^(ARG|ENV|WORKDIR|SHELL)\s/i.test(text))
         await atLine(stage, () => evaluateInstruction(parseInstruction(text, line), scope));
@@ -172,7 +172,7 @@ async function atLine<T>({ line }: { line: number }, work: () => Promise<T>): Pr
   }
 }
 
-/** Completes a platform such as `arm64` or `linux/arm`. */
+/** Expands a short platform name to its full form, such as `arm64` to `linux/arm64`. */
 function fullPlatform(text: string): string {
   const written = text.toLowerCase().replace(/^linux(\/|$)/, '') || process.arch;
   if (!/^\w+(\/\w+){0,2}$/.test(written))

@@ -58,7 +58,7 @@ async function minorVersionOf(runner: Runner): Promise<number> {
   throw new ApiError('BadRequest', `builds need buildah 1.28 or newer, and this machine has: ${output}`);
 }
 
-/** Returns a value that changes with each build of this context that does not use the cache. */
+/** Returns a random value, stored for each build context. A --no-cache build replaces it; other builds reuse it. */
 async function generationOf({
   cacheDirectory,
   context,
@@ -72,7 +72,7 @@ async function generationOf({
   return generation;
 }
 
-/** Returns the directory that buildah reads. */
+/** Returns the directory that buildah reads: the context or, if there are ignore rules, a filtered copy of it. */
 async function prepareContext(
   stages: readonly GuardedStage[],
   filter: Omit<ContextFilter, 'sources'>,

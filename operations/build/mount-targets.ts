@@ -20,14 +20,14 @@ export interface TargetRequest {
   directory: string;
 }
 
-/** Returns the targets that may be in the image. */
+/** Returns the step's mount targets that may exist in the image, which excludes those under /dev and /run/secrets. */
 export function mountTargetsOf({ mounts = [] }: Step): string[] {
   return mounts
     .flatMap(({ options }) => options['target'] ?? [])
     .filter((path) => !/^\/(dev|run\/secrets)\//.test(path));
 }
 
-/** Returns the steps that replace a RUN. Throws ApiError BadRequest. */
+/** Returns steps that replace the RUN `step`, and mount existing targets through links. Throws ApiError BadRequest. */
 export async function protectTargets(step: Step, request: TargetRequest): Promise<Step[]> {
   const targets = mountTargetsOf(step);
   const existing = await existingPaths(targets, request);
@@ -55,7 +55,7 @@ export async function protectTargets(step: Step, request: TargetRequest): Promis
   ];
 }
 
-/** Asks buildah to copy each path with everything ignored, which needs neither a shell in the image nor root. */
+/** Returns the paths that exist in the image. Probes with `buildah copy`, which needs neither a shell nor root. */
 async function existingPaths(
   paths: readonly string[],
   { runner, imageId, directory }: TargetRequest,

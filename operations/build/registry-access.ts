@@ -24,7 +24,7 @@ export interface RegistryLogin {
   directory: string;
 }
 
-/** The credentials are in files, and only while `work` runs, so that they never appear in a process list. */
+/** Calls `work` with the credentials in temporary files, so that they never appear in a process list. */
 export function withRegistryLogin<T>(
   { config, namespace, env }: ToolRequest,
   work: (login: RegistryLogin) => Promise<T>,
@@ -79,13 +79,13 @@ function registryUrl(config: ClusterConfig): Pick<URL, 'host' | 'hostname'> {
       'BadRequest',
       `buildah and skopeo do not support ${unsupported}; use another kubeconfig context`,
     );
-  // Without a port, a host name that has no dot would be taken for a user of Docker Hub.
+  // Always add the port. Otherwise a host name without a dot would be parsed as a Docker Hub user name.
   return { hostname, host: `${hostname}:${port || 443}` };
 }
 
 /**
- * Begins an upload and cancels it. That starts the registry on its first use, and shows a missing permission or
- * namespace before a long build has ended.
+ * Begins an upload and cancels it. The request starts the cluster's registry on its first use, and reveals a
+ * missing permission or namespace without waiting for a long build.
  */
 export async function preparePush(request: ToolRequest, name: ImageName): Promise<void> {
   const { config, namespace, signal } = request;
@@ -114,7 +114,7 @@ async function requireVolumes({ client, signal }: ToolRequest): Promise<void> {
   );
 }
 
-/** Returns whether the registry has the version's data, which is not so after its volume was lost. */
+/** Returns whether the registry has the image's manifest. The manifest is gone if the registry's volume was lost. */
 export async function hasContent(
   { config, namespace, signal }: ToolRequest,
   name: ImageName,

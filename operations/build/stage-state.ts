@@ -151,7 +151,7 @@ function copyOf(
   const destination = words.pop() ?? '';
   const path = posix.resolve('/', scope.state.workdir, destination);
   const isDirectory = path !== '/' && /(^|\/)\.?$/.test(destination);
-  // `/./` marks where the parents start for `--parents`.
+  // Keep `/./` in a source, because for `COPY --parents` it marks the first parent directory to preserve.
   const sources = words.map((source) =>
     isUrl(source) ? source : source.split('/./').map(withinRoot).join('/./'),
   );

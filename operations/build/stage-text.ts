@@ -28,7 +28,7 @@ export function stepText(step: Step, ids: ImageIds): string {
     ...(step.mounts ?? []).map((mount) => `mount=${mountText(mount, ids)}`),
     ...step.flags.map((flag) => flag.join('=')),
   ];
-  // buildah removes the quotes of a flag twice.
+  // Quote each flag twice, because buildah removes its quotes twice.
   const words = flags.map((flag) => `--${quoted(quoted(flag))}`);
   return [step.keyword, ...words, argumentText(step)].join(' ');
 }

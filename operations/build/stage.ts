@@ -32,7 +32,7 @@ export interface Step {
   line: number;
   /** The instruction in the Dockerfile. Undefined for a step that Gantry adds. */
   written?: string | undefined;
-  /** By name, without `--from` and `--mount`. A flag without a value has `true`. */
+  /** The flags other than `--from` and `--mount`. A flag that is written without a value has the value `true`. */
   flags: [name: string, value: string][];
   /** For ENV, LABEL and ARG, each word is `NAME=VALUE`. For COPY and ADD, the last word is an absolute path. */
   words: string[];
@@ -49,7 +49,7 @@ export interface Step {
 export interface Mount {
   type: string;
   from?: Stage | LocalImage | undefined;
-  /** With BuildKit's main name for each option, an absolute `target`, and `ro` as `true` or `false`. */
+  /** The options under BuildKit's canonical names. `target` is absolute, and `ro` is `true` or `false`. */
   options: Record<string, string>;
 }
 
@@ -74,7 +74,7 @@ export function isUrl(source: string): boolean {
   return /^(https?|git|ssh):\/\/|^git@/.test(source);
 }
 
-/** Returns the source of a COPY that matches exactly this path. */
+/** Escapes the wildcards in a path, so that a COPY source matches exactly this path. */
 export function withoutWildcards(path: string): string {
   return path.replace(/[*?[\\]/g, '[\\$&]');
 }

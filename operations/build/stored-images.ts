@@ -98,7 +98,7 @@ export async function pruneStoredImages(request: NamespaceRequest): Promise<stri
   return deleted;
 }
 
-/** Maps each digest that a workload, its history or an unfinished task mentions to one such user. */
+/** Maps each digest that a workload, its history or an unfinished task mentions to the name of one such object. */
 async function usersByDigest({ client, namespace, signal }: NamespaceRequest): Promise<Map<string, string>> {
   const users = new Map<string, string>();
   const note = (object: KubeObject, prefix = ''): void => {
@@ -111,7 +111,7 @@ async function usersByDigest({ client, namespace, signal }: NamespaceRequest): P
   for (const resource of workloadKinds)
     for (const workload of (await client.list(resource, { namespace, signal })).items) {
       note(workload);
-      // Users roll back the owner, and not the objects that it creates.
+      // Skip the history of an owned object, because users roll back its owner instead.
       if (controllerOf(workload)) continue;
       const versions = (await recordedVersions(client, { resource, key: workload.metadata })) ?? [];
       earlier.push(...versions.flatMap(({ object }) => object ?? []));

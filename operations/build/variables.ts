@@ -28,7 +28,7 @@ class Expander {
     this.#expansion = expansion;
   }
 
-  /** Reads past the character `end`. A pattern keeps its escape characters. */
+  /** Expands the text up to the character `end`, and consumes `end`. With `isPattern`, keeps escape characters. */
   readUntil(end: string | undefined, { isPattern = false } = {}): string {
     const { escape: mark, keepsQuotes } = this.#expansion;
     const isInQuotes = end === '"';

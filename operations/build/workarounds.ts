@@ -181,7 +181,7 @@ export function exposedPorts(stage: Stage): string[] {
   return [...new Set(steps.filter(({ keyword }) => keyword === 'EXPOSE').flatMap(portsOf))];
 }
 
-/** A wide range would exceed buildah's line length. All protocols of a port stay in one step. */
+/** Splits the ports over EXPOSE steps, to fit buildah's line length. All protocols of a port stay in one step. */
 export function exposeSteps(ports: readonly string[], stage: Stage): Step[] {
   const groups = groupBy(ports, (port) => String(Math.floor(Number.parseInt(port, 10) / 1000)));
   return [...groups.values()].map((group) => newStep('EXPOSE', group, stage));

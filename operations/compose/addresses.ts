@@ -28,15 +28,15 @@ interface AddressRequest extends Destination {
 
 /** How long to wait for the ports. A task without a health check is ready before its program listens. */
 const listenTimeoutMs = 30_000;
-/** A packet that is sent before the node has the Service's rules gets no answer, so the first attempts are short. */
+/** The first attempts time out quickly, because a packet sent before the node has the Service's rules is lost. */
 const connectTimeoutMs = { first: 100, most: 500 };
 
-/** Mail, SSH, DNS, databases and brokers. Other TCP ports are taken for HTTP. */
+/** The ports of mail, SSH, DNS, databases and brokers. Other TCP ports are assumed to serve HTTP. */
 const otherProtocols = [
   22, 25, 53, 587, 1025, 1433, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11_211, 27_017,
 ];
 
-/** Waits for one port of each service only, because ports for a debugger or for TLS are often unused. */
+/** Waits until one port of each service answers, not all, because ports for a debugger or for TLS are often unused. */
 export async function publishedPorts(
   { objects }: Conversion,
   request: AddressRequest,
@@ -71,7 +71,7 @@ async function portsOf(
   return Promise.all(
     ports.map(async (entry): Promise<PublishedPort> => {
       const found = { job, service: name, port: entry.port };
-      // Without a pool of load balancer addresses, the node port serves instead.
+      // Use the node port if the Service has no address of its own, as in a cluster without a load balancer pool.
       const [host, port] = own ? [own, entry.port] : [running.status.hostIP, entry.nodePort];
       if (!host || !port) return found;
       const url = `${schemeOf(entry)}://${isIPv6(host) ? `[${host}]` : host}:${port}`;

@@ -33,7 +33,7 @@ export function buildGroups(project: Project): BuildGroup[] {
     const secrets = build.secrets.map(({ source, target }) => [source, target]);
     const key = JSON.stringify({ ...build, secrets, at: undefined, tags: undefined });
     const group = groups.get(key) ?? { name, build, tags: [imageNameOf(service, project)], users: [] };
-    // Each tag costs a push, so further services add only the names that the file gives.
+    // Each tag costs a push, so a later service with the same build adds a tag only if the file names its image.
     const named = service.image ? [imageNameOf(service, project)] : [];
     group.tags = [...new Set([...group.tags, ...named, ...build.tags])];
     group.users.push(service);

@@ -6,7 +6,7 @@ const defaultNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'dock
 
 /** For a file that is not a valid manifest, returns whether its author meant it as a Compose file. */
 export function looksLikeCompose(bytes: Buffer, file: string): boolean {
-  // The keys are ASCII, so dropping all other bytes serves for every encoding.
+  // The keys are ASCII, so drop all other bytes. The patterns then match in any encoding, including UTF-16.
   const text = bytes.toString('latin1').replace(/[^\t\n\r -~]/g, '');
   if (/^(apiVersion|kind):/m.test(text)) return false;
   return (

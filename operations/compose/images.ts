@@ -20,7 +20,7 @@ import type { ProjectObjects } from './live-objects.ts';
 import { objectName } from './objects/compose-object.ts';
 
 export interface ImageRequest {
-  /** Called only if there is work to do. */
+  /** Returns the build tools. Called only if there is an image to build or copy. */
   tools: () => Promise<BuildTools>;
   namespace: string;
   copiesImages: boolean;
@@ -29,8 +29,8 @@ export interface ImageRequest {
 }
 
 /**
- * Returns, by service name, the images that can change under one tag, pinned by digest so that a change rolls out.
- * The first failure stops the other builds.
+ * Builds and copies the images. Returns, by service name, the images that can change under one tag, pinned by
+ * digest so that a change rolls out. The first failure stops the other builds.
  */
 export async function provideImages(project: Project, request: ImageRequest): Promise<Map<string, string>> {
   const images = new Map<string, string>();

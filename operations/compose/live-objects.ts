@@ -34,7 +34,7 @@ const resources: readonly Resource<KubeObject>[] = [Job, Service, ConfigMap, Sec
 
 /**
  * Adapts the objects to the namespace: an existing claim keeps its size if that is larger, and a claim that belongs
- * to no project is used unchanged. Throws if an object outside the project has any other name.
+ * to no project is used unchanged. Throws if any other name is taken by an object outside the project.
  */
 export async function fitToNamespace(
   objects: readonly ComposeObject[],
@@ -67,7 +67,7 @@ export async function fitToNamespace(
   });
 }
 
-/** An empty directory becomes a claim. A file that appears in it later must not turn it into a temporary copy. */
+/** Throws if a bind mount became a claim when its directory was empty, and would now become a temporary copy. */
 async function refuseReplacedClaims(
   objects: readonly ComposeObject[],
   project: Project,
@@ -136,7 +136,7 @@ export async function listProjectObjects(
         });
         return items.map((object) => ({ resource, object }));
       } catch (error) {
-        // A project without secrets needs no permission for them.
+        // Ignore Forbidden for Secrets, so that a project without secrets needs no permission to list them.
         if (resource === Secret && hasReason(error, 'Forbidden')) return [];
         throw error;
       }

@@ -4,7 +4,7 @@ import { fieldSegments, type Manifest } from '../apply/manifest.ts';
 import type { ComposeObject } from './objects/compose-object.ts';
 import type { Conversion } from './objects/convert.ts';
 
-/** The Compose key behind a field of a job, so that an error of the API server points at the right line. */
+/** Maps a job's fields to their Compose keys, so that an error from the API server points at the right line. */
 const composeKeys = new Map(
   Object.entries({
     after: 'depends_on',

@@ -26,7 +26,7 @@ interface DataMount {
   isWritable: boolean;
 }
 
-/** Throws if a service would start to write where a service that left the file can still write. */
+/** Throws if a service would start writing to a volume that a service removed from the file can still write to. */
 export function refuseSecondWriters(
   objects: readonly ComposeObject[],
   project: Project,
@@ -50,7 +50,7 @@ export function refuseSecondWriters(
   }
 }
 
-/** Warns if a path gets another claim, and no service uses the claim that has its data. */
+/** Warns if a mount path switches to another claim, and no service mounts the old claim, which has the data. */
 export function warnOfReplacedVolumes(
   objects: readonly ComposeObject[],
   project: Project,

@@ -33,7 +33,7 @@ export function memberClient(
   return new HttpClient({ transport });
 }
 
-/** Like `memberClient`, but reads Pods and batch/v1 Jobs where a Kubernetes member is asked for tasks and jobs. */
+/** Like `memberClient`, but for a Kubernetes member, translates requests for tasks and jobs to Pods and batch/v1. */
 export function workloadClient(hub: Client, { name, type }: MemberSummary): Client {
   return memberClient(hub, name, type === 'Kubernetes' ? asKubernetesPath : undefined);
 }

@@ -64,7 +64,7 @@ export async function addMember(
   const kubeconfig = JSON.stringify(kubeconfigOf(name, { ...address, token, namespace: systemNamespace }));
   const data = { [kubeconfigKey]: Buffer.from(kubeconfig).toString('base64') };
   const metadata = { namespace: systemNamespace, name: spec.secretName };
-  // The Secret comes first, so that the controller never finds it missing.
+  // Write the Secret before the MemberCluster, so that the controller never finds it missing.
   await apply(hub, Secret, { metadata, data });
   const cluster = await apply(hub, MemberCluster, { metadata: { name }, spec });
   await hub.patch(Secret, metadata, {
@@ -74,7 +74,7 @@ export async function addMember(
   return { cluster, expirationTime: expirationTimestamp };
 }
 
-/** Also revokes the hub's access if `member` is given. Workloads in the member are never deleted. */
+/** Deletes the MemberCluster and, if `member` is given, revokes the hub's access. The member's workloads remain. */
 export async function removeMember(
   hub: Client,
   { name, member, force }: { name: string; member?: Client | undefined; force: boolean },
@@ -115,7 +115,7 @@ async function clusterIdOf(client: Client): Promise<string> {
   return (await client.get(Namespace, { name: systemNamespace })).metadata.uid ?? '';
 }
 
-/** A member can have several hubs, each with its own account. */
+/** Names the hub's ServiceAccount in the member. The name has the hub's ID, because a member can have several hubs. */
 function accountName(hubId: string): string {
   return `gantry-hub-${hubId.slice(0, 8)}`;
 }

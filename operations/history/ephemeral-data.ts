@@ -28,7 +28,7 @@ function volumeNotes(workload: AnyObject | undefined, tasks: string): string[] {
     );
 }
 
-/** Names the ephemeral volumes of the changed workload itself. */
+/** Returns notes on the ephemeral volumes that the changed workload itself would lose. */
 export function ephemeralVolumeNotes({ now, wanted }: Change): string[] {
   const [present = {}, next = {}] = [now?.spec, wanted.spec];
   const endsTasks =
@@ -40,7 +40,7 @@ export function ephemeralVolumeNotes({ now, wanted }: Change): string[] {
   return [...(endsTasks ? volumeNotes(now, 'the present tasks') : []), ...(expiry ? [expiry] : [])];
 }
 
-/** Names the ephemeral volumes of the workloads that follow a changed ConfigMap or Secret, or a changed autoscaler. */
+/** Returns notes on the ephemeral volumes of the jobs that a changed ConfigMap, Secret or autoscaler affects. */
 export async function dependentVolumeNotes(client: Client, change: Change): Promise<string[]> {
   const isAffected = dependentsOf(change);
   if (!isAffected) return [];

@@ -29,10 +29,7 @@ export interface TimelineQuery {
   to?: number;
   /** Restricts the result to warnings, or to `notable` entries (everything except routine task events). */
   only?: 'warnings' | 'notable' | undefined;
-  /**
-   * The maximum number of timeline entries to return. If more entries match, the most recent ones are
-   * returned.
-   */
+  /** The maximum number of entries to return. If more match, the most recent ones are returned. */
   limit: number;
 }
 

@@ -52,7 +52,7 @@ export interface Rewind extends Located {
   wanted: AnyObject;
 }
 
-/** A change of another object that must be made before the undo. */
+/** A patch to another object that protects its data from the undo, and so must be applied first. */
 export interface Protection {
   resource: Resource<KubeObject>;
   object: KubeObject;
@@ -61,7 +61,7 @@ export interface Protection {
 
 export interface Consequences {
   protections: Protection[];
-  /** What else happens, or does not, as sentences for the user. */
+  /** The undo's side effects, and the data that it keeps, as sentences for the user. */
   notes: string[];
 }
 
@@ -90,7 +90,7 @@ export async function planConsequences(client: Client, rewind: Rewind): Promise<
   };
 }
 
-/** Returns the labels and annotations that an undo writes. Those that record the state of stored data do not go back. */
+/** Returns the labels and annotations that an undo writes. Those that describe stored data keep their live values. */
 export function undoneMetadata(rewind: Rewind): Pick<ObjectMeta, 'labels' | 'annotations'> {
   const { now, wanted } = rewind;
   const { labels, annotations } = wanted.metadata;
@@ -98,7 +98,7 @@ export function undoneMetadata(rewind: Rewind): Pick<ObjectMeta, 'labels' | 'ann
     return isOf(rewind, PersistentVolume)
       ? { labels, annotations: { ...annotations, [unconfirmedAnnotation]: 'true' } }
       : { labels, annotations };
-  // A backup that has left its schedule would expire if it got the schedule's label back.
+  // Keep a backup's live labels. If it was detached from its schedule, restoring that label could make it expire.
   if (isOf(rewind, VolumeBackup)) return { labels: now.metadata.labels, annotations };
   const isStorage = isOf(rewind, PersistentVolume) || isOf(rewind, PersistentVolumeClaim);
   return { labels, annotations: isStorage ? now.metadata.annotations : annotations };
@@ -142,7 +142,7 @@ function storageRefusal(rewind: Rewind): string | undefined {
   return undefined;
 }
 
-/** Returns why an earlier version of a ConfigMap or a Secret would make stored data unreadable, if it would. */
+/** Returns why reverting a ConfigMap or Secret would make stored data unreadable, or undefined if it would not. */
 export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<string | undefined> {
   const { now, wanted, key } = rewind;
   if (!now || key.namespace !== systemNamespace) return undefined;
@@ -197,7 +197,7 @@ async function scaledClaims(
   return retaining(claimsScaledAway(workload, items, target?.minReplicas));
 }
 
-/** Checks the claims below a custom resource, because its operator may scale down after an undo of the spec. */
+/** Protects the claims of a custom resource's StatefulSets, because its operator may scale them down after the undo. */
 async function operatorClaims(client: Client, rewind: Rewind): Promise<Consequences> {
   const {
     now,

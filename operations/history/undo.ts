@@ -23,24 +23,18 @@ import { planConsequences, undoneMetadata } from './undo-safety.ts';
 export interface UndoRequest {
   /** A version number (`v3`) or a store revision (`1234`). By default, the last change is undone. */
   toRevision?: string | undefined;
-  /** Has the API server validate the undo, and changes nothing. */
+  /** If true, the API server only validates the undo, and nothing changes. */
   dryRun?: boolean | undefined;
 }
 
 export type UndoResult = {
-  /**
-   * Describes each ConfigMap and Secret that was restored too. Undoing a change to a job can restore these
-   * along with the job.
-   */
+  /** Describes each ConfigMap and Secret that was restored along with a job. */
   settings: readonly string[];
   /** What the undo means for volumes and backups. */
   notes: readonly string[];
 } & (
   | { outcome: 'recreated'; revision: string | undefined }
-  /**
-   * The undo updated the existing object. `change` summarizes the fields that changed, and is empty if none
-   * did.
-   */
+  /** The existing object was updated. `change` summarizes the changed fields, and is empty if there are none. */
   | { outcome: 'updated'; change: string }
 );
 
@@ -75,7 +69,7 @@ export async function undoChange(
   const { protections, notes } = await planConsequences(client, { ...located, now, wanted });
   const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
   const own = ownWrite(located, { now, wanted }, back);
-  // An undo that the API server refuses must leave the claims and the backups as they are.
+  // Do a dry run before patching claims and backups, so that an undo that the API server refuses changes nothing.
   if (dryRun || protections.length > 0) await write(client, [own, ...(back?.writes ?? [])], true);
   if (!dryRun) {
     for (const { resource, object, patch } of protections)
@@ -110,7 +104,7 @@ function ownWrite(
   return { verb: 'create', resource, draft };
 }
 
-/** `suffix` follows the first line. Each note gets a line of its own. */
+/** Formats the result. `suffix` is appended to the first line, and each note gets a line of its own. */
 export function undoMessage(located: Located, result: UndoResult, suffix = ''): string {
   return [outcomeText(located, result) + suffix, ...result.notes].join('\n  ');
 }

@@ -7,7 +7,7 @@ import type { Client, ObjectKey } from '../../client/client.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import { listRuns } from '../workflows/runs.ts';
 
-/** Plain `cronjob/NAME` means Gantry's kind. If only batch/v1 has that name, the user means that one. */
+/** Reads a cron job. Unless `group` is batch, tries Gantry's kind first, and falls back to the batch/v1 CronJob. */
 export async function getCronJob(
   client: Client,
   group: string,

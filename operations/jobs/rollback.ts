@@ -29,9 +29,7 @@ export interface WorkloadRevision {
 
 export interface Rollback {
   revision: number;
-  /**
-   * Whether the rollback changed the workload. False if the workload was already at the requested revision.
-   */
+  /** False if the workload was already at the requested revision. */
   changed: boolean;
   /** What the rollback means for volumes. It changes only the template, so no persistent claim is affected. */
   notes: string[];

@@ -94,7 +94,7 @@ export async function abortRelease(client: Client, located: Located): Promise<vo
       { type: 'merge', body },
       { fieldManager: 'gantry' },
     );
-    // The release may have been promoted since the job was read.
+    // Check the patched job, because the release may have been promoted since the job was read.
     if (idOfReleaseUnderway(patched) === id) return;
   }
   const name = shownName(resource, key.name);
@@ -108,7 +108,7 @@ function idOfReleaseUnderway({ status: { release } }: Job): string | undefined {
   return release && isUnderway(release) ? releaseId(release) : undefined;
 }
 
-/** The state of a Deployment's release is in the job that runs its pods. */
+/** Returns the job that runs a Deployment's pods. That job's status holds the state of the staged release. */
 async function jobOfDeployment(client: Client, key: ObjectKey): Promise<Job | undefined> {
   const { uid, namespace = '' } = (await client.get(Deployment, key)).metadata;
   const { items } = await client.list(Job, { namespace, fieldSelector: 'spec.type=Service' });

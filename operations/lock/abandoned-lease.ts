@@ -1,9 +1,9 @@
 /**
- * Frees the Lease of a holder that crashed long ago. A waiter normally watches a Lease for its whole duration, which
- * needs no clock to be right. A waiter with a shorter timeout would then never get the lock, however often it tried.
+ * Frees the Lease of a holder that crashed long ago. A waiter normally takes over a Lease only after it has seen no
+ * renewal for the whole lease duration, which works with any clock skew. A waiter with a shorter timeout never could.
  *
- * Invariant: no single wrong clock frees a Lease. The API server's clock must show it as abandoned, and so must
- * the clock of this machine compared with that of the holder.
+ * Invariant: no single wrong clock frees a Lease. The API server's clock must show it as abandoned, and so must the
+ * clock of this machine compared with that of the holder.
  */
 import { Lease } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -24,7 +24,7 @@ export async function freeIfAbandoned({ client, clock, lease, signal }: LeaseReq
   const isOld = (time: string, nowMs: number): boolean =>
     nowMs - Date.parse(time) > 2000 * leaseDurationSeconds;
   if (!isOld(renewTime, clock.now())) return;
-  // The API server stamps each write, and a dry run reveals its current time.
+  // Check the API server's clock too: `managedFields` has the time of the last write, and a dry run the current time.
   const writtenAt =
     (found.metadata.managedFields ?? [])
       .map(({ time = '' }) => time)

@@ -10,8 +10,8 @@ import { execa } from 'execa';
 import { ignore } from '../../lib/logger.ts';
 
 /**
- * Takes the session ID and the grace period. Each input line sets the seconds until SIGKILL, and the end of the
- * input sends SIGTERM. Children such as `timeout` leave the process group, so /proc is searched if it exists.
+ * The watchdog's arguments are the session ID and the grace period. Each input line resets the seconds until SIGKILL;
+ * EOF sends SIGTERM. It searches /proc if possible, because children such as `timeout` leave the process group.
  */
 const watchdogScript = `
 session=$1 grace=$2 timer=

@@ -56,7 +56,7 @@ export async function acquireLock(request: LockRequest): Promise<HeldLock> {
   const bounded = { ...request, signal: AbortSignal.any([request.signal, deadline.signal]) };
   const checkWait = waitChecker(request);
   try {
-    // Ignore an error here. If it persists, `campaign` meets it too and reports it.
+    // Ignore an error here. If it persists, `campaign` gets the same error and reports it.
     await freeIfAbandoned(bounded).catch(ignore);
     return await campaign(bounded, (election, error) => {
       if (!hasReason(error, 'Conflict', 'AlreadyExists'))
@@ -109,7 +109,7 @@ function campaign(request: LockRequest, checkWait: WaitCheck): Promise<HeldLock>
   });
 }
 
-/** Returns a function that reports why an attempt did not get the lock, and returns an error to end the wait. */
+/** Returns a callback for each failed attempt. It reports the reason, and returns an error if the wait must end. */
 function waitChecker({ lease: { name }, timeoutMs, onWait }: LockRequest): WaitCheck {
   let previous: { version: string | undefined; reason: string } | undefined;
   return (election, error) => {

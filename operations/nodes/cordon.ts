@@ -18,7 +18,7 @@ export async function setUnschedulable(
 ): Promise<CordonResult> {
   const { metadata, spec } = await client.get(Node, { name });
   const changed = (spec.unschedulable ?? false) !== unschedulable;
-  // The operator takes over a controller's cordon, so that the controller does not lift it.
+  // If a controller cordoned the node, remove its annotation, so that the controller does not lift the user's cordon.
   const hasOwner = metadata.annotations?.[cordonedByAnnotation] !== undefined;
   if (changed || hasOwner) {
     const body = {

@@ -66,13 +66,13 @@ export class DrainMoves {
     return [...this.#open].flatMap(({ claims }) => claims);
   }
 
-  /** The claims that had to move and did not. The drain then only waits for the moves that are running. */
+  /** The claims whose failure to move aborts the drain. If there are any, the drain only waits for running moves. */
   get failedClaims(): readonly string[] {
     if (this.#stopsIf === undefined) return [];
     return this.#stopsIf === 'failed' ? this.#failed : this.#unmoved;
   }
 
-  /** Reports whether a move will evict the task. Moves leave tasks without a controller to the drain. */
+  /** Returns whether a move will evict the task. A move never evicts a task without a controller; the drain does. */
   willEvict(task: Task): boolean {
     return controllerOf(task) !== undefined && usersOf(this.claims, [task]).length > 0;
   }
@@ -89,7 +89,7 @@ export class DrainMoves {
     }
   }
 
-  /** Gives up the moves that have not ended. */
+  /** Abandons the unfinished moves. A move whose tasks are already starting on the target node counts as done. */
   async cancel(why: string): Promise<void> {
     for (const open of this.#open) {
       const isMoved = open.move?.status.phase === 'Starting';

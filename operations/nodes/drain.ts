@@ -38,16 +38,13 @@ export interface DrainRequest {
   node: string;
   /** Also evict tasks that no controller would recreate. */
   force?: boolean | undefined;
-  /**
-   * The time after the start of the drain by which all tasks must have terminated. If unset, there is no
-   * deadline.
-   */
+  /** The time after the start of the drain by which all tasks must have terminated. Unset means no deadline. */
   deadlineMs?: number;
   /** The time after which the drain fails. If unset, there is no timeout. */
   timeoutMs?: number;
   /** Which local volumes to move to other nodes. Defaults to those that tasks use. */
   volumes?: VolumeScope['volumes'];
-  /** For a node that will be removed: when the drain throws ApiError Conflict because of a volume. */
+  /** For a node that will be removed: which volume problems abort the drain with ApiError Conflict. */
   stopsIf?: StopRule;
   /** The nodes that are drained next, and so must not receive volumes. */
   avoid?: readonly string[];
@@ -243,10 +240,10 @@ class Drain {
     return conditionOf(node?.status.conditions, 'Ready')?.status === 'Unknown';
   }
 
-  /** Evicts the tasks of all bands at once, so that their jobs replace them, and throws UnreachableNodeError. */
+  /** For an unreachable node: evicts all bands without waiting, so that jobs replace the tasks. Throws afterwards. */
   async #giveUp(tasks: readonly Task[]): Promise<never> {
     const { name, moves } = this.#node;
-    // A task whose volume has not moved can run nowhere else, and may still be running.
+    // Do not evict a task whose volume has not moved: it can run nowhere else, and may still be running.
     const evictable = tasks.filter((task) => !moves.willEvict(task));
     await moves.cancel(`node ${name} is unreachable`);
     for (let waiting = evictable; waiting.length > 0; ) {

@@ -55,7 +55,7 @@ export function notMovedError(node: string, claims: readonly string[]): ApiError
   );
 }
 
-/** Returns the claims that are meant to last, and have their data on the node. */
+/** Returns the claims that have their data on the node, except those that are ephemeral or being deleted. */
 async function claimsOn(client: Client, node: string): Promise<ClaimedVolume[]> {
   const volumes = (await volumesWithDataOn(client, node)).filter((volume) => !isDataMissing(volume));
   if (volumes.length === 0) return [];
@@ -65,7 +65,7 @@ async function claimsOn(client: Client, node: string): Promise<ClaimedVolume[]> 
   });
 }
 
-/** A user may have permission to remove nodes, but not to list volumes or claims. */
+/** Treats Forbidden as an empty list, because a user may be allowed to remove nodes but not to list storage. */
 async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>): Promise<T[]> {
   return (await listing.catch(undefinedIf('Forbidden')))?.items ?? [];
 }

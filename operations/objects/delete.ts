@@ -19,7 +19,7 @@ export interface DeleteRequest extends Pick<DeleteParameters, 'propagationPolicy
   ignoreNotFound?: boolean;
 }
 
-/** The kinds of Kubernetes are left out, because kubectl deletes them in the background. */
+/** Gantry's kinds that own tasks. Kubernetes kinds are left out, because kubectl deletes them in the background. */
 const ownersOfTasks = [Job, Workflow, ...jobOwnerKinds, ...scheduleKinds].filter(
   ({ group }) => group === Job.group,
 );

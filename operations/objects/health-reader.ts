@@ -10,7 +10,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 
-/** Returns a function that lists the related objects only once for each kind and namespace. */
+/** Returns a function that derives an object's health. It lists related objects once for each kind and namespace. */
 export function healthReader(
   client: Client,
   nowMs: number,
@@ -36,7 +36,7 @@ async function readRelated(client: Client, object: KubeObject, nowMs: number): P
     );
     return relatedIn(lists.flat(), nowMs);
   } catch (error) {
-    // Objects that the user may not read must not count as missing.
+    // Return no related objects instead of an empty list, so that those the user may not read do not count as missing.
     if (hasReason(error, 'Forbidden')) return { nowMs };
     throw error;
   }

@@ -37,10 +37,7 @@ export interface WaitTarget<T extends KubeObject> {
 /** The delay after a watch ends, before the object is listed and watched again. */
 const relistMs = 250;
 
-/**
- * If a list or watch request fails with one of these error reasons, the wait continues with a new list and
- * watch.
- */
+/** The error reasons after which the wait continues with a new list and watch. */
 export const transientReasons = ['Expired', 'Gone', 'ServiceUnavailable', 'Timeout'] as const;
 
 /**
@@ -86,10 +83,7 @@ export function waitError(waitingFor: string, signal: AbortSignal): ApiError {
   );
 }
 
-/**
- * Yields the current object, then each change until the watch ends. Yields `undefined` if the object does not
- * exist.
- */
+/** Yields the current object, then each change until the watch ends. Yields `undefined` while it does not exist. */
 async function* listAndWatchObject<T extends KubeObject>(
   client: Client,
   { resource, key }: WaitTarget<T>,

@@ -16,7 +16,7 @@ import { checkName } from './target.ts';
 export interface NamespaceScope {
   client: Client;
   namespace: string;
-  /** What a suggested command needs to reach the namespace: ` -n NAME`, or nothing if it is the user's default. */
+  /** The flag that selects the namespace in a suggested command: ` -n NAME`, or unset for the user's default. */
   namespaceFlag?: string | undefined;
 }
 

@@ -24,13 +24,13 @@ import type { WarningHandler } from '../warnings.ts';
 export interface MaintenancePlanOptions extends ProfileFlags {
   client: Client;
   clock: Clock;
-  /** The time for one node. Defaults to the mean of the latest round, or to five minutes. */
+  /** The time that one node's maintenance takes. Defaults to the mean of the latest round, or to five minutes. */
   nodeMs?: number | undefined;
   onWarning: WarningHandler;
 }
 
 export interface MaintenancePlan {
-  /** `downtime` are the tasks that would stay pending during the batch. */
+  /** `downtime` names the tasks that would stay pending during the batch. */
   batches: { startTime: string; nodes: string[]; downtime: string[] }[];
   blocked: WaitingNode[];
   secondsPerNode: number;
@@ -39,7 +39,7 @@ export interface MaintenancePlan {
 
 const defaultSecondsPerNode = 300;
 
-/** Returns the object as the API server would store it, with the progress of an existing one. */
+/** Returns the NodeMaintenance as the API server would store it. If it already exists, keeps its status and round. */
 export async function dryRunMaintenance(
   client: Client,
   draft: Draft<NodeMaintenance>,

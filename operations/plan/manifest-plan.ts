@@ -137,7 +137,7 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
     manifest.add(applied);
     runs.push(...nextRunOf({ ...one, object: applied.object }, clock.now()));
   }
-  // The runs come last, because a WorkflowTemplate may follow the schedule that uses it.
+  // Plan the schedules' runs last, because a WorkflowTemplate may come after the CronWorkflow that uses it.
   for (const run of runs) manifest.add(await dryRuns.apply(run));
   const workflows = manifest.of(Workflow);
   for (const warning of omissionWarnings(wanted, workflows)) onWarning(warning);

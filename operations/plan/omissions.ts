@@ -20,7 +20,7 @@ const unplannedKinds = [
 ];
 const maxListed = 10;
 
-/** `workflows` are those that the plan simulates, including the next run of each schedule. */
+/** Returns warnings on what the plan omits. `workflows` are those simulated, including each schedule's next run. */
 export function omissionWarnings(wanted: readonly DesiredObject[], workflows: readonly Workflow[]): string[] {
   const objects = wanted
     .filter(({ resource }) => isUnplanned(resource))

@@ -23,10 +23,7 @@ export interface ResizeQuery {
 }
 
 export interface ResizePlan {
-  /**
-   * The jobs that should be resized. The job whose resize would free the largest share of the cluster comes
-   * first.
-   */
+  /** The jobs that should be resized, ordered by the share of the cluster that a resize would free, largest first. */
   gains: ResizeGain[];
   /**
    * The total resources that the recommended resizes would free. An amount is negative if the jobs need more

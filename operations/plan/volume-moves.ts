@@ -36,8 +36,8 @@ export interface VolumeScope {
 }
 
 /**
- * The assumed speeds: a gigabit network, and hashing files on one node. The target hashes the files twice
- * before the downtime, and the source once during it.
+ * The assumed speeds of copying over a gigabit network and of hashing files on a node. The target node hashes the
+ * files twice before the downtime, and the source node once during it.
  */
 const copyBytesPerSecond = 100 * 2 ** 20;
 const hashBytesPerSecond = 400 * 2 ** 20;

@@ -19,7 +19,7 @@ const pollMs = 500;
 /** After this long without progress, the updates include the reasons why tasks are not running. */
 const stalledMs = 5000;
 const maximumReasons = 3;
-/** Each watch holds one of the client's connections, which the polls need too. */
+/** With more concurrent jobs, only poll, because each watch holds a client connection that the polls need too. */
 const maxWatchedJobs = 64;
 
 export interface FollowOptions extends Omit<ReadContext, keyof WatchContext> {
@@ -73,7 +73,7 @@ export async function followProgress(
   await poll(check, { clock, intervalMs: pollMs, timeoutMs, signal, onPause }).finally(() => ended.abort());
 }
 
-/** Returns a function that reads the current progress of the object that `target` names at first. */
+/** Returns a function that reads the object's progress. It throws NotFound if the object is deleted or replaced. */
 function progressReader(
   context: ReadContext,
   { resource, key }: WaitTarget<KubeObject>,
@@ -90,7 +90,7 @@ function progressReader(
   return () => orIfUnreachable(read(), { state: 'underway', text: 'the API server is not responding' });
 }
 
-/** Returns an `onPause` for `poll`. The first pause starts a watch, which ends a pause when the job looks done. */
+/** Returns an `onPause` for `poll`. Its first call starts a watch, which wakes the poll once the job looks done. */
 function wakeWhenDone(
   { client, clock, signal, since }: ReadContext,
   key: WaitTarget<Job>['key'],

@@ -38,7 +38,7 @@ export async function explainStuck(
     context.client.get(Job, { namespace, name }).catch(undefinedIfNotFound),
   );
   const [worst] = unmetDependencies(job, jobNamed);
-  // The condition may still describe a failed run that has just been replaced.
+  // The job's condition is stale if the dependencies disagree with it, as when a failed run has just been replaced.
   if (!worst || worst.reason !== wait.reason)
     return { state: 'underway', text: 'waiting for the job controller to check its dependencies' };
   const failed = worst.reason === 'DependencyFailed' ? jobNamed(worst.job) : undefined;

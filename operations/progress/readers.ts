@@ -22,7 +22,7 @@ import { fleetProgress, workloadProgress } from './workload-progress.ts';
 export interface ReadContext extends WatchContext {
   /** The generation that the caller is following. Automatic rollbacks of earlier ones are ignored. */
   since?: number | undefined;
-  /** The objects that were applied with this one. A job must also roll out its ConfigMaps and Secrets among them. */
+  /** The objects of the same apply. A job is done only once it has rolled out the ConfigMaps and Secrets among them. */
   applied?: readonly Fetched[];
   followed?: FollowedJobs;
 }
@@ -64,7 +64,7 @@ async function readJob(job: Job, context: ReadContext): Promise<Progress> {
   return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
 }
 
-/** A degraded or unavailable workload counts as underway, because it may still recover. */
+/** Derives progress from health. A degraded or unavailable workload counts as underway, because it may recover. */
 async function readHealth(object: AnyObject, { client, clock }: ReadContext): Promise<Progress> {
   const observed = object.status?.['observedGeneration'];
   const health = await healthReader(client, clock.now())(object);

@@ -11,7 +11,7 @@ export function workflowProgress(workflow: Workflow): Progress {
   const steps = stepSummaries(workflow);
   const approvals = steps.filter(awaitsApproval).map((step) => `, step ${step.name} waits for approval`);
   const text = `${steps.filter(isOver).length} of ${steps.length} steps finished${approvals.join('')}`;
-  // Tasks are labelled with their job but not with their workflow, so the selector follows the steps.
+  // Select the tasks by the jobs of the steps, because tasks are labelled with their job but not their workflow.
   const jobs = notableSteps(steps, maxExplainedSteps).flatMap(({ child }) => child ?? []);
   return {
     ...(finishedProgress(workflow.status.conditions, text) ?? { state: 'underway', text }),

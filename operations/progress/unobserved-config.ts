@@ -13,7 +13,7 @@ import type { Client } from '../../client/client.ts';
 import type { Fetched } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 
-/** Names an applied object whose content the job has yet to roll out, such as `configmap/conf`. */
+/** Returns the name of an applied ConfigMap or Secret that the job has not yet picked up, such as `configmap/conf`. */
 export async function unobservedConfig(
   client: Client,
   job: Job,

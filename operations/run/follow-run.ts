@@ -32,7 +32,7 @@ import { copyOutput, type OutputStream } from './task-output.ts';
 export type RunEvent =
   | { type: 'waiting'; reason: string }
   | { type: 'started'; task: Task }
-  /** Comes after all output of the task. */
+  /** Emitted after all output of the task has been delivered. */
   | { type: 'ended'; task: Task; end: TaskEnd }
   | { type: 'outputLost'; task: Task; reason: string }
   | { type: 'disconnected'; reason: string }
@@ -45,7 +45,7 @@ export interface RunListener {
 }
 
 const retryMs = 1000;
-/** A reason to wait is reported once two checks in a row have found it. */
+/** How often to check why the job waits. A reason is reported once two checks in a row have found it. */
 const waitCheckMs = 1000;
 const quietAfterStartMs = 5000;
 /** A reason that differs only in its numbers, such as the progress of a pull, is repeated at most this often. */
@@ -79,7 +79,7 @@ export async function followRun(
       }),
     );
     await until(merge(tasks.changes().pipe(ignoreElements()), finished));
-    // The job may be reported as finished before its last tasks are. The watch also goes on while tasks stop.
+    // Keep watching until all tasks have ended, because the job may be reported as finished before its last tasks are.
     await until(tasks.changes().pipe(filter(() => tasks.live.length === 0)));
     await until(from(tasks.delivered()));
     return context.signal.aborted ? undefined : outcomeOf(job, tasks.failures);
@@ -103,7 +103,7 @@ function followJob(
     return !job || isFinished(job);
   };
   const onRetry = ({ reason, message }: ApiError): void => {
-    // A watch that is too old to resume is routine.
+    // Do not report a disconnection for an expired watch, which is routine.
     if (!isConnected || reason === 'Expired') return;
     isConnected = false;
     onEvent({ type: 'disconnected', reason: message });
@@ -145,7 +145,7 @@ class RunTasks {
   readonly #job: Job;
   readonly #listener: RunListener;
   readonly #live = new Map<string, LiveTask>();
-  /** By UID. Each promise resolves when the task's output and its end have been reported. */
+  /** The ended tasks, by UID. Each promise resolves when the task's output and its end have been reported. */
   readonly #ended = new Map<string, Promise<void>>();
   readonly #slots = new InFlightLimit(maxFollowedTasks);
   #lastStartMs = Number.NEGATIVE_INFINITY;

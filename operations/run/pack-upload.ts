@@ -18,7 +18,7 @@ import { type ProjectEntry, type ProjectFiles, unreadable } from './project-file
 export type UploadPart = { name: string; data: Buffer } | { name: string; parts: string[] };
 
 export interface PackedUpload {
-  /** The name for the job's volume. */
+  /** The name of the Upload that the job's volume refers to. */
   name: string;
   /** The objects to create, without duplicates. The one called `name` comes last. */
   objects: UploadPart[];
@@ -50,7 +50,7 @@ export async function packUpload(files: ProjectFiles): Promise<PackedUpload> {
   };
 }
 
-/** A large file is a group of its own. Small files form groups of 256 on average. */
+/** Groups the files into parts. A large file is a group of its own, and small files form groups of 256 on average. */
 function groupsOf(entries: readonly ProjectEntry[]): ProjectEntry[][] {
   const groups: ProjectEntry[][] = [[]];
   let followsLarge = false;
@@ -78,7 +78,7 @@ async function tarOf(files: ProjectFiles, entries: readonly ProjectEntry[]): Pro
   return packed;
 }
 
-/** Reads a file as far as it was counted. A log file, for example, may have grown since then. */
+/** Reads a file up to the size that it had when it was listed. A log file, for example, may have grown since. */
 export async function contentOf(files: ProjectFiles, { path, bytes }: ProjectEntry): Promise<Buffer> {
   const absolute = join(files.directory, path);
   const flag = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;

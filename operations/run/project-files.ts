@@ -104,7 +104,7 @@ async function readRules(directory: string, name: string, root: string): Promise
   const path = join(directory, name);
   if (!(await stat(path).catch(() => undefined))?.isFile()) return [];
   const bytes = await readFile(path);
-  // PowerShell writes UTF-16. To misread such a file would upload the files that it excludes.
+  // Detect UTF-16, which PowerShell writes. Reading it as UTF-8 would upload the files that it excludes.
   const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';
   const text = new TextDecoder(encoding).decode(bytes);
   const file = relative(root, path);

@@ -34,7 +34,7 @@ export interface RunRequest {
   command: readonly string[];
   /** By default, the program's name with a random suffix. */
   name?: string | undefined;
-  /** Without an image, the tasks run the programs of their nodes. */
+  /** The container image. If unset, the tasks run a program that is installed on their node. */
   image?: string | undefined;
   /** The quantities that each task gets, as both its requests and its limits. */
   resources: Readonly<Record<string, string>>;
@@ -89,7 +89,7 @@ export function runJob(request: RunRequest, setting: RunSetting): Draft<Job> {
       ttlSecondsAfterFinished: ttlSeconds,
       template: {
         spec: {
-          // As process 1, a program without a handler would ignore the SIGTERM of a cancellation or timeout.
+          // Keep the program from being process 1, which by default ignores the SIGTERM of a cancellation or timeout.
           shareProcessNamespace: true,
           ...(timeLimitSeconds === undefined ? {} : { activeDeadlineSeconds: timeLimitSeconds }),
           ...gpuPlacement(request),

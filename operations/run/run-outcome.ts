@@ -84,7 +84,7 @@ export function outcomeOf(
     return { exitCode: noResult, failedIndexes: [], problem: 'the job was deleted before it finished' };
   if (isConditionTrue(job.status.conditions, 'Complete')) return { exitCode: 0, failedIndexes: [] };
   const completed = parseRanges(job.status.completedIndexes ?? '', job.spec.completions ?? 1);
-  // The members of a distributed job share their attempts, so only the last one has a result.
+  // A distributed job restarts all of its members together, so only the failures of the last attempt count.
   const { restarts = 0 } = job.status.distributed ?? {};
   const attemptOf = ({ task }: { task: Task }): number => task.spec.attempt ?? 0;
   const byAttempt = failures

@@ -44,7 +44,7 @@ export async function checkCommand(
 async function checkProgram(files: ProjectFiles, program: string): Promise<string[]> {
   const entry = entryAt(files, program);
   if (!entry) {
-    // The node resolves a path that leads through a link.
+    // A path through a symbolic link cannot be checked here, so leave it to the node.
     if (files.entries.some(({ type, path }) => type === 'symlink' && isWithin(path, program))) return [];
     const why = whyLeftOut(files, program);
     const problem = why ? `is not uploaded: ${why}` : `does not exist in ${files.directory}`;
@@ -75,7 +75,8 @@ function textProblem({ path }: ProjectEntry, content: Buffer): string | undefine
   if (text.startsWith('\xef\xbb\xbf'))
     return `${path} starts with a byte order mark; save it as UTF-8 without BOM`;
   const [firstLine = ''] = text.split('\n', 1);
-  // Python and others accept CRLF after the first line, and a script may end in binary data.
+  // Look for CRLF after the first line only in a shell script that is all text. Python and others accept CRLF
+  // there, and a script may end in binary data.
   const isShellText = !/^#!(?!.*\b(?:ba|da|a|k|z)?sh\b)/.test(firstLine) && isUtf8(content);
   if (firstLine.includes('\r') || (isShellText && text.includes('\r\n')))
     return `${path} has Windows (CRLF) or other carriage-return line endings; save it with LF line endings, for example with dos2unix`;

@@ -60,7 +60,7 @@ export function validateRun({ client, signal }: RunContext, { job }: PreparedRun
   return client.create(Job, job, { dryRun: true, fieldManager, fieldValidation: 'Strict', signal });
 }
 
-/** Returns the job, and how many compressed bytes the cluster lacked. */
+/** Uploads the files and creates the job. Returns the job, and the number of compressed bytes sent. */
 export async function submitRun(
   context: RunContext,
   run: PreparedRun,
@@ -96,7 +96,7 @@ async function filesOf({ directory, home }: UploadRequest): Promise<ProjectFiles
   return listProjectFiles(directory);
 }
 
-/** A user who may not read the namespace gets the defaults, and the API server has the last word. */
+/** Returns no labels if the user may not read the namespace. The API server still enforces its policies. */
 async function namespaceLabels({ client, namespace, signal }: RunContext): Promise<Record<string, string>> {
   try {
     return (await client.get(Namespace, { name: namespace }, { signal })).metadata.labels ?? {};

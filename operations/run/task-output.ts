@@ -31,7 +31,7 @@ const retryMs = 1000;
  * status does not change, the node closed the stream early.
  */
 const endReportMs = 10_000;
-/** How often to ask for the log of an ended task, whose node may be gone for good. */
+/** How many times to request the log of an ended task, whose node may be gone for good. */
 const maxLastTries = 10;
 /** How long the stream of an ended task may be silent. A lost node never closes it. */
 const maxSilenceMs = 30_000;
@@ -58,7 +58,7 @@ export async function copyOutput(context: WatchContext, source: OutputSource): P
       await sleep(clock, endReportMs, source.ended);
       if (isWhole && source.ended.aborted && position.bytes > rotatedBytes) return;
     } catch (error) {
-      // The output is complete: a node keeps the log of a deleted task only if that log is not empty.
+      // NotFound means that there is no output to lose: a node keeps a deleted task's log unless it is empty.
       if (isLast && isWhole && hasReason(error, 'NotFound')) return;
       isWhole = false;
       const isTransient = hasReason(error, ...transientReasons, 'TooManyRequests', 'InternalError');
@@ -69,7 +69,7 @@ export async function copyOutput(context: WatchContext, source: OutputSource): P
   }
 }
 
-/** Makes one request. Returns false if it was given up. */
+/** Copies the output of one log request. Returns false if the request was aborted, as after a long silence. */
 async function copyOnce(
   { client, clock, signal }: WatchContext,
   source: OutputSource,

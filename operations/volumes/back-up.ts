@@ -24,7 +24,7 @@ export const seriesLabel = 'gantry.dev/backup-series';
 /** Bounds the load that a backup of all claims puts on the nodes and the target. */
 const backupsAtOnce = 4;
 
-/** Uses the hooks and the target of a schedule that selects the claim, so that the backup is as consistent. */
+/** Creates a VolumeBackup. It uses the hooks and target of the claim's schedule, to be as consistent as its backups. */
 export async function startBackup(
   client: Client,
   claim: PersistentVolumeClaim,
@@ -82,8 +82,8 @@ export async function backUpAllClaims(client: Client, request: AllClaimsRequest)
 }
 
 /**
- * Deletes the backups of a series, except the newest `keep` completed ones, the irreplaceable ones and the last failure
- * of each claim. The backups of a deleted claim stay, also if its name is used again.
+ * Deletes the backups of a series, except each claim's newest `keep` completed backups, its irreplaceable ones and
+ * its last failed one. The backups of a deleted claim are kept, even if a new claim has the same name.
  */
 export async function expireSeries(client: Client, series: string, keep: number): Promise<void> {
   const { items } = await client.list(VolumeBackup, { labelSelector: `${seriesLabel}=${series}` });

@@ -17,13 +17,13 @@ type SecretValues = { [Key in keyof typeof targetSecretKeys]?: string | null | u
 export interface TargetRequest {
   name: string;
   location: Omit<BackupTarget['spec'], 'secretName'>;
-  /** The values to store, or null to remove one. The others keep their present values, and a missing password is generated. */
+  /** The Secret values to store; null removes one. Omitted values are kept, and a missing password is generated. */
   values: SecretValues;
 }
 
 export interface SavedTarget {
   secret: Secret;
-  /** Set if the password was generated, by this call or by one that ended before the user had seen it. */
+  /** A generated password that the user has not seen yet. An earlier, interrupted call may have generated it. */
   newPassword?: string;
 }
 

@@ -42,8 +42,8 @@ export async function untilEnded<T extends KubeObject & { status: { conditions?:
 }
 
 /**
- * Returns the backup once its target has answered, or once its Ready condition says why it cannot. Returns undefined
- * if the backup is deleted meanwhile, as retention may do as soon as it is confirmed.
+ * Waits until the controller has looked for the backup in its target, or reports why it cannot. Returns undefined
+ * if the backup is deleted meanwhile, which retention may do as soon as the backup is confirmed.
  */
 export function untilConfirmed(
   client: Client,

@@ -15,9 +15,9 @@ import type { Client, ObjectKey } from '../../client/client.ts';
 import { untilConfirmed, type Waiting } from './backup-waits.ts';
 
 /**
- * Returns the newest completed backup that started at or before `atMs`. With `waiting`, it first waits for backups
- * that are being confirmed, and reports doubts about the choice. Throws ApiError NotFound if there is none, and
- * Conflict if the user must choose.
+ * Returns the newest completed backup that started at or before `atMs`. With `waiting`, first waits for backups
+ * that are being confirmed, and warns if an older backup may be the better choice. Throws ApiError NotFound if
+ * there is none, and Conflict if the user must choose.
  */
 export async function backupAt(
   client: Client,
@@ -95,7 +95,7 @@ function doubtAbout(
       ? uid !== one.status.claim.uid
       : claim !== undefined && isOfClaim(backup, claim) && !isOfClaim(one, claim);
   const former = startedEmpty ? older.filter(isOfEarlierClaim) : [];
-  // The claim may have been created empty more than once.
+  // Prefer a larger backup to the most recent one, because the claim may have been recreated empty more than once.
   const rival = former.find((one) => sizeOf(one) > sizeOf(backup)) ?? former[0];
   if (rival) {
     const message = `was deleted and created again: backup ${shown(backup)} is of the new claim, and ${shown(rival)} of an earlier one`;

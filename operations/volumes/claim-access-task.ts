@@ -11,7 +11,7 @@ export interface Owner {
 
 export const root: Owner = { uid: 0, gid: 0 };
 
-/** Ends once no `tar` has run for a minute, so that the task does not outlive a command that was killed. */
+/** Exits once no `tar` has run for a minute, so that the task ends by itself if `gantry cp` is killed. */
 const script = `trap exit TERM
 idle=0
 while [ $idle -lt 60 ]; do
@@ -19,7 +19,7 @@ while [ $idle -lt 60 ]; do
   if grep -qsx tar /proc/[0-9]*/comm; then idle=0; else idle=$((idle + 1)); fi
 done`;
 
-/** The path ends in the claim's name, which a copy of the whole volume therefore gets. */
+/** The mount path ends in the claim's name, so that a copy of the whole volume is named after the claim. */
 export const mountPathOf = ({ metadata }: PersistentVolumeClaim): string => `/volumes/${metadata.name}`;
 
 export function accessTask(
@@ -27,7 +27,7 @@ export function accessTask(
   { owner, image, readOnly }: { owner: Owner; image: string | undefined; readOnly: boolean },
 ): Draft<Task> {
   const { name: claimName, namespace = '' } = claim.metadata;
-  // The volume decides the node, which may be cordoned, or reserved for the claim's own tasks.
+  // Tolerate all taints if the volume is tied to a node, which may be cordoned or reserved for the claim's own tasks.
   const followsVolume = claim.status.phase === 'Bound' && isSingleNode(accessModeOf(claim));
   const isRoot = owner.uid === 0;
   return {

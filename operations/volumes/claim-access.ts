@@ -33,7 +33,7 @@ export interface AccessRequest {
   whileWaiting<T>(describe: () => string, work: () => Promise<T>): Promise<T>;
 }
 
-/** Does the work. `path` is where the container sees the requested path. */
+/** The callback that works on the files. `path` is the requested path as the container sees it. */
 type Use<T> = (target: ExecTarget, path: string) => Promise<T>;
 
 const nobody: Owner = { uid: 65534, gid: 65534 };
@@ -72,7 +72,7 @@ export async function withClaimAccess<T>(request: AccessRequest, use: Use<T>): P
     try {
       await untilRunning(task, request);
       const target = { task: task.metadata.name, container: undefined };
-      // Root can read everything. Files that it wrote, however, would be closed to the claim's own tasks.
+      // Stay root only for reading, because the claim's own tasks might be unable to access files that root writes.
       const isSettled = (choice.owner.uid === 0 && !isWrite) || attempt === maxUsers;
       const better = isSettled ? undefined : betterOwner(await ownerAt(path, target, request), choice);
       if (!better) return await use(target, path);
@@ -118,7 +118,7 @@ async function createTask(
 
 function betterOwner(found: Owner | undefined, { owner, mayBeRoot, fallback }: Choice): Owner | undefined {
   if (!found) return undefined;
-  // A directory of root is usually open to the claim's tasks through its mode, or through their fsGroup.
+  // If root owns the directory, prefer the user of the claim's tasks, which its mode or their fsGroup usually admits.
   const uid = found.uid !== 0 ? found.uid : mayBeRoot && fallback === nobody ? 0 : fallback.uid;
   const gid = found.uid !== 0 || found.gid !== 0 || uid === 0 ? found.gid : fallback.gid;
   return uid === owner.uid && gid === owner.gid ? undefined : { uid, gid };
@@ -141,7 +141,7 @@ function ownerOf({ spec }: Task): Owner | undefined {
   return uid ? { uid, gid: runAsGroup ?? uid } : undefined;
 }
 
-/** Only one task may mount a ReadWriteOncePod claim, so the copy goes through that task's container. */
+/** Finds the container that mounts the whole claim, for a ReadWriteOncePod claim, which no second task may mount. */
 function wholeMountOf({ metadata, spec }: Task, claim: string): { container: string; mountPath: string } {
   const volume = spec.volumes?.find((each) => claimSourceOf({ metadata }, each)?.claimName === claim);
   for (const { name: container, volumeMounts = [] } of spec.containers)
@@ -180,7 +180,7 @@ async function untilRunning({ metadata: { name } }: Task, request: AccessRequest
   );
 }
 
-/** Also runs after Ctrl-C. If it fails, the task ends by itself and a controller deletes it. */
+/** Also runs after Ctrl-C. Ignores errors, because the task then exits by itself and a controller deletes it. */
 async function deleteTask(
   { metadata: { name } }: Task,
   { client, clock, signal, namespace }: AccessRequest,

@@ -20,7 +20,7 @@ export function claimLocationOf(task: Task, { path, container }: WantedFile): st
   const volume = volumes.find(({ name }) => name === mount?.name);
   const claim = volume && claimSourceOf(task, volume);
   if (!mount || !claim) return undefined;
-  // Only the node knew what a subPathExpr expanded to.
+  // Fall back to the volume's root, because only the node knows what a subPathExpr expanded to.
   if (mount.subPathExpr) return `pvc/${claim.claimName}:/`;
   const inside = posix.relative(posix.join('/', mount.mountPath), absolute);
   return `pvc/${claim.claimName}:${posix.join('/', mount.subPath ?? '', inside)}`;

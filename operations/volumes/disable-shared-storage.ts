@@ -50,7 +50,7 @@ const { namespace } = sharedStorage;
 const timeoutMs = 120_000;
 const pauseMs = 1000;
 
-/** Can be repeated. Throws ApiError Conflict if shared storage is in use, and Timeout if Ceph does not stop. */
+/** Idempotent. Throws ApiError Conflict if shared storage is in use, and Timeout if Ceph does not stop. */
 export async function disableSharedStorage(
   client: Client,
   { clock, signal, onDirectory }: DisableOptions,
@@ -64,7 +64,7 @@ export async function disableSharedStorage(
   const isDown = !(await readSharedHealth(client, clock))?.status?.isAvailable;
   await requireUnused(client, classes, isDown);
   for (const name of classes) await remove(StorageClass, { name });
-  // The operator may have provisioned a volume meanwhile.
+  // Check again, because the storage operator may have provisioned a volume before the classes were deleted.
   await requireUnused(client, [], isDown);
   if (isDown) await forgetDeletedVolumes(client);
   await remove(ClusterRoleBinding, { name: roleName });
@@ -77,7 +77,7 @@ export async function disableSharedStorage(
   await remove(ServiceAccount, sharedStorage);
 
   const labelSelector = roleLabel;
-  // The controller replaces a deleted job until it has seen that the settings are gone.
+  // Delete the jobs repeatedly, because the controller recreates them until it sees that the ConfigMap is gone.
   const hasStopped = async (): Promise<boolean> => {
     const { items: jobs } = await client.list(Job, { namespace, labelSelector });
     for (const { metadata } of jobs) await remove(Job, metadata);
@@ -95,7 +95,7 @@ export async function disableSharedStorage(
   }
 }
 
-/** Reports whether only the operator's clean-up keeps a volume without a claim from disappearing. */
+/** Returns whether a volume is already due for deletion, and only waits for the storage operator's cleanup. */
 function awaitsDeletion({ metadata, spec, status }: PersistentVolume): boolean {
   const isReclaimed = status.phase === 'Released' && spec.persistentVolumeReclaimPolicy === 'Delete';
   return isReclaimed || metadata.deletionTimestamp !== undefined;

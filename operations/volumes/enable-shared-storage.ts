@@ -40,7 +40,7 @@ import {
 const defaultNodeSize = '20Gi';
 const smallestNodeSize = '2Gi';
 
-/** Throws ApiError BadRequest unless a node can contribute this much. */
+/** Throws ApiError BadRequest unless `size` is a valid amount of disk space for each node to contribute. */
 export function checkNodeSize(size: string): void {
   if (isQuantity(size) && wholeUnits(size) >= wholeUnits(smallestNodeSize)) return;
   throw new ApiError(
@@ -64,7 +64,7 @@ function shortageOf(nodes: readonly Node[]): string | undefined {
   return `shared storage needs ${copies} nodes that can hold data, but the cluster has ${count}${hint}${reasons.slice(0, 10).join('')}`;
 }
 
-/** Can be repeated. Throws ApiError Conflict, before changing anything, if the cluster does not qualify. */
+/** Idempotent. Throws ApiError Conflict, before changing anything, if the cluster cannot run shared storage. */
 export async function enableSharedStorage(
   client: Client,
   { nodeSize }: { nodeSize?: string | undefined },

@@ -77,7 +77,7 @@ export async function importBackups(
   return result;
 }
 
-/** Returns why the directory may belong to another owner than the namespace of its name, if so. */
+/** Returns why the directory may belong to a different owner than today's namespace of that name, if it may. */
 async function refusalOf(
   client: Client,
   { directory, namespace: name }: StoredNamespace,
@@ -141,7 +141,7 @@ async function importDirectory(
   return { created, rechecked };
 }
 
-/** The backup gets its original name, unless that is unknown or taken. */
+/** Creates the VolumeBackup under its original name, or under a derived name if that is unknown or taken. */
 async function createImported(
   client: Client,
   stored: StoredBackup,

@@ -58,7 +58,7 @@ export async function activeMove(
   );
 }
 
-/** Returns the current state of a move. A deleted move has ended, and an unavailable API server changes nothing. */
+/** Rereads a move. Returns a deleted move as ended, and `move` unchanged if the API server is unavailable. */
 export async function refreshMove(client: Client, move: VolumeMove): Promise<VolumeMove> {
   try {
     return await client.get(VolumeMove, move.metadata);

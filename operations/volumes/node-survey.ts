@@ -8,7 +8,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 
 export interface NodeSurvey {
-  /** The paths of the volumes on each node that has answered, by its name. */
+  /** The paths of the volumes on each node that has answered, by node name. */
   paths: Map<string, Set<string>>;
   /** Why each of the other nodes has not answered. */
   problems: string[];

@@ -28,7 +28,7 @@ export interface RestoreRequest extends Waiting {
   size?: string | undefined;
   /** The class of a new claim. */
   storageClass?: string | undefined;
-  /** Fails if the claim has its data back. Defaults to true for a claim that is Lost now. */
+  /** If true, the restore fails if the claim is no longer Lost. Defaults to whether the claim is Lost at the start. */
   onlyIfLost?: boolean | undefined;
 }
 
@@ -116,7 +116,7 @@ export async function restoreAsNew(
   );
 }
 
-/** A claim of a class that Gantry does not provision would wait forever. Tenants may be unable to read classes. */
+/** Throws unless Gantry provisions the class, because the claim would wait forever. Tolerates an unreadable class. */
 async function requireClass(client: Client, name: string | undefined): Promise<void> {
   if (name === undefined) return;
   const problem = await client.get(StorageClass, { name: name || '-' }).then(

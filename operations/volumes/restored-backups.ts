@@ -16,7 +16,7 @@ import { untilClaimsAreChecked } from './restored-claims.ts';
 import { type StoredBackup, TargetReader } from './target-contents.ts';
 
 export interface TargetSurvey {
-  /** The backups of each target that could be read in full, by its name. */
+  /** The backups of each target that could be read in full, by target name. */
   backups: Map<string, StoredBackup[]>;
   problems: string[];
 }
@@ -44,14 +44,14 @@ export async function surveyTargets(
 
 export interface ClaimResult {
   claim: string;
-  /** `absent` is a claim that has backups, but is not in the file and does not exist. */
+  /** `absent` means that the claim has backups, but is neither in the cluster's backup file nor in the cluster. */
   outcome: 'restored' | 'absent' | 'failed';
   message: string;
 }
 
 export interface NamespaceVolumesRequest extends Waiting {
   namespace: string;
-  /** The directory of the namespace's backups in the targets, at the time of the file. */
+  /** The directory of the namespace's backups in the targets, as of the time when the backup file was taken. */
   directory: string;
   /** What the restore of the namespace's objects has just done. */
   report: Pick<RestoreReport, 'unboundClaims'>;
@@ -127,7 +127,7 @@ function startsEmpty(
   return isUnbound || unboundClaims.some(({ name }) => name === claim.metadata.name);
 }
 
-/** Returns the name of a target that could not be read, if there is one. */
+/** Imports the namespace's backups from every target. Returns the name of a target that had problems, if any. */
 async function importFromAllTargets(
   client: Client,
   request: NamespaceVolumesRequest,

@@ -21,7 +21,7 @@ const pollMs = 250;
 /** A minute is enough, because an agent checks its volumes as soon as it has listed them after the restore. */
 const timeoutMs = 60_000;
 
-/** Waits only for nodes that are ready. Covers all namespaces if `namespace` is unset. */
+/** Waits until the ready nodes have checked the claims' data. Covers all namespaces if `namespace` is unset. */
 export async function untilClaimsAreChecked(
   client: Client,
   namespace: string | undefined,
@@ -61,7 +61,7 @@ async function readOutcomes(
       if (isConditionTrue(node.status.conditions, 'Ready')) result.isSettled = false;
     } else if (!node || isDataMissing(volume)) {
       result.lost.push(claim);
-      // Wait for the claim's phase too, because the next command selects claims by it.
+      // Wait until the claim's phase is Lost too, because `gantry volume restore --lost` selects claims by phase.
       if (!isLost) result.isSettled = false;
     }
   }

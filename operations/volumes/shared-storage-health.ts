@@ -18,7 +18,7 @@ import { poll } from '../../lib/poll.ts';
 export { readSharedHealth, type SharedHealth };
 
 const pauseMs = 1000;
-/** Ceph recovers from a failover within two minutes. A longer outage needs an administrator. */
+/** How long to wait while Ceph is down. A failover takes under two minutes; a longer outage needs an administrator. */
 const outageMs = 300_000;
 
 export function healthSummary({ settings, status }: SharedHealth): { isHealthy: boolean; text: string } {
@@ -76,7 +76,7 @@ export interface SpareWait {
   onWait: (message: string) => void;
 }
 
-/** Shared storage is down and will not recover by itself, so it cannot say whether it needs a node. */
+/** Shared storage is down and will not recover by itself, so it is unknown whether a node can be stopped safely. */
 export class SharedStorageDownError extends ApiError {
   constructor(node: string, cause: string) {
     super(

@@ -40,7 +40,7 @@ export async function createSnapshot(
   });
 }
 
-/** Throws at the snapshot's first error, although the controller tries again. */
+/** Throws at the first error in the snapshot's status, although the controller keeps retrying. */
 export async function untilSnapshotReady(
   name: string,
   { client, namespace, ...wait }: CopyScope,
@@ -148,7 +148,7 @@ export async function untilCloned(
   return (await waitForObject(client, target, isOver, { ...options, timeoutMs: Number.POSITIVE_INFINITY }))!;
 }
 
-/** If the populate controller has not reported on a claim after this long, another provisioner serves it. */
+/** If Gantry's populate controller has not reported on a claim after this long, assume an external provisioner. */
 const answerMs = 30_000;
 
 async function boundClaim(

@@ -34,7 +34,7 @@ export interface StoredNamespace {
   claims: string[];
 }
 
-/** Backups of earlier versions have no `name`, `claim` or `restoreBytes`. */
+/** Backups made by earlier Gantry versions have no `name`, `claim` or `restoreBytes`. */
 export interface StoredBackup extends BackupDescription {
   directory: string;
   namespace: string;
@@ -168,7 +168,7 @@ export class TargetReader {
     }
   }
 
-  /** Polls, because a task that fails to start causes no event when its time is up. */
+  /** Polls instead of watching, because no watch event marks the timeout of a task that fails to start. */
   async #untilSucceeded({ metadata }: Task): Promise<void> {
     const { clock, signal } = this.#waiting;
     const hasSucceeded = async (): Promise<boolean> => {

@@ -28,7 +28,7 @@ export async function claimArguments(
   );
 }
 
-/** The column's shorter words for some reasons of a claim's health. */
+/** The HEALTH column's words for some reasons of a claim's health. Other reasons are shown as they are. */
 const healthWords = new Map([
   ['Bound', 'Healthy'],
   ['VolumeAlmostFull', 'AlmostFull'],

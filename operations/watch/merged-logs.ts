@@ -32,10 +32,7 @@ import {
 export interface LogSelection {
   namespace: string;
   labelSelector: string;
-  /**
-   * The name of a job. If set, the merged log stream ends once that job has finished and all its logs have
-   * been emitted.
-   */
+  /** The name of a job. If set, the stream ends once that job has finished and all its logs have been emitted. */
   job?: string;
   containers: Parameters<typeof logSources>[1];
 }
@@ -110,8 +107,7 @@ function jobEnded(
 ): Observable<unknown> {
   const hasEnded = (job: Job | undefined): boolean => !job || isFinished(job);
   return request((signal) => waitForObject(client, { resource: Job, key }, hasEnded, { clock, signal })).pipe(
-    // Ignore errors from watching the job. A user without that permission can still follow the logs of its
-    // tasks.
+    // Ignore errors, so that a user who may not watch the job can still follow the logs of its tasks.
     catchError(() => NEVER),
   );
 }

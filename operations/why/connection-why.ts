@@ -40,10 +40,7 @@ export interface ConnectionQuery {
 export interface ConnectionExplanation {
   from: ConnectionEndpoint;
   to: ConnectionEndpoint;
-  /**
-   * The network policy decision for each port. Empty if the query names no port and the destination declares
-   * no ports.
-   */
+  /** The network policy decision for each port. Empty if neither the query nor the destination names a port. */
   ports: (Port &
     ConnectionVerdict & {
       /** Why the destination does not accept connections to the port, whatever the policies allow. */

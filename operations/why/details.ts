@@ -95,15 +95,15 @@ export type Details =
   | WorkflowSourceExplanation;
 
 export interface DetailsRequest extends ExplainOptions, NamespaceScope {
-  /** Whether to analyze a task's placement even if that is not the question. This reads the whole cluster. */
+  /** Whether to analyze a task's placement even if `isAboutPlacement` is false. This reads the whole cluster. */
   withPlacement?: boolean | undefined;
 }
 
 interface Subjects {
   object: KubeObject;
-  /** The task that stands for the object. */
+  /** The task that represents the object, such as a failing task of a job. */
   task: Task | undefined;
-  /** Whether placement is the question: the task waits for a node, or the user asked about a task that works. */
+  /** Whether to explain placement: the task waits for a node, or the user asked about a task that works. */
   isAboutPlacement: boolean;
 }
 
@@ -157,7 +157,7 @@ function explainAutoscaler(autoscaler: HorizontalPodAutoscaler, nowMs: number): 
   return { type: 'Autoscaler', autoscaler: keyOf(autoscaler), message: autoscalerLines(autoscaler, nowMs) };
 }
 
-/** Ends with the details of a task, unless those of the job as a whole say everything. */
+/** Returns the job's details, followed by those of one task unless the job's own details already explain its state. */
 async function jobDetails(
   job: Job,
   ofTask: () => Promise<Details[]>,

@@ -74,7 +74,7 @@ export async function diagnoseInDetail(
     const health = graph.health(each);
     return { object: idOf(each), health: health && { ...health, message: safe(health.message) } };
   };
-  // The job that runs a Kubernetes workload repeats the workload's health.
+  // Hide the Gantry Job behind a Kubernetes workload, because it only repeats the workload's health.
   const shown = traced.chain.filter(
     (each, at) => at === 0 || !isKind(each, Job) || workloadOf(each, graph) === each,
   );
@@ -109,7 +109,7 @@ async function traceObject(
       defaultNamespace,
     });
     const trace = tracerOf(graph)(object);
-    // These lookups follow the trace, and their kinds must be read too.
+    // Make the lookups that the caller will need later, so that `graph.wanted` includes their kinds too.
     detailSubjects(trace, graph);
     for (const each of trace.chain) graph.health(workloadOf(each, graph));
     if (await reader.read(graph.wanted)) continue;

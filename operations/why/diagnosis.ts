@@ -45,7 +45,7 @@ export interface Diagnosis extends ChainLink {
 }
 
 export interface Problem {
-  /** The root cause. A workload stands for its tasks. */
+  /** The object that has the root cause. If that is a task, its workload is named instead. */
   object: ObjectId;
   health: Health;
   cause: string;

@@ -21,7 +21,7 @@ interface Source {
 
 const tailLines = 15;
 const limitBytes = 256 * 1024;
-/** The node may be the reason for the question, so do not wait long for it. */
+/** The timeout is short, because the task's node may be what is broken. */
 const logTimeoutMs = 5000;
 const maxEvents = 3;
 const maxChanges = 6;
@@ -95,13 +95,13 @@ export async function readChange(
     const before = versions[at + 1]?.object;
     if (!after || !before || !edit || clock.now() - Date.parse(edit.time) > recentChangeMs) break;
     const changes = changesBetween(byNames(before) as AnyObject, byNames(after) as AnyObject).filter(
-      // The controller pins a job's ConfigMaps and Secrets after it is created, which the user did not change.
+      // Ignore the first pins of a job's ConfigMaps and Secrets, because the controller adds them, not the user.
       (change) =>
         fields.test(change.path) && !(change.path.startsWith('settings') && change.before === undefined),
     );
     if (changes.length === 0) continue;
     const title = `Change to ${referenceTo(idOf(object))} ${age(edit.time, clock.now())} ago (${authorOf(edit).by})`;
-    // Values stay whole, because a Secret value that is cut in two could not be redacted.
+    // Do not truncate values, because a Secret value that is cut in two could not be redacted.
     const shown = changes.slice(0, maxChanges).map((change) => changeLine(change, Number.POSITIVE_INFINITY));
     const more = changes.length > maxChanges ? [`and ${changes.length - maxChanges} more`] : [];
     return { evidence: { type: 'Change', title, lines: [...shown, ...more] }, isLatest: at === 0 };

@@ -39,7 +39,7 @@ export async function readMemberEvidence(
   ];
 }
 
-/** Leaves out what a program wrote, because the member's Secrets are not available to redact it. */
+/** Describes a pod without its program's output, because the member's Secrets are not available for redaction. */
 function podLine(pod: Pod): string {
   const {
     phase,

@@ -23,7 +23,7 @@ export interface GraphOptions {
   defaultNamespace?: string | undefined;
 }
 
-/** Bounds the search for a near miss, so that many problems in a large namespace do not take quadratic time. */
+/** Limits the search for a similar name, so that many problems in a large namespace do not take quadratic time. */
 export const maxCandidates = 200;
 
 export const typeOf = ({ apiVersion, kind }: Pick<KubeObject, 'apiVersion' | 'kind'>): string =>
@@ -67,13 +67,13 @@ export class ObjectGraph {
     return this.#health.get(object);
   }
 
-  /** Returns the lookups by selector and claim, for use with the given kinds. */
+  /** Returns the index for lookups by selector and by claim. Marks `kinds` as wanted if they have not been read. */
   related(...kinds: Kind[]): RelatedObjects {
     this.hasRead(...kinds);
     return this.#related.objects;
   }
 
-  /** Like all lookups, this stays in the namespace of `from`. */
+  /** Lists the objects of a kind. Like all lookups here, it covers only the namespace of `from`. */
   list<T extends KubeObject>(kind: Resource<T>, from: KubeObject): readonly T[] {
     return (this.#byScope.get(this.#scope(kind, from)) ?? []) as T[];
   }

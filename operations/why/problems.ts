@@ -82,7 +82,7 @@ export const problemKinds: readonly Kind[] = [
   VolumeRestore,
 ];
 
-/** A failed run of these kinds is not listed. Its owner reports the failure, unless a later run has succeeded. */
+/** The kinds whose failed runs are not listed. They report the failure themselves, unless a later run has succeeded. */
 const runOwners: readonly Kind[] = [...scheduleKinds, Workflow, Backfill];
 const forgetFailuresMs = 24 * 3600_000;
 
@@ -197,7 +197,7 @@ export function customKinds(served: readonly ApiResource[], namespace: string | 
   );
 }
 
-/** A misspelt namespace must not look like a healthy one. */
+/** Throws ApiError NotFound for a missing namespace, so that a misspelt name does not look like a healthy namespace. */
 async function checkNamespace(client: Client, name: string): Promise<void> {
   await client.get(Namespace, { name }).catch(undefinedIf('Forbidden'));
 }

@@ -17,7 +17,7 @@ export class ObjectReader {
     this.#namespace = namespace;
   }
 
-  /** Reads the kinds that it has not tried yet, and returns whether there were any. */
+  /** Lists the kinds in `wanted` that have not been tried yet, and returns whether there were any. */
   async read(wanted: Iterable<Kind>): Promise<boolean> {
     const untried = [...wanted].filter(
       (kind) => !this.kinds.includes(kind) && !this.forbidden.includes(kind),

@@ -6,7 +6,7 @@ import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { printable } from '../../lib/terminal/output.ts';
 
-/** Hiding a value such as `1` or `on` would garble the text, and so give the value away. */
+/** Shorter values are not redacted: hiding every `1` or `on` would garble the text, and so give the value away. */
 const minSecretLength = 4;
 const maxLineLength = 600;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
@@ -57,7 +57,7 @@ export async function secretValuesOf(
         return isPlainSetting(key, value) ? [] : [encoded, ...value.split('\n')];
       })
       .map((value) => value.trim())
-      // The task's name must stay readable, and hiding a part of it would give the value away.
+      // Skip a value that is part of the task's name. The name must stay readable, and a gap would reveal the value.
       .filter((value) => value.length >= minSecretLength && !metadata.name.includes(value))
       .flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
     return [...new Set(values)].sort((left, right) => right.length - left.length);
@@ -67,7 +67,7 @@ export async function secretValuesOf(
   }
 }
 
-/** A Secret that was made from an environment file also holds settings such as `PGUSER=postgres`. */
+/** Detects harmless settings such as `PGUSER=postgres`, which a Secret made from an environment file also holds. */
 function isPlainSetting(key: string, value: string): boolean {
   return (
     /(^|[_-]|^pg)((user|host|db|database)([_-]?name)?|port|env|environment)$/i.test(key) &&

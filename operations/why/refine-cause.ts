@@ -26,7 +26,7 @@ export function refineCause(
   if (!cause || !programFailures.includes(cause.reason)) return cause;
   const log = evidence.find(({ type }) => type === 'Log')?.lines;
   if (!log) return { ...cause, inspect: new Remedies(root, graph).describe() };
-  // The scheduler cannot prevent a clash on a port that the task does not declare.
+  // Look for a port conflict in the log, because the scheduler cannot prevent one on a port that is not declared.
   if (
     root.spec.hostNetwork === false ||
     !log.some((line) => /address (already )?in use|EADDRINUSE/i.test(line))
@@ -47,7 +47,7 @@ function withSimulation(
 ): Cause {
   const { task, answer, message = answer.fits ? '' : answer.explanation.message } = pending;
   const recorded = task.status.pending?.message;
-  // The scheduler does not update the amounts in its recorded message.
+  // Use the simulation's message, because the scheduler does not update the amounts in the one that it recorded.
   if (cause && recorded)
     return {
       ...cause,
@@ -76,7 +76,7 @@ function smallerRequests({ task, answer }: PendingTaskExplanation, graph: Object
   const changed = Object.entries(taskRequests({ containers: smaller.spec.containers })).filter(
     ([name, amount]) => amount !== before[name],
   );
-  // The request of any other resource must equal its limit.
+  // Suggest only CPU and memory, because the request of any other resource must equal its limit.
   if (changed.some(([name]) => name !== 'cpu' && name !== 'memory')) return undefined;
   const amounts = changed.map(([name, amount]) => `${name}=${formatAmount(name, amount)}`).join();
   return templateRemedies(task, graph)?.run(

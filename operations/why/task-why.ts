@@ -62,10 +62,7 @@ export interface BoundTaskExplanation {
 export interface PendingTaskExplanation {
   type: 'PendingTask';
   task: Task;
-  /**
-   * The analysis of whether the task fits on a node. If the task does not fit, the analysis lists the changes
-   * that would make it schedulable.
-   */
+  /** Whether the task fits on a node and, if it does not, the changes that would make it schedulable. */
   answer: PendingAnalysis;
   /**
    * What the task is waiting for, such as its queue or a scheduling gate. Undefined if it is only waiting for
@@ -197,9 +194,7 @@ function gangOf(tasks: readonly Task[], { metadata: { namespace }, spec: { job }
   );
 }
 
-/**
- * Simulates scheduling all pending tasks, with gangs and preemption, and returns the decision for this task.
- */
+/** Simulates scheduling all pending tasks, with gangs and preemption, and returns the decision for this task. */
 function rehearse(live: PlanInput, task: Task): PlannedTask | undefined {
   const planned = planTasks(live, waitingTasks(live.tasks));
   return planned.find((one) => one.task.metadata.uid === task.metadata.uid);

@@ -14,12 +14,12 @@ export interface BackfillRange {
 }
 
 export interface BackfillPlan extends BackfillRange {
-  /** Whether the requested range ended in the future, and now ends at the present. */
+  /** Whether the requested range ended in the future, and was cut off at the current time. */
   isShortened: boolean;
   times: { time: string; date: string; hasRun: boolean }[];
 }
 
-/** More times than this are probably a mistake in a date. */
+/** A range with more scheduled times than this probably has a mistyped date. */
 const maxTimes = 10_000;
 const dayMs = 86_400_000;
 
@@ -84,8 +84,8 @@ function spanOf(text: string, schedule: Schedule): { startMs: number; endMs: num
 }
 
 /**
- * Returns when the UTC date of `midnightMs` begins in the schedule's time zone. It searches, because a daylight
- * saving change can skip midnight.
+ * Takes the UTC date of `midnightMs`, and returns when that date begins in the schedule's time zone. Uses a binary
+ * search, because a daylight saving change can skip midnight.
  */
 function startOfDay(midnightMs: number, schedule: Schedule): number {
   const date = timestamp(midnightMs).slice(0, 10);

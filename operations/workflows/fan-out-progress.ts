@@ -13,7 +13,7 @@ export type FanOutProgress = ReadonlyMap<string, { total: number; succeeded: num
 /** Bounds the size of the request and its response. */
 const maxSteps = 50;
 
-/** Returns the progress of the first running fan-outs. Sends no request if there are none. */
+/** Returns the progress of up to `maxSteps` running fan-outs. Sends no request if there are none. */
 export async function fanOutProgress(
   { client, signal }: Omit<WatchContext, 'clock'>,
   workflow: Workflow,

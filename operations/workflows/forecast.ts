@@ -105,7 +105,7 @@ function endOf(step: StepSummary, previous: Link | undefined, nowMs: number): nu
   return Math.max(nowMs, readyMs);
 }
 
-/** Times have a resolution of one second, so the longer chain wins a tie. */
+/** Returns the chain that ends later. Times have a resolution of one second, so the longer chain wins a tie. */
 function later(left: Link | undefined, right: Link | undefined): Link | undefined {
   if (!left || !right) return left ?? right;
   return (right.endMs - left.endMs || right.length - left.length) > 0 ? right : left;

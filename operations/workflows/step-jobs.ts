@@ -13,8 +13,8 @@ export interface StepJobsRequest {
   /** Whether to continue until the workflow finishes. */
   follow: boolean;
   /**
-   * Called once for the latest attempt of each step. Calls for running steps overlap if `follow` is set. The job of a
-   * service never finishes, so its `signal` aborts when the workflow does.
+   * Called once for the latest attempt of each step. Calls for running steps overlap if `follow` is set. The job of
+   * a service step never finishes, so its `signal` aborts when the workflow finishes.
    */
   visit(job: string, how: { follow: boolean; signal: AbortSignal }): Promise<void>;
 }

@@ -12,19 +12,22 @@ export interface Scope {
   directory: string;
   environment: Environment;
   onWarning: (text: string) => void;
-  /** The files and services that led here, for detecting cycles. */
+  /** The chain of `include` files and `extends` services that is being resolved, for detecting cycles. */
   trail: readonly string[];
-  /** The work that `include` and `extends` have caused in the whole project. */
+  /** How many `include` and `extends` references the whole project has followed, and how many bytes they read. */
   spent: { references: number; bytes: number };
 }
 
-/** A file is read again for each reference, whose variables may differ, so the work can double with each level. */
+/**
+ * Limits on `include` and `extends`. Each reference reads its file again, because its variables may differ, so the
+ * work can double with each level.
+ */
 const limits = { depth: 100, references: 5000, bytes: 16 * 1024 ** 2 };
 
 /** Adds the variables of the env files, by default the directory's `.env`. Those already set take precedence. */
 export function withEnvFiles(scope: Scope, files: readonly SourceFile[]): Scope {
   const usual = join(scope.directory, '.env');
-  // A Python virtual environment is often a directory of that name.
+  // Check that `.env` is a file, because a Python virtual environment is often a directory of that name.
   const useUsual = files.length === 0 && statSync(usual, { throwIfNoEntry: false })?.isFile();
   let { environment } = scope;
   for (const file of useUsual ? [readLocalFile(usual)] : files)

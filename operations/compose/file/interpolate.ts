@@ -7,7 +7,7 @@ export interface Variables {
 }
 
 const maxDepth = 32;
-/** Variables of an env file can refer to each other, and so double in length with each line. */
+/** Limits a value, because variables of an env file can refer to each other, and so double in length with each line. */
 const maxLength = 1024 ** 2;
 
 /** Throws Error if an expression is malformed, or a required variable is missing. */

@@ -24,7 +24,7 @@ export interface FileMount {
   mode: number | undefined;
 }
 
-/** Of several mounts at one path, the last one counts. */
+/** Keeps only the last of several mounts at the same path. */
 export function uniqueTargets<T extends { target: string }>(mounts: readonly T[]): T[] {
   return [...new Map(mounts.map((mount) => [mount.target, mount])).values()];
 }
@@ -35,7 +35,7 @@ export function readVolume(at: Value, warn: Warn): Mount {
   return { ...mount, source: at.with(mount.source).path(), isAbsolute: mount.source.startsWith('/') };
 }
 
-/** SELinux labels and the cache modes of Docker Desktop make no difference here. */
+/** The options accepted without a warning. SELinux labels and Docker Desktop's cache modes have no effect in Gantry. */
 const volumeOptions = ['ro', 'rw', 'nocopy', 'z', 'Z', 'cached', 'delegated', 'consistent'];
 
 function shortVolume(at: Value, warn: Warn): Mount {
@@ -93,7 +93,7 @@ function targetOf(at: Value, path: string): string {
   return posix.resolve(path);
 }
 
-/** `directory` is where the files go whose target is not absolute. */
+/** Reads a service's `secrets` or `configs`. A relative target is resolved against `directory`. */
 export function readFileMounts(list: Value | undefined, directory: string, warn: Warn): FileMount[] {
   const mounts = (list?.list() ?? []).map((at): FileMount => {
     const fields = at.isText

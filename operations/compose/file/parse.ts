@@ -63,7 +63,7 @@ function parseDocument({ document, source }: SourceDocument, directory: string):
   return convert(document.contents, originOf(document.contents, ''), 0);
 }
 
-/** `no`, `0440` and `1.10` stay as they are written. */
+/** Returns a scalar's text as written, so that `no`, `0440` and `1.10` do not become booleans or numbers. */
 function textOf({ value, source = '' }: Scalar): string | null {
   if (value === null || typeof value === 'string') return value;
   return /^(true|false)$/i.test(source) ? source.toLowerCase() : source;

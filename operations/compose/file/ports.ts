@@ -7,7 +7,7 @@ const protocols = ['tcp', 'udp', 'sctp'] as const;
 export interface Port {
   at: Value;
   target: number;
-  /** Unset if any port will do. Of a range to choose from, this is the first. */
+  /** Unset if any port will do. If the file gives a range to choose from, this is the first port of the range. */
   published: number | undefined;
   hostIp: string | undefined;
   protocol: (typeof protocols)[number];

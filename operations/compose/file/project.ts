@@ -123,7 +123,7 @@ function activeServices(
   return active;
 }
 
-/** Also drops the optional dependencies that are not active. */
+/** Sorts each service after its dependencies. Drops the optional dependencies that are in no active profile. */
 function inDependencyOrder(
   services: readonly ComposeService[],
   allNames: readonly string[],

@@ -38,7 +38,7 @@ type ServiceFields = Fields<(typeof supportedKeys)[number]>;
 export interface ComposeService {
   name: string;
   at: Value;
-  /** The keys as written. Those that need no more than a type check are read from here. */
+  /** The service's keys as written. The converter reads keys from here if they need only a type check. */
   fields: ServiceFields;
   image: string | undefined;
   build: Build | undefined;
@@ -134,7 +134,7 @@ export function readService(name: string, at: Value, scope: ServiceScope): Compo
   };
 }
 
-/** A name without a value takes it from `inherited`, or is left out. */
+/** Reads a mapping of names to values. A name without a value gets the value in `inherited`, or is left out. */
 function readAssignments(mapping: Value | undefined, inherited?: Environment): Map<string, string> {
   const found = new Map<string, string>();
   for (const [name, value] of mapping?.entries() ?? []) {

@@ -35,8 +35,8 @@ export function claimsOf(project: Project, binds: BindSources): Claims {
 function volumeOf(mount: Mount, service: ComposeService, project: Project): VolumeDefinition | undefined {
   if (mount.type !== 'volume') return undefined;
   if (mount.source !== '') return project.definitions.volume(mount);
-  // An anonymous volume inside a bind mount, such as /app/node_modules, only uncovers the image's files. It gets
-  // no claim, so that a new image replaces those files.
+  // An anonymous volume inside a bind mount, such as /app/node_modules, only exposes the image's files at that
+  // path. It gets no claim, so that a new image replaces those files.
   if (service.mounts.some((other) => other.type === 'bind' && isBelow(mount, other))) return undefined;
   if (service.deploy.replicas <= 1 && service.deploy.mode !== 'global')
     return { at: mount.at, name: `${service.name}${mount.target}`, isExternal: false };
@@ -61,8 +61,8 @@ function claimObject(
 }
 
 /**
- * Returns the service's claims, and those that must be on the same node because some service mounts both. A job
- * lists them all, so that whichever task is scheduled first binds them together.
+ * Returns the service's claims, and every claim that must be on the same node because a service mounts both. Each
+ * job lists them all, so that the first task to be scheduled binds them to one node.
  */
 export function colocatedClaims(service: ComposeService, { services }: Project, { names }: Claims): string[] {
   const mountedBy = ({ mounts }: ComposeService): string[] =>

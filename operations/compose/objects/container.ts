@@ -55,8 +55,8 @@ function commandLineOf({ entrypoint, command, fields }: ComposeService, warn: Wa
 }
 
 /**
- * Sets a request of 0 beside a limit. The request would default to the limit, but in Compose a limit reserves
- * nothing.
+ * Sets a request of 0 for a resource that has only a limit. The request would otherwise default to the limit, but
+ * in Compose a limit reserves nothing.
  */
 function resourcesOf({ limits, reservations, gpus }: Deploy): Json {
   const quantities = ({ cpus, memoryBytes }: Amounts): Json =>

@@ -13,10 +13,10 @@ import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
 
 export interface Conversion {
   project: Project;
-  /** Each object comes after those that it needs. Built images have their tags. */
+  /** Each object comes after the objects that it needs. Built images are named by tag, not yet by digest. */
   objects: ComposeObject[];
   uploads: PackedUpload[];
-  /** Returns the objects with other images, which are given by service name. */
+  /** Returns the objects with their images replaced by `images`, which is keyed by service name. */
   withImages(images: ReadonlyMap<string, string>): ComposeObject[];
 }
 

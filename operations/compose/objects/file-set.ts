@@ -15,7 +15,7 @@ export class FileSet {
     this.name = name;
   }
 
-  /** Returns the file's key, which is as close to `path` as the API allows. */
+  /** Adds a file. Returns its key in the ConfigMap or Secret, which is as close to `path` as the API allows. */
   add(path: string, content: Buffer): string {
     const key = unusedName(path.slice(-200).replace(/^\.\.|[^\w.-]/g, '_'), this.#contents);
     this.#contents.set(key, content);
@@ -34,7 +34,7 @@ export class FileSet {
           .filter(([, content]) => isText(content) === (encoding === 'utf8'))
           .map(([key, content]) => [key, content.toString(encoding)]),
       );
-    // With stringData, an apply would not remove the keys that are gone.
+    // A Secret uses `data`, because with `stringData` an apply would not remove the keys of deleted files.
     const data =
       kind === 'Secret'
         ? { data: encoded('base64') }

@@ -16,7 +16,7 @@ export function dependentsOf(
   );
 }
 
-/** Compose does not say whether a service is meant to exit, so this goes by how the file uses it. */
+/** Infers whether a service is meant to exit from how the file uses it, because Compose has no key for that. */
 export function runsOnce(service: ComposeService, project: Project): boolean {
   const { deploy, ports, exposed, healthCheck } = service;
   if (deploy.mode === 'replicated-job') return true;
@@ -54,7 +54,10 @@ function conditionOf({ at, service, condition }: Dependency, { services, warn }:
   return 'Ready';
 }
 
-/** The new task starts first only if a health check can tell when it works, and both cannot write the same data. */
+/**
+ * By default, an update surges only if the service has a health check, and never if both tasks would write the same
+ * data or use the host network.
+ */
 function updateOf(service: ComposeService, { project, claims, binds }: ProjectStorage): Json {
   const { deploy, healthCheck, mounts, fields } = service;
   const isExclusive =

@@ -33,7 +33,7 @@ const checksumAnnotation = 'compose.gantry.dev/checksum';
 
 export interface JobInputs extends ProjectStorage {
   imageOf: (service: ComposeService) => string;
-  /** The results for the service's dependencies. */
+  /** The jobs converted so far, by service name. They include the service's dependencies. */
   converted: ReadonlyMap<string, ConvertedJob>;
 }
 
@@ -94,7 +94,7 @@ function envSecretOf({ name, at, fields, fileEnvironment }: ComposeService): Fil
   return secret;
 }
 
-/** Docker's labels can hold any text, as only annotations can here. */
+/** Converts Docker's labels to annotations, because they can hold any text, and Kubernetes labels cannot. */
 function annotationsOf({ fields }: ComposeService, warn: Warn): Json {
   const entries = [fields.labels, fields.annotations].flatMap((mapping) => mapping?.entries() ?? []);
   return Object.fromEntries(
@@ -116,11 +116,11 @@ function checksumOf(
     ...service.dependencies
       .filter(({ restarts }) => restarts)
       .map((each) => converted.get(each.service)?.template),
-    // A migration runs before each release of the services that wait for it.
+    // Include the images of the services that wait for this one, so that a migration reruns before their rollout.
     ...dependentsOf(service, project, 'service_completed_successfully').map(imageOf),
   ];
   if (inputs.length === 0) return undefined;
-  // Users who may not read Secrets see the checksum, so guessing a password from it has to be slow.
+  // Use a slow hash if Secrets are included, because users who cannot read them could guess them from the checksum.
   const cost = configuration.some(({ object }) => object.kind === 'Secret') ? 16_384 : 2;
   return scryptSync(JSON.stringify(inputs), `${project.name}/${service.name}`, 6, { cost }).toString('hex');
 }

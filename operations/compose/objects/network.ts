@@ -20,7 +20,7 @@ import {
   objectName,
 } from './compose-object.ts';
 
-/** The limit of a Service object. */
+/** The maximum number of ports in one Service object. */
 const maxPorts = 100;
 
 export function usesHostNetwork({ fields }: ComposeService): boolean {
@@ -90,7 +90,7 @@ function servicePorts(ports: readonly Port[]): Json[] {
   );
 }
 
-/** A name leads to one job: to the service of that name, or else to the first that has it as an alias. */
+/** Returns the host names that resolve to this service. A service's name wins over an alias, then the first alias. */
 function ownHostsOf(service: ComposeService, project: Project): [string, Value][] {
   const { services, warn } = project;
   return hostsOf(service, project).filter(([host, at]) => {

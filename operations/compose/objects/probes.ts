@@ -5,12 +5,12 @@
 import type { ComposeService, HealthCheck } from '../file/service.ts';
 import type { Json } from './compose-object.ts';
 
-/** The startup probe's limit. It is high, so that the probe does not interrupt a long first import of data. */
+/** The startup probe's failure threshold. It is high, so that the probe does not interrupt a long first data import. */
 const startupAttempts = 86_400;
 
 /**
- * The official database images initialize their data with a temporary server, which also passes the usual
- * checks. Probing each second would find that server, and start the dependents too early.
+ * Matches checks that run a database client. The official database images initialize their data with a temporary
+ * server, which passes such checks. Probing each second would find it, and start the dependents too early.
  */
 const findsTemporaryServer = /\b(mysql(admin)?|mariadb|mongo(sh)?|psql)\b/;
 
@@ -21,7 +21,7 @@ function overTcp(command: readonly string[]): string[] {
   return command.map((word) => word.replace(/\bpg_isready(?= |$)/, '$& -h 127.0.0.1'));
 }
 
-/** Returns when Docker would call a container unhealthy that has never passed its check. */
+/** Returns the seconds after which Docker would mark a container as unhealthy if it has never passed its check. */
 export function unhealthyAfterSeconds({ startPeriodMs, intervalMs, retries }: HealthCheck): number {
   return Math.ceil((startPeriodMs + intervalMs * retries) / 1000);
 }
@@ -29,7 +29,7 @@ export function unhealthyAfterSeconds({ startPeriodMs, intervalMs, retries }: He
 export function probesOf({ healthCheck, environment }: ComposeService): Json {
   if (!healthCheck) return {};
   const { intervalMs, timeoutMs, retries, startIntervalMs } = healthCheck;
-  // In a probe, the agent expands only the variables that are defined, and leaves $$ alone.
+  // Escape only the `$(NAME)` of defined variables. In a probe, the agent expands no others, and leaves $$ alone.
   const command = healthCheck.command.map((word) =>
     word.replace(/\$\(([^)]*)\)/g, (written, name: string) =>
       environment.has(name) ? `$${written}` : written,

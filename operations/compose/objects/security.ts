@@ -5,7 +5,7 @@ import { compact, type Json } from './compose-object.ts';
 
 const numericUser = /^(\d+)(?::(\d+))?$/;
 
-/** Returns `user` if only the node can resolve it, from the image's /etc/passwd. */
+/** Returns `user` if it contains a name, which only the node can resolve, from the image's /etc/passwd. */
 export function namedUser({ fields }: ComposeService): string | undefined {
   const user = fields.user?.text();
   return user && !numericUser.test(user) ? user : undefined;

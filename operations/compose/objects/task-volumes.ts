@@ -17,7 +17,7 @@ export interface ProjectStorage {
 
 export class TaskVolumes {
   readonly mounts: Json[] = [];
-  /** The volumes that start with the image's files. */
+  /** The names of the volumes that are initialized with the image's files at their mount path. */
   readonly populated = new Set<string>();
   readonly configMap: FileSet;
   readonly secret: FileSet;

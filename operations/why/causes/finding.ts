@@ -6,7 +6,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 
 export interface Cause {
   reason: string;
-  /** A self-contained sentence, wherever the chain started. */
+  /** A complete sentence that makes sense whichever object the user asked about. */
   message: string;
   /** A command that removes the cause. */
   fix?: Remedy | undefined;
@@ -15,7 +15,7 @@ export interface Cause {
 }
 
 export interface Finding {
-  /** Applies unless an object further along the chain has a cause. */
+  /** The cause that this object shows. A cause in `next`, or in an object after that, overrides it. */
   cause?: Cause | undefined;
   next?: KubeObject | undefined;
   /** Introduces a cause further along the chain, such as `job api depends on job db`. */
@@ -32,7 +32,7 @@ export function newestFirst(left: KubeObject, right: KubeObject): number {
   return (right.metadata.creationTimestamp ?? '').localeCompare(left.metadata.creationTimestamp ?? '');
 }
 
-/** Returns the object in the worst health, or the first of several. */
+/** Returns the object in the worst health. In a tie, returns the first. */
 export function leastHealthy<T extends KubeObject>(objects: readonly T[], graph: ObjectGraph): T | undefined {
   const of = (object: T): Pick<Health, 'state'> => graph.health(object) ?? { state: 'Healthy' };
   return objects.reduce<T | undefined>(

@@ -33,8 +33,8 @@ export function missingObject(
 }
 
 /**
- * Finds the reference of a task or template that `error` complains about. Other references may be optional, so
- * they are not checked.
+ * Returns a cause if the object or key that `error` mentions is missing. The other references of the task or
+ * template may be optional, so they are not checked.
  */
 export function brokenReference(from: Task | Job, error: string, graph: ObjectGraph): Cause | undefined {
   const spec = 'template' in from.spec ? from.spec.template.spec : from.spec;

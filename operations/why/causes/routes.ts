@@ -47,7 +47,7 @@ export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
   return { ...finding, cause: { reason: 'NoAddress', message: 'no ingress proxy is ready yet', inspect } };
 }
 
-/** Also for gRPC, TLS and TCP routes. References to other namespaces are left to the route's conditions. */
+/** Examines an HTTP, gRPC, TLS or TCP route. Skips references to other namespaces, which its conditions cover. */
 export function examineRoute(route: HTTPRoute, graph: ObjectGraph): Finding {
   const { namespace: own } = route.metadata;
   const parents = (route.spec.parentRefs ?? []).filter(
@@ -60,7 +60,7 @@ export function examineRoute(route: HTTPRoute, graph: ObjectGraph): Finding {
     if (gateway && (graph.health(gateway)?.state === 'Unavailable' || examineGateway(gateway, graph).cause))
       return { next: gateway };
   }
-  // No request reaches the backends, so their state explains nothing.
+  // If no Gateway accepts the route, no request reaches the backends, so their state explains nothing.
   if (graph.health(route)?.reason === 'NotAccepted') return {};
   return examineBackends(route, routeBackends(route), graph);
 }
@@ -81,7 +81,7 @@ function examineBackends(route: KubeObject, backends: readonly RouteBackend[], g
     backends.flatMap(({ name }) => graph.get(Service, route, name) ?? []),
     graph,
   );
-  // A Service that works does not explain a route that does not.
+  // Do not follow the chain from a failing route to a healthy Service, which cannot be the cause.
   return next && graph.health(next)?.state === 'Healthy' && isProblem(graph.health(route)) ? {} : { next };
 }
 

@@ -41,7 +41,7 @@ function portCause(
   const start = `Service ${service.metadata.name} has targetPort ${JSON.stringify(targetPort)}, but task ${task.metadata.name}`;
   const field = new RegExp(`^/spec/ports/${service.spec.ports?.indexOf(port)}/targetPort$`);
   const remedies = new Remedies(service, graph);
-  // Suggest the task's open port only if the Service has a single port. Otherwise it may belong to another one.
+  // Suggest the task's open port only if the Service has a single port. Otherwise another Service port may use it.
   const open = service.spec.ports?.length === 1 ? onlyOpenPort(task) : undefined;
   const number = targetPortNumber(task.spec, { targetPort, protocol });
   if (number === undefined) {

@@ -16,7 +16,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
 import { Remedies } from './remedies.ts';
 
-/** Usage is reported only after a notable change, so a volume that refuses writes can show less than 100%. */
+/** The usage that counts as full. Usage is reported only after a notable change, so a full volume can show less. */
 const fullShare = 0.95;
 
 export function examineClaim(claim: PersistentVolumeClaim, graph: ObjectGraph): Finding {
@@ -44,7 +44,7 @@ export function nodeOfClaim(claim: PersistentVolumeClaim, graph: ObjectGraph): N
   return graph.get(Node, claim, claim.metadata.annotations?.[volumeNodeAnnotation]);
 }
 
-/** Returns what is wrong with the claim itself, whichever tasks use it. */
+/** Returns what is wrong with the claim itself, regardless of the tasks that use it. */
 export function claimCause(claim: PersistentVolumeClaim, graph: ObjectGraph): Cause | undefined {
   const { metadata, status } = claim;
   if (isConditionTrue(status.conditions, almostFullCondition)) return fullCause(claim, graph);

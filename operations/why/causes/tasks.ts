@@ -53,7 +53,7 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
   const claim = [...programFailures, 'Evicted', 'FailedMount'].includes(health.reason)
     ? faultyClaim(task, graph)
     : undefined;
-  // A volume that still has space does not explain a failure.
+  // Do not blame a volume that is only almost full, because it still accepts writes.
   return {
     cause,
     next: claim && claimCause(claim, graph)?.reason !== 'VolumeAlmostFull' ? claim : undefined,
@@ -175,7 +175,7 @@ function probeAdvice(
   const closed = closedPortReason(task, port);
   if (!closed)
     return { message: `the probe checks ${httpGet ? `${httpGet.path ?? '/'} on ` : ''}port ${port}` };
-  // A program that is still starting may open the port later.
+  // Suggest no other port while the program is still starting, because it may open the probe's port later.
   const isWrong = closed.reason === 'PortNotListening' && isProblem(graph.health(task));
   const fix = isWrong
     ? templateRemedies(task, graph)?.replace(/Probe\/\w+\/port$/, targetPort, onlyOpenPort(task))
@@ -183,7 +183,7 @@ function probeAdvice(
   return { message: `the task ${closed.message}`, fix };
 }
 
-/** Returns the port that a Service or probe must have meant, as the spec would name it, if there is just one. */
+/** Returns the task's open non-loopback port if there is exactly one, as its containerPort if the spec declares it. */
 export function onlyOpenPort({ spec, status }: Task): number | undefined {
   const [open, ...others] = (status.listeningPorts ?? []).filter(({ loopbackOnly }) => !loopbackOnly);
   if (!open || others.length > 0) return undefined;

@@ -58,7 +58,7 @@ const rules = new Map(
   kindsByRule.flatMap(([rule, ...kinds]) => kinds.map((kind) => [typeOf(kind), rule] as const)),
 );
 
-/** Ends a very long chain of dependencies, which every job on it would otherwise follow to the end. */
+/** Cuts off a very long chain of job dependencies, which would otherwise be followed to its end for every job on it. */
 const maxChainLength = 32;
 
 export interface Trace {
@@ -97,7 +97,7 @@ export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
   };
 }
 
-/** Continues with `which` if the clause is about the object with which the text ends. */
+/** Appends a clause. If its subject is the object that `text` ends with, uses `which` instead of repeating the name. */
 function joinClauses(text: string | undefined, clause: string): string {
   if (text === undefined) return clause;
   const subject = clause.split(' ', 2).join(' ');

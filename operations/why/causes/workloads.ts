@@ -61,7 +61,7 @@ function contextOf(job: Job, task: Task, graph: ObjectGraph): string | undefined
   if (!isFailing && !isProblem(ofJob)) return undefined;
   if (isCurrent(task, job) && graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job)))
     return 'the rollout is stuck, and the old version still runs';
-  // A replacement that is only starting does not show why its predecessor went down.
+  // If the task is a replacement that is only starting, lead with the job's message, which names the earlier failure.
   return isFailing ? undefined : `${ofJob?.message.replace(/\.$/, '')}; now`;
 }
 
@@ -69,7 +69,7 @@ function isCurrent({ metadata }: Task, { status }: Job): boolean {
   return metadata.labels?.[templateHashLabel] === status.templateHash;
 }
 
-/** Prefers a task that fails now, and of those one with the current template, to one that failed earlier. */
+/** Picks the task that best explains the job. Prefers one that is failing, ideally with the current template. */
 export function taskToExamine(job: Job, graph: ObjectGraph): Task | undefined {
   const tasks = graph.tasksOf(job);
   const live = tasks.filter(
@@ -171,7 +171,7 @@ function suspension(object: KubeObject, graph: ObjectGraph): Cause {
 export function examineWorkload(workload: Deployment | ReplicaSet, graph: ObjectGraph): Finding {
   const name = referenceTo(idOf(workload));
   const [job] = graph.ownedBy(Job, workload);
-  // The ReplicaSets of a Deployment share its job.
+  // A Deployment's ReplicaSet has no job of its own, so fall back to its tasks.
   const next =
     job ??
     leastHealthy(
