@@ -31,7 +31,7 @@ export interface VolumeProvisioningOptions {
   onFailed(placed: Placed, error: Error): void;
 }
 
-/** After this long, the task gives up its capacity and is scheduled again. kube-scheduler waits as long. */
+/** After this long, a waiting task gives up its capacity and is scheduled again, as in kube-scheduler. */
 const timeoutMs = 600_000;
 const checkMs = 250;
 
@@ -39,7 +39,7 @@ export class VolumeProvisioning {
   readonly #options: VolumeProvisioningOptions;
   readonly #stopped = new AbortController();
   readonly #waits = new Set<Promise<void>>();
-  /** The UIDs of the waiting tasks, each with whether a task of a higher priority has taken its capacity. */
+  /** Maps the UID of each waiting task to whether a higher-priority task has preempted it. */
   readonly #isPreempted = new Map<string, boolean>();
 
   constructor(options: VolumeProvisioningOptions) {

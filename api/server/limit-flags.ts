@@ -100,8 +100,7 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
     return wholeUnits(text);
   };
   const messageBytes = count('max-stream-message') * 1024;
-  // Reject a `--max-stream-message` value above the default, because node agents do not accept larger
-  // messages.
+  // Reject a `--max-stream-message` value above the default, because node agents do not accept larger messages.
   if (messageBytes > defaultStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
   return {

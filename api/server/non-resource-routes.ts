@@ -50,10 +50,7 @@ export interface AuthenticatedRequest extends PathRequest {
 }
 
 interface Route<Request> {
-  /**
-   * The URL paths that this route handles. A trailing `*` matches any suffix, as in the nonResourceURLs of an
-   * RBAC rule.
-   */
+  /** The URL paths that this route handles. A trailing `*` matches any suffix, as in RBAC's nonResourceURLs. */
   paths: readonly string[];
   handle(services: RouteServices, request: Request): ApiResponse | Promise<ApiResponse>;
 }
@@ -66,12 +63,9 @@ interface PublicRoute extends Route<PathRequest> {
 
 /** A route that requires authentication and counts toward the caller's read or write concurrency limit. */
 export interface ProtectedRoute extends Route<AuthenticatedRequest> {
-  /**
-   * Returns the permission that the request requires. Throws ApiError if the request is too malformed to
-   * determine it.
-   */
+  /** Returns the permission that the request requires. Throws ApiError if the request is too malformed to tell. */
   permission(request: AuthenticatedRequest, services: RouteServices): RequestAttributes | 'granted';
-  /** Whether requests count toward the limit of watches and logs instead. */
+  /** Whether requests count toward the concurrency limit of watches and logs, instead of that of reads or writes. */
   isLongRunning?: true;
 }
 

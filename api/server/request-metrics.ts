@@ -63,7 +63,7 @@ type Labels = Record<string, string | number>;
 interface Series {
   labels: Labels;
   countByCode: Map<number, number>;
-  /** The number of requests in each latency bucket alone. The last one has no upper bound. */
+  /** The number of requests in each latency bucket, not cumulative. The last bucket has no upper bound. */
   buckets: number[];
   seconds: number;
 }

@@ -34,7 +34,7 @@ export class DevicePool {
     this.update(devices);
   }
 
-  /** Replaces the pool's devices. Containers keep those that they have. */
+  /** Replaces the pool's devices. Containers keep the devices that are already assigned to them. */
   update(devices: readonly Device[]): void {
     const isShared = ({ resource }: Device): boolean => this.#sharedKinds.includes(resource);
     this.#whole = devices.filter((device) => !isShared(device));
@@ -88,7 +88,7 @@ export class DevicePool {
   ): ContainerEdits[] | undefined {
     const parts = this.#sharedDevicesOf(container, task);
     const wanted = Object.entries(this.#requested(container));
-    // An init container gave up its devices when it finished, and runs again if its task restarts.
+    // A finished init container has released its devices, so others may hold them when it runs again after a restart.
     const lost = record.role === 'init' ? this.taken(record) : undefined;
     const kept = named(this.#whole, record.devices ?? []).filter(
       (one) => isInService(one) && !lost?.has(qualifiedName(one)),

@@ -10,7 +10,7 @@ const hookNames: readonly string[] = [
   'poststart',
   'poststop',
 ];
-/** CRI names a device by its path on the node, and the engine copies these attributes from there. */
+/** The fields that CRI cannot pass. It names a device by its path, and the engine copies them from the node's file. */
 const fieldsFromNode = ['fileMode', 'uid', 'gid'] as const;
 
 /** Returns the sorted paths of the ignored fields, such as `intelRdt` or `deviceNodes.gid`. */

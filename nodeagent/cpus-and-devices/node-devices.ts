@@ -45,7 +45,7 @@ export interface NodeDevicesOptions {
   counted?: readonly string[];
   /** Unset if NVIDIA GPUs come only from CDI spec files and plugins. */
   discovery?: GpuDiscovery;
-  /** True if the NVIDIA GPUs in the CDI spec files are not this node's to offer. */
+  /** True if this node must not offer the NVIDIA GPUs that the CDI spec files list. */
   ignoresNvidiaSpecs?: boolean;
   bootId: string;
   records: () => readonly TaskRecord[];
@@ -235,7 +235,7 @@ export class NodeDevices {
     const { bootId, hostRoot } = this.#options;
     const allocations = (container.pluginDevices ??= {});
     const taken = (): Set<string> => this.#pool.taken(container);
-    // An init container gave up its devices when it finished, and runs again if its task restarts.
+    // A finished init container has released its devices. If it runs again and others hold them, allocate afresh.
     if (
       container.role === 'init' &&
       allocations[resource]?.ids.some((id) => taken().has(`${resource}=${id}`))
@@ -254,7 +254,7 @@ export class NodeDevices {
   }
 
   async #cdiEdits(names: readonly string[]): Promise<ContainerEdits[]> {
-    // A plugin may write the spec while it handles Allocate.
+    // Read the CDI specs again, because a plugin may write its spec while it handles Allocate.
     if (names.length > 0) await this.#readSpecs();
     return names.flatMap((name) => {
       const { generated = [] } = this.#options.discovery?.inventory ?? {};
@@ -293,7 +293,7 @@ export class NodeDevices {
       ? []
       : this.#fromFiles.filter(({ resource }) => resource === nvidiaGpu);
     this.#nvidia = discovery?.inventory ? nvidiaDevices(discovery.inventory, inFiles) : inFiles;
-    // NVIDIA's plugin can offer the same GPUs under other names, such as nvidia.com/mig-1g.10gb.
+    // Withhold the NVIDIA GPUs if NVIDIA's plugin offers them under other names, such as nvidia.com/mig-1g.10gb.
     const isRenamed = this.#hasNvidiaPlugin() && !this.#plugins.current().has(nvidiaGpu);
     const others = this.#fromFiles.filter(({ resource }) => resource !== nvidiaGpu);
     this.#pool.update([...others, ...(isRenamed ? [] : this.#nvidia)]);
@@ -316,7 +316,7 @@ export class NodeDevices {
         ...[...this.#plugins.current().keys()].map((resource) => [resource, 'plugin']),
       ]),
     );
-    // The agent loads the records of its tasks after it has opened the devices.
+    // Stop here before `start`, because the agent has not yet loaded its task records.
     if (!this.#isStarted) return;
     this.#evictFromFailedGpus();
     for (const container of this.#waiting.keys())

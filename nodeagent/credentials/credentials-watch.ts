@@ -17,10 +17,7 @@ import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
   client: Client;
-  /**
-   * The directory in which the agent caches the cluster's list of revoked certificates and the state of
-   * credential rotations.
-   */
+  /** The directory in which the agent caches the list of revoked certificates and the state of rotations. */
   directory: string;
   clock: Clock;
   logger: Logger;
@@ -57,18 +54,12 @@ export class CredentialsWatch {
     this.#logger = logger;
   }
 
-  /**
-   * The current certificate revocations and rotation state from the API server. Undefined until the informer
-   * has synced.
-   */
+  /** The current certificate revocations and rotation state. Undefined until the informer has synced. */
   get current(): RecordData | undefined {
     return this.#informer.hasSynced ? this.#data : undefined;
   }
 
-  /**
-   * Calls `handler` immediately with the last known certificate revocations and rotation state, and again
-   * after every change.
-   */
+  /** Calls `handler` at once with the last known revocations and rotation state, and again after every change. */
   follow(handler: (data: RecordData) => void): void {
     this.#handlers.push(handler);
     handler(this.#data);

@@ -12,7 +12,7 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { isMounted, mountTmpfs, taskDirectory } from '../volumes/task-directory.ts';
 import type { StartHook } from './hook.ts';
 
-/** The containers of a task start concurrently, and only the first may create the mounts. */
+/** One lock for each task, because its containers start concurrently and only the first may create the mounts. */
 const locks = new WeakMap<TaskRecord, InFlightLimit>();
 
 export const ipcHook: StartHook = async ({ driver, node, record, spec }) => {
@@ -28,7 +28,7 @@ export const ipcHook: StartHook = async ({ driver, node, record, spec }) => {
     await mountTmpfs(source, ['mode=1777', `size=${sharedMemoryBytes}`]);
     await joinNamespace(directory, spec);
   });
-  // Volumes follow this mount, so a volume at /dev/shm covers it.
+  // Put this mount before the volumes, so that a volume at /dev/shm covers it.
   spec.mounts = [{ source, destination: '/dev/shm', readOnly: false, noExec: true }, ...(spec.mounts ?? [])];
   return undefined;
 };
@@ -39,7 +39,7 @@ export const ipcHook: StartHook = async ({ driver, node, record, spec }) => {
  */
 async function joinNamespace(directory: string, spec: Partial<ContainerSpec>): Promise<void> {
   const { userRange: range, networkNamespace, sharedProcesses } = spec;
-  // These containers join the namespaces of the pause container.
+  // With a user namespace and shared processes, containers join the IPC namespace of the pause container instead.
   if (range && sharedProcesses) return;
   const path = join(directory, range ? 'of-task-users' : 'of-node-users');
   const users = networkNamespace?.users;

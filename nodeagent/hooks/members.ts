@@ -8,7 +8,7 @@ import { isEphemeral } from '../task/task-order.ts';
 import { mountProgram } from './fetch.ts';
 import type { StartHook } from './hook.ts';
 
-/** How soon the agent looks again if no change of the job's endpoints wakes it. */
+/** How soon the agent checks for the members again if no change of the job's endpoints wakes the task. */
 const recheckMs = 5_000;
 
 /** Postpones the start until the node knows all members. */
@@ -23,7 +23,7 @@ export const membersHook: StartHook = async (start) => {
     start.members = found;
     return undefined;
   }
-  // A debug container must be able to start in a member that is stuck.
+  // An ephemeral container does not wait, so that users can debug a member that is stuck.
   if (isEphemeral(start.containerRecord)) return undefined;
   node.jobEndpoints?.onNextJobChange({ namespace, job, waiter: cid }, start.wake);
   const message = `waiting for ${found.waitsFor}`;

@@ -24,7 +24,7 @@ export const mountPointsHook: StartHook = async ({ spec }) => {
     const isDirectory = (await stat(mount.source)).isDirectory();
     if (parent.volume === 'projected')
       await pinDirectories(parent.source, isDirectory ? path : dirname(path));
-    // Something is in the way. The runtime either mounts over it or reports why it cannot.
+    // Ignore a file or symlink that is already at the path. The runtime mounts over it or reports why it cannot.
     await createMountPoint(parent.source, path, isDirectory).catch(
       undefinedIfCode('EEXIST', 'ELOOP', 'ENOTDIR'),
     );

@@ -21,12 +21,15 @@ import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 
 const mountPath = '/var/run/gantry/outputs';
 
-/** Indented JSON is larger than the compact form to which the limit applies. */
+/** The size limit of an output file. It exceeds the limit on compact JSON, so that indented JSON fits. */
 const maxFileBytes = 4 * maxTaskOutputBytes;
 
 type Node = Pick<NodeFacts, 'volumeDirectory'>;
 
-/** The directory is among the task's volumes, so it counts as ephemeral storage. No volume can have its name. */
+/**
+ * Returns the outputs directory. It is among the task's volumes, so it counts as ephemeral storage. Its name is not
+ * a valid volume name, so it cannot clash.
+ */
 export function outputsDirectory(node: Node, uid: string): string {
   return taskVolumeDirectory(taskDirectory(node, uid), '.outputs');
 }
@@ -42,7 +45,7 @@ export const outputsHook: StartHook = async (start) => {
   if (!record.task.spec.outputs) return undefined;
   const source = outputsDirectory(node, record.uid);
   await mkdir(source, { recursive: true, mode: 0o711 });
-  // The container may run as any user.
+  // Let everyone write, because the container may run as any user.
   await chmod(source, 0o777);
   if (!isPlainProcess(start))
     spec.mounts = [...(spec.mounts ?? []), { source, destination: mountPath, readOnly: false }];
@@ -64,7 +67,7 @@ export async function readOutputs(
 async function readOutput(directory: string, name: string, maxBytes: number): Promise<OutputFile> {
   let entry: FileHandle | undefined;
   try {
-    // This handle only identifies the entry. Really opening a FIFO or a device could block or have side effects.
+    // This handle cannot read; it only identifies the file. Opening a FIFO or device could block or have side effects.
     entry = await openBelow(directory, name);
     const stats = await entry.stat();
     if (!stats.isFile()) {

@@ -8,10 +8,10 @@ import type { PrepareTools, TaskVolume } from '../volumes/plugins/volume-plugin.
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageOwner, loginsOf } from './image.ts';
 
-/** The end of the background work wakes the task, so this interval is only a fallback. */
+/** How often a waiting task checks its volumes. This is a fallback, because finished background work wakes the task. */
 const checkMs = 10_000;
 
-/** Names an `image` volume as the user of its image. The slash keeps the name distinct from container names. */
+/** Returns the owner name under which an `image` volume holds its image. The slash avoids clashes with containers. */
 export const volumeImageOwner = (uid: string, volume: string): string => imageOwner(uid, `volumes/${volume}`);
 
 export const prepareVolumesHook: StartHook = async (start) => {

@@ -50,9 +50,7 @@ export const sysctlsHook: StartHook = async ({ record, spec }) => {
   return undefined;
 };
 
-/**
- * Converts a range of the container's group IDs to the node's. A range beyond the container's IDs is kept.
- */
+/** Converts a range of the container's group IDs to the node's. A range beyond the container's IDs is kept. */
 function hostGroupRange(value: string, userRange: UserRange | undefined): string {
   const ids = /^\s*(\d+)\s+(\d+)\s*$/.exec(value)?.slice(1).map(Number);
   if (!userRange || !ids?.every((id) => id < userRangeSize)) return value;

@@ -35,12 +35,12 @@ interface BaseMeta {
 }
 
 const maxBases = 8;
-/** Layers that are smaller than this together unpack too quickly to be worth a base. */
+/** Shared layers are cached as a base only if they total at least this size. Smaller ones unpack quickly anyway. */
 const minLayerBytes = 4 * 1024 ** 2;
 /** A base may take at most this part of the free disk space. */
 const maxDiskShare = 0.1;
 
-/** Copies the base that has the most of the lower layers to the target. Without a base, the count is 0. */
+/** Copies the longest matching base to the target. Returns its number of layers, which is 0 if there is none. */
 export async function restoreBase(
   layers: readonly Layer[],
   { directory, rootfs }: UnpackTarget,
@@ -52,7 +52,7 @@ export async function restoreBase(
     const { id, size } = meta;
     await requireSpace(directory, size.bytes);
     const isCopied = await succeeds(copy(join(base, 'rootfs'), rootfs, size));
-    // The copy of a base that was deleted meanwhile can lack files although cp succeeded.
+    // Check that the base still exists. If it was deleted during the copy, files can be missing although cp succeeded.
     if (isCopied && (await readBaseMeta(base))?.id === id) return { layerCount, size };
     await rm(rootfs, { recursive: true, force: true });
   }
@@ -107,13 +107,13 @@ export async function removeBases(directory: string, keep = 0): Promise<number> 
   let freedBytes = 0;
   for (const { path } of bases.sort((left, right) => right.savedMs - left.savedMs).slice(keep)) {
     freedBytes += (await readBaseMeta(path))?.size.bytes ?? 0;
-    // The rename fails if another agent that shares the store was faster.
+    // Ignore a failed rename. Another agent that shares the store has removed the base first.
     await inScratch(directory, (trash) => rename(path, join(trash, 'base')).catch(() => {}));
   }
   return freedBytes;
 }
 
-/** The path includes the blob digests, because a pull proves its access to the blobs but not to the diff IDs. */
+/** Includes the blob digests in the path: a pull proves that it may read the blobs, but can claim any diff ID. */
 function basePath(directory: string, layers: readonly Layer[]): string {
   const chain = JSON.stringify(layers.map(({ digest, diffId }) => [digest, diffId]));
   return join(directory, 'bases', sha256(Buffer.from(chain)).slice('sha256:'.length));

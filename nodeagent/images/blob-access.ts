@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, imageAt } from './image-store.ts';
 
-/** The part of the image store that has an empty file for each blob of an unfinished pull. */
+/** The subdirectory of the image store that has an empty file for each blob of an unfinished pull. */
 export const downloadRecords = 'downloads';
 
 export interface BlobUser {

@@ -25,12 +25,12 @@ export async function removeUnusedBlobs(directory: string, digests: readonly str
     const trash = join(directory, 'tmp', randomUUID());
     await rename(blobPath(directory, digest), trash).then(
       () => moved.set(digest, trash),
-      // The blob was never stored, or another process was faster.
+      // The blob was never stored, or another process has already removed it.
       () => {},
     );
   }
   if (moved.size === 0) return;
-  // A pull may have pinned a blob and found it present since the first check.
+  // Check again and move needed blobs back. Since the first check, a pull may have pinned a blob and found it present.
   const neededNow = await neededBlobs(directory);
   for (const [digest, trash] of moved)
     if (neededNow.has(digest)) await rename(trash, blobPath(directory, digest)).catch(() => {});

@@ -20,7 +20,7 @@ export async function fileWithHighOwner(directory: string, digest: string): Prom
   const test = ['(', '-uid', above, '-o', '-gid', above, ')', '-printf', '/%P', '-quit'];
   const path =
     (await runCommand('find', [join(home, 'rootfs'), ...test], { timeoutMs: searchTimeoutMs })) || undefined;
-  // On a full disk, the next start searches again.
+  // Ignore a failed write, such as on a full disk. The next container start then searches again.
   await writeStoreFile(directory, resultFile, JSON.stringify({ path })).catch(() => {});
   return path;
 }

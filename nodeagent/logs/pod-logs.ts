@@ -64,7 +64,7 @@ export class PodLogs {
     this.#attempt(record, () => {
       const { own, shown } = this.#paths(record);
       const first = this.#options.staysOnLogDisk ? own : shown;
-      // A link dangles if /var/log was emptied, for example because it is a tmpfs.
+      // Create the link's target too, which is missing if /var/log was emptied, for example because it is a tmpfs.
       mkdirSync(linkTarget(own) ?? (existsSync(own) ? own : first), { recursive: true, mode });
       this.#publish(record);
       mkdirSync(join(own, container), { recursive: true, mode });
@@ -89,7 +89,7 @@ export class PodLogs {
   #publish(record: TaskRecord): void {
     const { own, shown } = this.#paths(record);
     if (entryAt(own)?.isDirectory() && !entryAt(shown)) {
-      // A rename keeps open files valid. Across file systems, a running container's log cannot move.
+      // A rename keeps open files valid. Across file systems, a running container's log cannot move, so link to it.
       if (!tryRename(own, shown)) symlinkSync(own, shown);
     }
     if (!entryAt(own) && entryAt(shown)?.isDirectory()) {
@@ -151,7 +151,7 @@ async function moveBack(own: string, shown: string): Promise<void> {
 /** Copies logs to another file system. If that fails, for example on a full disk, they are not retained. */
 async function copyBack(shown: string, own: string): Promise<void> {
   const part = `${own}.part`;
-  // Readers follow the link until the copy is complete.
+  // Restore the link, so that readers find the logs until the copy is complete.
   symlinkSync(shown, own);
   try {
     await cp(shown, part, { recursive: true, preserveTimestamps: true });

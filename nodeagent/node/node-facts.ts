@@ -39,10 +39,7 @@ export interface NodeFacts {
   memoryBytes: number;
   /** The kernel's boot ID, which changes on every boot. */
   bootId?: string;
-  /**
-   * The agent's private directories. Paths inside them are hidden in the container start errors that users
-   * see.
-   */
+  /** The agent's private directories. Paths inside them are hidden in the container start errors that users see. */
   ownDirectories?: readonly string[];
   logDirectory: string;
   /** The component that retains the logs of deleted tasks. If unset, logs are deleted with their task. */
@@ -54,7 +51,7 @@ export interface NodeFacts {
   volumeDirectory: string;
   /** The directories that back PersistentVolumeClaims. Unset if the node does not support claims. */
   claims?: ClaimDirectories;
-  /** Mounts network volumes and others that are not a path on this node alone. Unset if `claims` is. */
+  /** Mounts the volumes that are not a local directory, such as NFS and CSI volumes. Unset if `claims` is unset. */
   mounts?: VolumeMounts;
   /** Makes point-in-time views of volumes for data tasks. Unset if the node does not use cgroups. */
   views?: Views | undefined;
@@ -75,9 +72,7 @@ export interface NodeFacts {
   runtimeHandlers?: readonly RuntimeHandler[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
-  /**
-   * Creates network namespaces for tasks with `hostNetwork: false`. Unset if the node does not support them.
-   */
+  /** Creates network namespaces for tasks with `hostNetwork: false`. Unset if the node does not support them. */
   networks?: TaskNetworks;
   /** Enforces network policies. Unset if the node cannot give tasks their own network namespaces. */
   policies?: NodePolicies;
@@ -106,10 +101,7 @@ export interface NodeFacts {
   executors?: {
     /** Starts listening on the endpoint that a Mesos executor uses to connect to the agent. */
     open(record: TaskRecord): Promise<void>;
-    /**
-     * Asks a Mesos executor to shut down. Returns false if the executor is not subscribed to this agent's
-     * events.
-     */
+    /** Asks a Mesos executor to shut down. Returns false if it is not subscribed to this agent's events. */
     shutDown(uid: string): boolean;
   };
   /**
@@ -126,10 +118,7 @@ export interface NodeFacts {
   uploads?: Pick<UploadSource, 'read'>;
   /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
   cgroups?: Cgroups;
-  /**
-   * The device number of the disk that holds task files, such as `254:0`. Unset if the disk does not support
-   * I/O limits.
-   */
+  /** The device number of the disk that holds task files, such as `254:0`. Unset if it does not support I/O limits. */
   disk?: string;
   /**
    * Kills tasks with runPolicy AtMostOnce when the node's lease expires. If this field is unset, the node

@@ -22,8 +22,8 @@ export async function createInput(directory: string): Promise<void> {
 }
 
 /**
- * Returns the shell commands that run before the process, to open its input, and after it has exited. `signals`
- * names the signals that the whole process group may get, and that must not end the input.
+ * Returns two shell commands: `before` opens the process's input, and `after` cleans up once it has exited.
+ * `signals` names the signals that the whole process group may get, and that must not end the input.
  */
 export function inputCommands(
   stdin: ContainerSpec['stdin'],
@@ -31,7 +31,7 @@ export function inputCommands(
 ): { before: string; after: string } {
   const [input, relay] = fifosIn(directory).map(shellQuoted);
   if (stdin === undefined) return { before: 'exec </dev/null', after: '' };
-  // A FIFO that its reader has also opened for writing never ends.
+  // Open the FIFO for writing too, so that the process never reads end-of-file when a client detaches.
   if (stdin === 'open') return { before: `exec <>${input}`, after: '' };
   // Opening a FIFO waits for its first writer. `cat` does that waiting, so that the process can start at once.
   return {

@@ -15,14 +15,14 @@ interface Listener {
 }
 
 const maxPorts = 32;
-/** These bound the work that a task can cause. */
+/** Limits on the open files and listening sockets to examine, which bound the work that a task can cause. */
 const maxDescriptors = 2000;
 const maxListeners = 5000;
 const listenState = '0A';
 /** 127.0.0.0/8, its IPv4-mapped form and ::1, in the little-endian words that the kernel prints. */
 const loopback = /^((0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000)$/;
 
-/** On the host network, only the sockets that the processes `pids` hold belong to the task. */
+/** Returns the task's listening ports. With `hostNetwork`, only the sockets that the processes `pids` hold count. */
 export async function listeningPortsOf(
   pids: readonly number[],
   { hostNetwork }: { hostNetwork: boolean },

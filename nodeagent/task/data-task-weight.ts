@@ -45,7 +45,7 @@ function volumesOf({ task: { spec } }: TaskRecord): string[] {
 async function pathsOf({ claims }: WeightFacts, record: TaskRecord): Promise<string[]> {
   const known = knownPaths.get(record);
   if (known) return known;
-  // A network volume has no path, and its users list it by name.
+  // A network volume has no path. Tasks that use it are matched by the volume's name instead.
   const found = dataTaskVolumes(record.task).map(
     async (name) => (await claims?.pathOf(name).catch(noPath)) ?? [],
   );
@@ -54,7 +54,7 @@ async function pathsOf({ claims }: WeightFacts, record: TaskRecord): Promise<str
   return paths;
 }
 
-/** An error of the API server must not be remembered as the absence of a path. */
+/** Treats an error as "no path", but rethrows an API server error, so that the result is not cached. */
 function noPath(error: unknown): undefined {
   if (error instanceof ApiError) throw error;
   return undefined;

@@ -34,7 +34,7 @@ const intervalMs = 9000;
 export class MountCheck {
   readonly #record: TaskRecord;
   readonly #options: MountCheckOptions;
-  /** The latest check of each running container, by the object that describes this run. */
+  /** The latest check of each running container. The key is its `life` object, so a restart discards the check. */
   readonly #checks = new WeakMap<ContainerRecord['life'], Check>();
 
   constructor(record: TaskRecord, options: MountCheckOptions) {

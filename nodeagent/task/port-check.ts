@@ -15,7 +15,7 @@ interface PortCheckOptions {
   save: () => Promise<void>;
 }
 
-/** A container needs time to open its ports. The delay also keeps the check off the path of a task's start. */
+/** How long after a container starts its ports are first checked. It needs time to open them, and starts stay fast. */
 const minAgeMs = 5000;
 const maxIntervalMs = 60_000;
 

@@ -26,7 +26,7 @@ interface AttachedMount {
   mountPoint: string;
   /** Mounts the volume, unless it is mounted. */
   mount: () => Promise<void>;
-  /** Writes what the mount has buffered, and ends it. */
+  /** Flushes the mount's buffered writes, and unmounts it. */
   unmount: () => Promise<void>;
   signal: AbortSignal;
 }
@@ -51,7 +51,7 @@ export async function mountWhileAttached(
   try {
     uid = await currentAttachment(volume, options);
   } catch (error) {
-    // A container can restart without the API server, if it keeps the mount that it had.
+    // If the API server is unreachable, a container can still restart, provided that its earlier mount still exists.
     if (existsSync(marker)) await mount();
     if (existsSync(marker)) return;
     throw error;

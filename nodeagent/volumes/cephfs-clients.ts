@@ -50,7 +50,7 @@ async function clientsAt(path: string, pids: readonly string[]): Promise<string[
 
 async function mountPointOf(pid: string): Promise<string | undefined> {
   if ((await readFile(`/proc/${pid}/comm`, 'utf8')).trim() !== cephFuse) return undefined;
-  // A process in a container can give itself any name and arguments.
+  // Ignore processes in other PID namespaces, because a container's process can give itself any name and arguments.
   if ((await readlink(`/proc/${pid}/ns/pid`)) !== (await readlink('/proc/self/ns/pid'))) return undefined;
   return (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0').findLast(Boolean);
 }

@@ -37,7 +37,7 @@ const kubeletDirectories = [
 
 /** The directories that are always in the host root. */
 const nodeDirectories = ['/var/log', kubeletPath];
-/** Where add-ons keep their state. A path here that the machine lacks is in the host root. */
+/** The directories in which add-ons keep state. A path below them that the machine lacks goes to the host root. */
 const systemDirectories = ['/etc', '/lib', '/opt', '/run', '/usr', '/var'];
 
 export interface HostPathSettings {

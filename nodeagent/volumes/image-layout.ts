@@ -37,7 +37,7 @@ export function newImageLayout(capacityBytes: number): ImageLayout {
   const usualLog = Math.min(Math.max(wholeMebibytes(capacityBytes / 2048), minLogBytes), maxLogBytes);
   const usualImage = usualLog + fileSystemBytes(capacityBytes, usualLog);
   if (usualImage > minImageBytes) {
-    // Growth adds groups of the same size, so a small file system starts with few, large ones.
+    // Give a small file system few, large allocation groups, because growing it adds groups of the same size.
     const groups = usualImage < 1024 * mebibyte ? ['-d', 'agcount=2'] : [];
     return { imageBytes: usualImage, mkfsOptions: [...commonOptions, ...groups, '-l', `size=${usualLog}`] };
   }
@@ -49,7 +49,7 @@ export function newImageLayout(capacityBytes: number): ImageLayout {
   };
 }
 
-/** Newer versions of mkfs.xfs turn on rmapbt, which would take another 1 % of the space. */
+/** These options turn off rmapbt. Newer versions of mkfs.xfs enable it, and it would take another 1 % of the space. */
 const commonOptions = [
   '-b',
   `size=${xfsBlockBytes}`,

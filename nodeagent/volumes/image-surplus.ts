@@ -10,12 +10,12 @@ import { spaceOf } from './disk-reserve.ts';
 import { newImageLayout } from './image-layout.ts';
 import { imageFileOf } from './volume-image.ts';
 
-/** The share of the disk that the surplus of all images may take before small claims get none. */
+/** The share of the disk that all images may take beyond their capacity. Above it, small claims get no image. */
 const surplusShare = 0.1;
 
 /**
  * Throws if a new image in `directory` would be over twice its capacity, and the node has no room for that surplus.
- * A larger claim always passes, so that small ones cannot cost a database its hard limit.
+ * A larger claim always passes, so that small claims cannot keep a database from getting a hard size limit.
  */
 export async function checkImageSurplus(
   capacityBytes: number,

@@ -28,7 +28,7 @@ export function shareDirectory(directory: string): Promise<void> {
     const { mountPoint, isShared } = await sharingOf(path);
     if (isShared) return;
     if (mountPoint === path) await runStartCommand('mount', ['--make-shared', path]);
-    // A new mount would hide the mounts below the directory, and the agent could not unmount them.
+    // Bind-mount the directory only if it has no submounts. They would be hidden, and the agent could not unmount them.
     else if ((await mountsBelow(path)).length === 0)
       await runStartCommand('mount', ['--bind', '--make-shared', path, path]);
   });
@@ -59,9 +59,7 @@ async function sharingOf(path: string): Promise<MountSharing> {
   return mountHolding(path, await readFile('/proc/self/mountinfo', 'utf8'));
 }
 
-/**
- * Reports whether to make submounts read-only too. Throws if the mount requires that and the kernel cannot.
- */
+/** Reports whether to make submounts read-only too. Throws if the mount requires that and the kernel cannot. */
 export function recursionOf({ name, recursiveReadOnly: mode }: VolumeMount, kernel = release()): boolean {
   if (mode !== 'IfPossible' && mode !== 'Enabled') return false;
   const isSupported = hasRecursiveReadOnly(kernel);

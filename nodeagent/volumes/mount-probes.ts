@@ -27,7 +27,7 @@ const permanentError =
 /** After an eviction, a Ceph client also returns these errors, and refuses to report the file system's size. */
 const cephEvictionError =
   /Input\/output error|No such (file or directory|device)|cannot read file system information.*(denied|not permitted)/;
-/** A soft mount or a FUSE driver returns these errors for as long as its server is away. */
+/** A soft mount or a FUSE driver returns these errors for as long as its server is unreachable. */
 const outageError = /Input\/output error|Connection timed out|Host is down/;
 
 /**
@@ -113,7 +113,7 @@ export class MountProbes {
         .then((problem) => {
           timer.cancel();
           resolve(problem);
-          // The mount that replaces a broken one can get the same device number.
+          // Do not cache a broken result, because the mount that replaces a broken one can get the same device number.
           if (problem?.isBroken) this.#probes.delete(directory);
           else
             this.#probes.set(directory, { outcome: Promise.resolve(problem), endedMs: clock.monotonicMs() });

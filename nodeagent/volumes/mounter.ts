@@ -16,7 +16,7 @@ export interface VolumeUse {
   name: string;
   /** The PersistentVolume as it was when the task first mounted it. */
   volume: PersistentVolume;
-  /** Set if the task's spec describes the volume. `volume` is then not an object of the cluster. */
+  /** Set for an inline volume of the task's spec. `volume` is then built from that spec, and is not in the API. */
   isInline?: true;
   accessMode: AccessMode;
   /** Whether the task may only read. Its containers get read-only mounts whatever the mounter does. */
@@ -32,7 +32,7 @@ export interface Mounted {
   hostPathType?: HostPathType;
   /** Whether the volume itself is read-only. */
   readOnly?: boolean;
-  /** Whether the agent gives the files to the task's fsGroup. */
+  /** Whether the agent changes the group of the files to the task's fsGroup. */
   appliesFsGroup?: boolean;
 }
 

@@ -27,7 +27,7 @@ import { applyFsGroup } from './volume-group.ts';
 /** A directory that exists until the copy is complete, so that an interrupted copy continues. */
 export const unfinishedMarker = '.gantry-populating';
 
-/** Hard links and sparse files are expanded, so the size of the image does not limit that of the copy. */
+/** The most data to copy. Hard links and sparse files are expanded, so a copy can be much larger than its image. */
 const maxGiB = 2;
 
 interface PopulateOptions {

@@ -18,7 +18,7 @@ import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './vo
 export interface StoredVolume {
   name: string;
   path: string;
-  /** The file that holds the data. While it is not mounted, `path` leads nowhere. */
+  /** The disk image that holds the data, if any. While it is not mounted, `path` is a dangling link. */
   image?: string;
   /**
    * The PersistentVolume's spec, from the copy that the agent saved on the node's disk. Undefined if there is
@@ -114,7 +114,7 @@ async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean }): Pro
   }
 }
 
-/** A link that a user has put in place of a volume may lead to a disk that is not mounted. */
+/** Reports whether a user has replaced the volume with a link. Such a link may lead to a disk that is not mounted. */
 async function isForeignLink(path: string): Promise<boolean> {
   const target = await readlink(path).catch(() => undefined);
   return target !== undefined && target !== dataOfImage(basename(path));

@@ -17,7 +17,7 @@ import { extractEntries } from '../../lib/archive/extract.ts';
 import { readTar } from '../../lib/archive/tar-reader.ts';
 import { removeFiles } from './task-directory.ts';
 
-/** Leaves room for the headers of the entries, and bounds the data that may follow the last one. */
+/** The size limit of the uncompressed tar. It leaves room for headers, and bounds the data after the last entry. */
 const maxTarBytes = 2 * maxUploadBytes;
 
 export async function unpackUpload(
@@ -30,7 +30,7 @@ export async function unpackUpload(
   await removeFiles(partial);
   await mkdir(partial, { recursive: true, mode: 0o711 });
   const gunzip = createGunzip();
-  // A failure also ends the reading of `gunzip` below, which reports it.
+  // Ignore the error here. It also makes the read of `gunzip` below fail, which reports it.
   pipeline(archive, gunzip).catch(() => {});
   await extractEntries(withinLimits(readTar(bounded(gunzip)), signal), { from: '', to: partial, onSkip });
   await openToAll(partial);

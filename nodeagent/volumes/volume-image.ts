@@ -72,7 +72,7 @@ export async function createImage(path: string, capacityBytes: number): Promise<
 export async function mountImage(path: string): Promise<void> {
   if (!(await entryAt(dataOfImage(path))) && !(await isMounted(mountOfImage(path)))) {
     await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
-    // A sparse copy or fstrim may have released some of the image's blocks.
+    // Allocate the image's blocks again, because a sparse copy or fstrim may have released some.
     await allocate(imageFileOf(path), (await stat(imageFileOf(path))).size).catch(() => {});
     await mountFile(imageFileOf(path), mountOfImage(path));
   }
@@ -92,7 +92,7 @@ export async function growImage(path: string, capacityBytes: number): Promise<vo
   await flush(file);
   await runCommand('losetup', ['--set-capacity', await deviceOf(mount)]);
   await runCommand('xfs_growfs', ['-d', mount]);
-  // XFS adjusts its reserve only at the next mount, which would then seem to use up space.
+  // Set the reserved blocks here. XFS would adjust them only at the next mount, and free space would then seem to drop.
   const reserve = Math.floor(reservedBytes((await stat(file)).size) / xfsBlockBytes);
   await tryCommand('xfs_io', ['-x', '-c', `resblks ${reserve}`, mount]);
 }

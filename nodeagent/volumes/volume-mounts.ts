@@ -45,7 +45,7 @@ export interface MountedVolume extends Mounted {
   readOnly: boolean;
 }
 
-/** A task's volume that leads to a PersistentVolume, or one whose source is described as a PersistentVolume's. */
+/** A task's volume that refers to a PersistentVolume, or an inline volume whose source is given in `inline`. */
 export interface VolumeToMount extends Volume {
   inline?: Partial<PersistentVolume['spec']> & Pick<PersistentVolume['spec'], 'accessModes'>;
 }
@@ -56,11 +56,11 @@ export class VolumeMounts {
   readonly probes: MountProbes;
   readonly #options: VolumeMountsOptions;
   readonly #uses: Set<VolumeUse>;
-  /** The uses whose files have been given to the task's fsGroup. */
+  /** The uses whose files have already been changed to the task's fsGroup. */
   readonly #grouped = new WeakSet<VolumeUse>();
   /** Runs one call at a time for each mount point. */
   readonly #queue = new KeyedQueue();
-  /** Changing groups accesses volumes in this process, so it may take only half of Node.js's four threads. */
+  /** Limits fsGroup changes to half of Node.js's four threads, because they access volumes in this process. */
   readonly #groupSlots = new InFlightLimit(2);
   readonly #calls = new Set<LinkedAbort>();
   #isStopped = false;

@@ -45,7 +45,7 @@ export async function createMountPoint(path: string): Promise<void> {
   if (!(await readdir(dirname(path))).includes(basename(path))) await mkdir(path, { mode: 0o700 });
 }
 
-/** Once the mount point is gone, a mount command that is still waiting for its server cannot succeed. */
+/** Unmounts and removes a mount point, so that a mount command that still waits for its server cannot succeed later. */
 export async function removeMountPoint(path: string): Promise<void> {
   await unmountAt(path);
   await rmdir(path).catch((error: unknown) => {
@@ -57,7 +57,7 @@ export async function removeMountPoint(path: string): Promise<void> {
 export async function removeMountPoints(rootDirectory: string): Promise<void> {
   for (const name of await entriesOf(mountPointsIn(rootDirectory)))
     await removeMountPoint(mountPointOf(rootDirectory, name)).catch((error: unknown) => {
-      // These files are on the node's own disk, or rmdir would have failed with EBUSY.
+      // Leave a non-empty directory. Its files are on the node's own disk, as rmdir fails with EBUSY on a mount point.
       if (!hasCode(error, 'ENOTEMPTY')) throw error;
     });
 }

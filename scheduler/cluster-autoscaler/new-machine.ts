@@ -19,7 +19,7 @@ const unknownDisk = '1Pi';
 export function newMachine(pool: NodePool, name: string): Node {
   const node = templateNode(pool, name);
   const allocatable = { [diskResource]: unknownDisk, ...node.status.allocatable };
-  // The scheduler only checks that a node has a volume directory, and does not use the path.
+  // Any `volumeDirectory` will do, because the scheduler only checks that a node has one.
   return {
     ...node,
     status: {

@@ -30,7 +30,7 @@ export interface DrainRequest {
   /** The maximum number of nodes to choose. */
   count: number;
   drain: NodeMaintenance['spec']['drain'];
-  /** Returns another reason why the node cannot start together with those chosen so far. */
+  /** Returns a further reason, if any, why the node cannot be drained together with the nodes chosen so far. */
   veto?: (node: string, chosen: readonly string[]) => string | undefined;
 }
 
@@ -140,7 +140,8 @@ export class DrainPlanner {
     const bare = !drain.force && moves.find(({ task }) => needsForce(task));
     if (bare)
       return `no controller would recreate task ${keyOf(bare.task)}; set spec.drain.force to evict it`;
-    // These tasks can be evicted one at a time, so each disruption budget needs to allow only one disruption.
+    // Tasks without a surge replacement can be evicted one at a time, so each budget needs to allow only one
+    // disruption.
     return this.#exceededBudget(
       moves.filter(({ surges }) => !surges),
       1,
@@ -157,7 +158,7 @@ export class DrainPlanner {
     return undefined;
   }
 
-  /** Simulates the drain. Returns the tasks that stay pending, or reverts it and says why it is impossible. */
+  /** Simulates a drain. Returns the tasks that would stay pending, or reverts it and returns why it is impossible. */
   #drain(name: string, { drain }: DrainRequest): Task[] | string {
     let result: Task[] | string = [];
     this.#setCordoned(name, true);

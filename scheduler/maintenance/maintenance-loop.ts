@@ -89,7 +89,7 @@ export class MaintenanceLoop {
   /** Returns the time that the simulations took. */
   async #selectForAll(): Promise<number> {
     const { client, clock } = this.#options;
-    // The cache may still lack the previous selection.
+    // List from the API server, because the informer's cache may still lack the previous selection.
     const all = [...(await client.list(NodeMaintenance)).items];
     let tookMs = 0;
     for (const [index, maintenance] of all.entries()) {

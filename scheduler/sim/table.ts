@@ -25,7 +25,7 @@ export interface Row {
 interface TableContent {
   header: { place: string; cells: readonly string[] };
   rows: readonly Row[];
-  /** The decimal mark to assume if no number in the table proves one. */
+  /** The decimal mark to assume if every number in the table is ambiguous. */
   usualMark: DecimalMark | undefined;
 }
 
@@ -71,7 +71,7 @@ export class Table {
     throw inputError(this.#content.header.place, `missing required column "${missing}"; found ${found}`);
   }
 
-  /** Returns the columns that hold amounts of resources, and warns about any that are neither these nor `used`. */
+  /** Returns the columns that hold resource amounts. Warns about the remaining columns that are not in `used`. */
   resourceColumns(used: readonly string[]): string[] {
     const resources = this.columns.filter(
       (column) => !used.includes(column) && (standardResource.test(column) || this.#holdsAmounts(column)),
@@ -85,7 +85,7 @@ export class Table {
     return resources;
   }
 
-  /** Warns about the other columns, unless they are empty. */
+  /** Warns that the columns not in `used` are ignored, unless they are empty. */
   ignoreAllBut(used: readonly string[]): void {
     const absent = used.filter((column) => !this.has(column));
     const ignored = this.columns.flatMap((column, index) => {

@@ -80,7 +80,7 @@ function placeMove(cluster: Cluster, move: WantedMove, tries = 1): MovePlacement
   return { node: undefined, why: `${subject} ${place}${detail}` };
 }
 
-/** Stands in for the tasks of a claim that no task uses. */
+/** Returns a placeholder task that mounts the claims, so that claims which no task uses can be placed too. */
 function placeholder({ claims }: WantedMove): Task {
   const { namespace } = splitKey(claims[0] ?? '');
   const volumes = claims.map((key, index) => ({

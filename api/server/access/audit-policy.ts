@@ -26,7 +26,7 @@ interface GroupResources {
   resourceNames?: string[];
 }
 
-/** Returns whether a list in an audit rule matches. A list that is unset or empty matches every request. */
+/** A rule of the audit policy. A list that is unset or empty matches every request. */
 export interface AuditRule {
   level: AuditLevel;
   users?: string[];

@@ -84,10 +84,7 @@ export class Auditor {
       this.#log.write({ ...this.#recordOf(facts, 0), stage: 'received' });
   }
 
-  /**
-   * Records the response. Called once per request. `failure` is the thrown error, if the response reports
-   * one.
-   */
+  /** Records the response. Called once per request. `failure` is the thrown error, if the response reports one. */
   recordResponse(facts: RequestFacts, response: ApiResponse, failure?: unknown): void {
     const { status } = response;
     const rule = this.#ruleFor(facts) ?? (status === 401 || status === 403 ? deniedRule : undefined);
@@ -143,8 +140,7 @@ export class Auditor {
     if (Object.keys(notes.annotations).length > 0) record.annotations = notes.annotations;
     if (!of) return record;
     if (of.subresource === 'exec') record.command = query.getAll('command');
-    // Do not record the query parameters of a proxy request: they are meant for the proxied application, not
-    // for the API server.
+    // Do not record the query parameters of a proxy request, which are meant for the proxied application.
     const isRead = (verb === 'get' || verb === 'list' || verb === 'watch') && of.subresource !== 'proxy';
     const given = isRead ? readParameters.filter((name) => query.has(name)) : [];
     if (given.length > 0)
@@ -159,9 +155,8 @@ export class Auditor {
     { level, omitManagedFields = this.#policy().omitManagedFields }: AuditRule,
     { facts: { request, path }, response }: { facts: RequestFacts; response: ApiResponse },
   ): void {
-    // Do not record the request or response body of a transaction, because they may contain Secrets. Each
-    // operation in the transaction gets its own audit record, at the audit level for that operation's
-    // resource.
+    // Do not record the request or response body of a transaction, because they may contain Secrets. Each operation
+    // in the transaction gets its own audit record, at the audit level for that operation's resource.
     if (path.type === 'other' || path.subresource === 'proxy' || isTransaction(path)) return;
     const shown = (value: unknown): unknown => (omitManagedFields ? withoutManagedFields(value) : value);
     if (request.body.length > 0) record.requestObject = shown(requestObjectOf(request));

@@ -71,12 +71,9 @@ export class RequestLimits {
 }
 
 /**
- * A lane is a class of requests with its own concurrency limit. Requests from nodes and requests for the
- * cluster's own Leases use dedicated lanes. This function returns the lane for those requests, and undefined
- * for all others.
- *
- * The dedicated lanes protect heartbeats and leader election from overload. Without them, an overloaded
- * server could make nodes appear to have failed.
+ * Returns the dedicated lane for requests from nodes and for the cluster's own Leases, and undefined for all
+ * others. These lanes protect heartbeats and leader election, so that an overloaded server cannot make nodes appear
+ * to have failed.
  */
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};

@@ -11,7 +11,7 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { forbiddenWrite } from '../objects/object-lifecycle.ts';
 
-/** Throws ApiError Forbidden. Any change of the spec is checked, because it can lead a hook to other tasks. */
+/** Throws ApiError Forbidden. Checks every change of the spec, because a change can make a hook run in other tasks. */
 export function admitBackupUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);
   const { metadata, spec = {} } = object;
@@ -33,7 +33,7 @@ export function admitBackupUse({ user, served, backend }: Call, object: AnyObjec
     });
   if (hasHooks && ![names.Task, names.Pod].some((one) => may(one, { verb: 'create', subresource: 'exec' })))
     throw refusal('spec.hooks', 'create tasks/exec or pods/exec', 'run hooks');
-  // A RoleBinding must not grant this permission, so it is checked outside the namespace.
+  // Importing requires `update` on the BackupTarget. Check it at the cluster scope, so that no RoleBinding grants it.
   const target = String(spec['targetName']);
   const { group, plural: resource } = names.BackupTarget;
   if (isImport && !authorize({ user, group, resource, verb: 'update', name: target }, backend.grants).allowed)

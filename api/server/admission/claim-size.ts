@@ -57,14 +57,14 @@ function keepGrownSize({ warnings }: Call, claim: PersistentVolumeClaim, old: Pe
     `${sizeField}: the claim has grown automatically, so it keeps ${storage} instead of ${resources.requests['storage']}`,
   );
   claim.spec = { ...claim.spec, resources: { ...resources, requests: { ...resources.requests, storage } } };
-  // A manifest that replaces the whole claim lacks the annotation.
+  // Restore the annotation of automatic growth, which a manifest that replaces the whole claim lacks.
   const from = old.metadata.annotations?.[grownFromAnnotation] ?? '';
   claim.metadata.annotations = { ...claim.metadata.annotations, [grownFromAnnotation]: from };
 }
 
 /** Checks a change of size in the claim templates of a Job or StatefulSet, for each of its claims. */
 export function admitClaimTemplateSizes(call: Call, object: AnyObject, old: AnyObject): void {
-  // The controllers only copy templates, from a StatefulSet that was admitted to its job.
+  // Skip the controllers, which only copy the claim templates of an admitted StatefulSet to its Job.
   if (call.user.name === componentNames.controllers) return;
   const { path, prefix, templates } = templatesOf(call, object);
   const before = templatesOf(call, old).templates;
@@ -95,7 +95,7 @@ function templateProblem(
 
 interface ClaimTemplates {
   path: string;
-  /** The tasks' names without their index. */
+  /** The name that the workload's tasks share, without the index at its end. */
   prefix: string;
   templates: readonly { metadata: { name: string }; spec: PersistentVolumeClaim['spec'] }[];
 }

@@ -12,10 +12,7 @@ import { authorize } from '../access/authorize.ts';
 import { removalPrefix } from '../access/removed-nodes.ts';
 import type { Call } from '../call.ts';
 
-/**
- * Guards the ConfigMaps that determine which credentials the cluster accepts. Throws ApiError Forbidden if
- * anyone but a cluster administrator creates, updates or deletes one of them. Other ConfigMaps are ignored.
- */
+/** Throws ApiError Forbidden if anyone but a cluster administrator writes or deletes a guarded ConfigMap. */
 export function guardCredentialRecord({ user, backend }: Call, { metadata }: AnyObject): void {
   const { namespace, name } = metadata;
   if (namespace !== systemNamespace) return;

@@ -36,9 +36,9 @@ export function admitDeploymentAnnotations(
 ): void {
   const { name, annotations } = object.metadata;
   const { workload } = traitsOf(kind);
-  // A Deployment copies its annotations to its ReplicaSets.
+  // Skip ReplicaSets, which get copies of their Deployment's annotations.
   if (!annotations || !workload || workload.isRevision) return;
-  // A status update can change annotations too, but must not fail because of one that is already stored.
+  // A status update can change annotations too. Check only those that it changes, so that a stored one cannot fail it.
   const isChecked = (key: string): boolean =>
     key in annotations &&
     (path.subresource === undefined || annotations[key] !== old?.metadata.annotations?.[key]);

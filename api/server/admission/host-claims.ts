@@ -57,10 +57,7 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
   return new Map([...times, ...inherited]);
 }
 
-/**
- * Returns the time at which an Ingress claimed each of its hosts. The result is memoized per cached Ingress,
- * because a namespace may have thousands of Ingresses.
- */
+/** Returns the time at which an Ingress claimed each host. Callers memoize it, as Ingresses can number thousands. */
 function allTimes(ingress: AnyObject): Times {
   const recorded = recordedClaims(ingress);
   const claims = ingressClaims(ingress as Ingress);

@@ -23,7 +23,7 @@ interface Field<T = unknown> {
 const groups: readonly string[] = [names.Job, names.Pod, names.Deployment, names.BatchJob].map(
   ({ group }) => group,
 );
-/** Clients limit the size of response headers. */
+/** The most warnings in one response. Warnings are sent as headers, whose size clients limit. */
 const maxWarnings = 10;
 const maxListedClasses = 10;
 
@@ -68,21 +68,21 @@ function warningFor(field: Field<string>, call: Call): string | undefined {
 }
 
 function quantityWarning({ path, name, value }: Field<string>): string | undefined {
-  // These maps hold ratios and metrics, whatever their keys are.
+  // Skip these two maps. Their values are ratios and metrics, even under a key such as `memory`.
   if (!isQuantity(value) || /\.(?:maxLimitRequestRatio|perReplica)\[/.test(path)) return undefined;
-  // task-warnings.ts reports a container's fractions of a byte, in the words of Kubernetes.
+  // Skip fractions of a byte in a container's resources, which task-warnings.ts reports as Kubernetes does.
   if (parseQuantity(value).nano % NANO !== 0n && /ontainers\[\d+\]\.resources\./.test(path)) return undefined;
   return unitWarning(name, value);
 }
 
-/** Tasks and Pods are rejected instead, and pod-templates.ts warns about Kubernetes' workloads. */
+/** Skips Tasks and Pods, which a missing class makes invalid, and Kubernetes' workloads (see pod-templates.ts). */
 function priorityClassWarning(name: string, call: Call): string | undefined {
   const { group, kind } = call.served.kind;
   if (group !== names.Job.group || kind === names.Task.kind) return undefined;
   return missingClass(call, names.PriorityClass, name);
 }
 
-/** A class needs no StorageClass object if an administrator creates its volumes by hand. */
+/** Does not warn if a volume has the class: an administrator who creates volumes by hand needs no StorageClass. */
 function storageClassWarning(name: string, call: Call): string | undefined {
   const warning = missingClass(call, names.StorageClass, name);
   if (warning === undefined || call.served.kind.kind === names.PersistentVolume.kind) return undefined;

@@ -60,10 +60,7 @@ const protectedLabels = [
 export interface Rule {
   /** The rule's name as it appears in messages to users, such as `security level baseline`. */
   name: string;
-  /**
-   * Text that explains how an administrator can allow a task that violates this rule. It is included in the
-   * error message.
-   */
+  /** Text for the error message that explains how an administrator can allow a task that violates this rule. */
   advice: string;
   violations: (place: TaskSpecLocation) => Cause[];
 }

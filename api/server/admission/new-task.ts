@@ -38,7 +38,7 @@ function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void 
   ]);
 }
 
-/** A task that mounts a PersistentVolume by name could read the data of any namespace. */
+/** Refuses to mount a PersistentVolume by name outside kube-system, as the task could read any namespace's data. */
 function refuseDirectVolumes({ served }: Call, { metadata, spec }: AnyObject): void {
   const volumes = (spec?.['volumes'] ?? []) as Volume[];
   const index = volumes.findIndex((volume) => referenceOf(volume, 'PersistentVolume'));

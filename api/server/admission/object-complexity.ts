@@ -48,7 +48,7 @@ const limits: readonly Limit[] = [
 /** Throws ApiError Invalid, with the field at which a count exceeds its limit. */
 export function admitComplexity(kind: AnyKind, object: AnyObject, old?: AnyObject): void {
   const id = kindId(kind);
-  // No shared process interprets a custom resource.
+  // Skip custom resources, because no shared process evaluates their contents.
   if (kind.storageVersion !== undefined) return;
   for (const { what, max, counter } of limits) {
     const excess = excessIn(object.spec, { counter: () => counter(id), max });
@@ -66,7 +66,7 @@ interface Excess {
   count: number;
 }
 
-/** Returns the largest excess in a spec. Each step of a workflow is counted on its own. */
+/** Returns the highest count above `max` in a spec, if any. Each step of a workflow is counted on its own. */
 function excessIn(
   spec: unknown,
   { counter, max }: { counter: () => ReturnType<Limit['counter']>; max: number },

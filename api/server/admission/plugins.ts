@@ -54,8 +54,8 @@ export type AdmissionVerb = 'create' | 'update' | 'delete';
 
 interface Scope {
   /**
-   * The kinds, by name or by a test. A name includes every kind that shows the same objects, so `names.Task`
-   * includes Pods. If unset, the plugin runs for all kinds, including custom resources.
+   * The kinds to run for, by name or by a predicate. A name includes other API views of the same objects, so
+   * `names.Task` includes Pods. If unset, the plugin runs for all kinds, including custom resources.
    */
   kinds?: readonly (KindNames | ((kind: AnyKind) => boolean))[];
   /** If unset, the plugin runs for all subresources, because even a status update can change annotations. */
@@ -91,7 +91,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitTenantLimits, subresources: main },
   { run: admitOwners, subresources: main },
   { run: admitWorkflowTemplate, kinds: [names.WorkflowTemplate], subresources: main },
-  // The checks below need the copies of the templates that this plugin gives a Workflow.
+  // `admitWorkflow` copies the WorkflowTemplates into the Workflow. It comes first, as the checks below read them.
   { run: admitWorkflow, kinds: [Workflow], verb: 'create', subresources: main },
   { run: admitScheduledRun, kinds: [Workflow], verb: 'create', subresources: main },
   { run: admitWorkflowSchedule, kinds: [names.CronWorkflow, names.Backfill], subresources: main },

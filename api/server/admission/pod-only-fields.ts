@@ -32,7 +32,7 @@ export function admittedPodOnlyFields(call: Call, draft: AnyObject): string | un
   if (!podSpec) return undefined;
   const taskSpec = asTaskSpec(podSpec);
   if (!isDeepStrictEqual(taskSpec, asTaskSpec(withoutTaskOnlyFields(task.spec ?? {})))) return undefined;
-  // Compute the value again. The written one may repeat a field of the task, which admission may still change.
+  // Recompute the annotation. The user's value may repeat a field of the task that admission changes afterwards.
   return podOnlyFieldsOf(podSpec, taskSpec);
 }
 

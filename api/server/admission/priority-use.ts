@@ -71,7 +71,7 @@ function implicitClassOf(
   { served: { kind }, backend }: Call,
   old: AnyObject | undefined,
 ): string | undefined {
-  // Kubernetes' pods get no class, and a stored task already names the class that it got.
+  // Skip Kubernetes' pods, which get no implicit class, and updates of a task, which already names its class.
   const isGantryTemplate = kind.group === names.Job.group && traitsOf(kind).template?.type !== 'Kubernetes';
   if (!isGantryTemplate || (old && kind.kind === names.Task.kind)) return undefined;
   const hasGlobalDefault = backend.cache.kind(names.PriorityClass).fact(globalDefault) !== undefined;

@@ -38,7 +38,7 @@ export function admitQueueParent(call: Call, object: AnyObject, old?: AnyObject)
   }
 }
 
-/** Throws ApiError Forbidden if a queue has children that are not being deleted. They would stop admitting. */
+/** Throws ApiError Forbidden if the queue has children that are not being deleted. They would admit no more tasks. */
 export function admitQueueDeletion(call: Call, { metadata: { name } }: AnyObject): void {
   if (call.verb === 'deletecollection') return;
   const tree = new QueueTree(storedQueues(call));

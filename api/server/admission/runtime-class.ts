@@ -42,7 +42,7 @@ export function admitDebugContainers({ backend, served }: Call, task: AnyObject)
   if (causes.length > 0) throw invalidError(served.kind, task.metadata.name, causes);
 }
 
-/** A template gets only warnings, because its RuntimeClass may be created later. */
+/** Warns about a template's RuntimeClass. Nothing is rejected, because the class may be created later. */
 export function warnOfRuntimeClass(call: Call, object: AnyObject): void {
   if (call.user.name === componentNames.controllers) return;
   const kind = kindId(call.served.kind);
@@ -62,7 +62,7 @@ function resolveClass(
   { spec, path }: TaskSpecLocation,
 ): { runtimeClass?: RuntimeClass; causes: Cause[] } {
   const required = cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf)[runtimeClassLabel];
-  // The placeholder task of a Reservation never runs.
+  // The placeholder task of a Reservation never runs, so it does not get the namespace's required class.
   const name = spec.runtimeClassName || (spec.reservation === undefined ? required : undefined);
   if (name === undefined) {
     // In Kubernetes' kinds, an overhead without a class gets a warning and does not reach the task.
@@ -107,7 +107,7 @@ function isOverheadOf({ overhead }: RuntimeClass, spec: TaskSpec): boolean {
   return isDeepStrictEqual(resourceAmounts(spec.overhead), resourceAmounts(overhead?.podFixed));
 }
 
-/** A queue admits a job by its template, so an overhead that only the tasks have would exceed the queue's limit. */
+/** Refuses a queued job's task if its template lacks the overhead, because the queue counts only the template. */
 function queueCauses({ backend }: Call, task: AnyObject, runtimeClass: RuntimeClass): Cause[] {
   const spec = task.spec as TaskSpec;
   if (spec.job === undefined || isOverheadOf(runtimeClass, spec)) return [];

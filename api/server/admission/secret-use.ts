@@ -48,8 +48,7 @@ interface SecretUse {
 export function admitSecretUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);
   const find = finders.get(kind);
-  // Skip the check for controllers. They only copy Secret references from objects, such as CronJobs, that
-  // have already passed this check.
+  // Skip controllers, which only copy Secret references from objects, such as CronJobs, that have passed this check.
   if (!find || user.name === componentNames.controllers) return;
   const uses = find(object, { kind, cache: backend.cache });
   const before = old && uses.length > 0 ? find(old, { kind, cache: backend.cache }) : [];

@@ -32,7 +32,7 @@ const sources = new Map<string, Source>([
       read: (object) => classOf(jsonAnnotation(object, surplusAnnotation)),
     },
   ],
-  // The class may have been created, or recreated with a higher value, since the job was admitted.
+  // Check tasks too: the class may have been created, or recreated with a higher value, since the job was admitted.
   [
     kindId(names.Task),
     { field: 'spec.priorityClassName', read: ({ metadata }) => metadata.labels?.[surplusLabel] },

@@ -18,7 +18,7 @@ import { admitPriority } from './priority-use.ts';
 import { admitQueue } from './queue-use.ts';
 import { admitSecretUse } from './secret-use.ts';
 
-/** An object that contributes to a run. `author` is unset if the object is gone, or older than the field. */
+/** An object that contributes to a run. `author` is unset if the object is gone or has no `status.author`. */
 interface Source {
   kind: KindNames;
   name: string;
@@ -82,8 +82,8 @@ export function admitScheduledRun(call: Call, run: AnyObject): void {
 }
 
 /**
- * Checks the author of each template of a new workflow against the templates that it calls, directly or not. Those
- * may have appeared or changed since the author was checked. Throws ApiError Forbidden.
+ * Checks that the author of each template of a new workflow may run the templates that it calls, directly or not. A
+ * called template may have been created or changed since the author was checked. Throws ApiError Forbidden.
  */
 export function* callerChecks(call: Call, run: Workflow): Checks {
   const { templates = [] } = run.status;
@@ -103,7 +103,7 @@ export function* callerChecks(call: Call, run: Workflow): Checks {
   }
 }
 
-/** Sets `status.authors` of a new workflow, if one of its approvals depends on it. `parent` is its parent workflow. */
+/** Sets `status.authors` of a new workflow that uses `preventSelfApproval`. A sub-workflow inherits from `parent`. */
 export function recordRunAuthors(call: Call, run: Workflow, parent: Workflow | undefined): void {
   const { templates = [] } = run.status;
   const steps = [run, ...templates].flatMap(({ spec }) => stepsIn(spec, ''));

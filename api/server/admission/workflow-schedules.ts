@@ -29,19 +29,22 @@ export function admitWorkflowSchedule(call: Call, object: AnyObject, old?: AnyOb
   recordAuthor(call, object);
 }
 
-/** As with a CronJob, the permission to update is enough to suspend and resume. The author stays the same. */
+/**
+ * Returns whether the object is new, or its spec changes in more than `suspend`. As with a CronJob, the permission
+ * to update is enough to suspend and resume, and doing so does not change the recorded author.
+ */
 export function changesSchedule({ spec }: AnyObject, old?: AnyObject): boolean {
   return !old || !isDeepStrictEqual({ ...old.spec, suspend: true }, { ...spec, suspend: true });
 }
 
 function admitCronWorkflow(call: Call, cron: CronWorkflow): void {
   const { causes, isIncomplete } = checkRuns(call, cron);
-  // A missing template may come later in the same manifest or Helm chart.
+  // Only warn if a template is missing, because it may come later in the same manifest or Helm chart.
   if (isIncomplete) warnOf(call, causes);
   else refuseIf(call, cron as AnyObject, causes);
 }
 
-/** A backfill has the same effect as a change of the schedule, so it needs the same permissions. */
+/** A backfill has the same effect as a change of its CronWorkflow's schedule, so it needs the same permissions. */
 function admitBackfill(call: Call, { metadata: { namespace = '' }, spec }: Backfill): void {
   const { user, backend } = call;
   const { group, plural: resource } = names.CronWorkflow;

@@ -54,7 +54,7 @@ function admitTemplate(call: Call, object: AnyObject): void {
   requireMayUse(call, names.WorkflowTemplate, object);
   requireMayCall(call, object, templates);
   recordAuthor(call, object);
-  // The templates that this one calls may follow it in the same manifest.
+  // Only warn about missing templates, because they may come later in the same manifest.
   warnOf(
     call,
     causes.filter(({ field }) => field.startsWith('spec')),
@@ -93,7 +93,7 @@ function copiesIn({ status: { templates = [] } }: Workflow): FindTemplate {
   return (name) => templates.find((template) => template.name === name)?.spec;
 }
 
-/** Returns the workflow for whose step the controller creates this one. */
+/** Returns the parent of a sub-workflow that the controller creates for a step, and undefined for other workflows. */
 function parentOf({ user, backend }: Call, workflow: Workflow): Workflow | undefined {
   const owner = controllerOf(workflow);
   if (user.name !== componentNames.controllers || owner?.kind !== names.Workflow.kind) return undefined;

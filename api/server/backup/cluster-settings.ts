@@ -25,7 +25,7 @@ import type { RestorePlan } from './restore-plan.ts';
 const apiServiceKey = storeKey(names.Service, `${defaultNamespace}/${kubernetesServiceName}`);
 const infoKey = storeKey(names.ConfigMap, `${publicNamespace}/${clusterInfo}`);
 
-/** Returns a warning for each setting with which the backup's cluster was created, and this cluster was not. */
+/** Returns a warning for each setting that differs between the backup's cluster and this cluster. */
 export function settingsWarnings(
   saved: RegistryState,
   now: RegistryState,
@@ -106,7 +106,7 @@ export function reassignAddresses(saved: RegistryState, facts: AddressFacts): Ma
       return next;
     });
     if (clusterIPs.every((address, at) => address === before[at])) continue;
-    // The annotations of the API's own Service tell the nodes the range.
+    // Keep the current annotations of the `kubernetes` Service, from which nodes learn the Service range.
     const { metadata } = item.object;
     const annotations =
       item.key === apiServiceKey && plan.now.objects.get(item.key)?.object.metadata.annotations;
@@ -135,7 +135,7 @@ export function reassignAddresses(saved: RegistryState, facts: AddressFacts): Ma
   return details;
 }
 
-/** Prefers the address that the Service has now, so that a repeated restore changes nothing. */
+/** Chooses a cluster IP for a Service. Prefers its current address, so that a repeated restore changes nothing. */
 function freeAddress(
   item: Item,
   old: string,

@@ -17,7 +17,7 @@ export interface DecryptOptions {
    * skipped Secret stays unchanged.
    */
   withoutSecrets: boolean;
-  /** The only namespace that is restored. The Secrets of others need no key. */
+  /** If set, only this namespace is restored, and the Secrets of other namespaces need no decryption key. */
   namespace?: string | undefined;
 }
 

@@ -78,7 +78,7 @@ export class KeptObjects {
     return this.#inUse.has(key);
   }
 
-  /** Reports whether backups or images are stored under the UID of an existing namespace, which must then stay. */
+  /** Reports whether a namespace must keep its current UID, because backups or images are stored under that UID. */
   needsUid(namespace: string): boolean {
     const stored = [...this.#now.ofKind(backups), ...this.#now.ofKind(images)];
     const isStoredThere = ({ object }: Item): boolean =>
@@ -132,7 +132,7 @@ function neededSecrets({ key, kindId: kind, object }: Item): [string, string][] 
     return [
       [systemSecret(String(spec['secretName'])), `it holds the password of BackupTarget ${metadata.name}`],
     ];
-  // The Secret of a deleted target may hold the only copy of the password.
+  // Keep such a Secret even if its BackupTarget was deleted, because it may hold the only copy of the password.
   if (key.startsWith(systemSecret('backup-target-')))
     return [[key, 'it holds the password of a backup target']];
   if (kind === tasks && isDataTask(object))
@@ -150,7 +150,10 @@ function neededSecrets({ key, kindId: kind, object }: Item): [string, string][] 
     ]);
 }
 
-/** Earlier settings of shared storage name other monitors and nodes, and its controller would delete their data. */
+/**
+ * Reports whether an object is part of shared storage, which a restore must keep. Settings from the backup may name
+ * other monitors and nodes, and the shared storage controller would then delete data.
+ */
 export function isSharedStoragePart({ object: { metadata } }: Item): boolean {
   const { namespace, name, labels } = metadata;
   const partNames = [sharedStorage.name, `${sharedStorage.name}-join`, `gantry:${sharedStorage.name}`];

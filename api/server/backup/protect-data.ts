@@ -118,7 +118,7 @@ function retainScaledClaims(plan: RestorePlan): void {
       retain(item.object, 0);
 }
 
-/** Returns the object's controller, the controller of that, and so on. */
+/** Returns the chain of an object's controlling owners, nearest first. */
 function ownersOf(item: Item, now: RegistryState): Item[] {
   const owners: Item[] = [];
   for (let next = now.withUid(ownerUidOf(item) ?? ''); next && !owners.includes(next); ) {
@@ -224,7 +224,7 @@ export function keepRunLimits(saved: RegistryState, plan: RestorePlan): void {
   }
 }
 
-/** The finalizer of a deleted workflow would delete the workflow's files from a volume or a bucket. */
+/** Removes the artifacts finalizer from workflows that the restore deletes, so that their files stay in their store. */
 function keepArtifacts(plan: RestorePlan): void {
   for (const item of plan.now.ofKind(kindId(names.Workflow))) {
     const write = plan.writes.get(item.key);
@@ -272,7 +272,7 @@ function cancelDeletion(item: Item, plan: RestorePlan): void {
     ownerReferences: owners = [],
     ...rest
   } = object.metadata;
-  // An owner that is gone or terminating would have the object deleted again.
+  // Drop owners that are gone or terminating, or the garbage collector would delete the object again.
   const ownerReferences = owners.filter(({ uid }) => {
     const owner = plan.now.withUid(uid);
     return owner && !plan.after(owner.key)?.metadata.deletionTimestamp && !plan.ends(owner);

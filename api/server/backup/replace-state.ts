@@ -36,7 +36,7 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
     return !!old && !!item && isTerminating(old) && kept.isInUse(item);
   };
   const ownerUids = new Set([...now.objects.values()].map(ownerUidOf));
-  // Every cluster creates the same built-in objects. Listing them would bury the changes that matter.
+  // Do not report objects with equal content. Every cluster has the same built-in ones, which would hide real changes.
   const isEquivalent = (item: Item, object: AnyObject): boolean =>
     !identifiedKinds.has(item.kindId) &&
     !ownerUids.has(item.object.metadata.uid) &&
@@ -44,7 +44,7 @@ export function replaceState(plan: RestorePlan, { saved, kept, end }: RestoreFac
   for (const old of saved.objects.values()) {
     const item = now.objects.get(old.key);
     if ((item && isKept(item)) || isSpared(old.key)) continue;
-    // In a namespace that is not terminating, the deletion of a VolumeBackup would also delete its data.
+    // Skip the terminating objects of a spared namespace. Deleting a VolumeBackup there would also delete its data.
     const { namespace = '' } = old.object.metadata;
     if (isTerminating(old) && isKept(old) && isSpared(storeKey(names.Namespace, namespace))) continue;
     const object = item && old.kindId === nodes ? joinedAgain(old, item) : orEnded(old, end);
@@ -70,7 +70,10 @@ function contentOf({ status: _status, metadata, ...content }: AnyObject): object
   return { ...content, metadata: chosen };
 }
 
-/** The agent has set up the machine's network for the task range that it has in this cluster. */
+/**
+ * Returns the backup's Node for a machine that has joined this cluster. The Node keeps its current UID and status,
+ * and its current task range, because the agent has set up the machine's network for that range.
+ */
 function joinedAgain(old: Item, { object }: Item): AnyObject {
   const { podCIDR, podCIDRs } = (object as Node).spec;
   return {

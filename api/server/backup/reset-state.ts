@@ -78,7 +78,7 @@ class StateReset {
     if (this.#stays(item)) {
       // The agent may have stopped the containers of a terminating task, so its deletion cannot be cancelled.
       const isStopping = item.kindId === tasks && isTerminating(item);
-      // A deletion in the backup is never repeated on an object that stays. The object may have been recreated, or an
+      // If the object was terminating in the backup, do not delete it again. It may have been recreated, or an
       // earlier restore may have cancelled its deletion, and controllers would delete the claims that depend on it.
       const isDesiredState =
         old &&
@@ -145,7 +145,7 @@ class StateReset {
     if (ownerUid === undefined) return true;
     if ((item.kindId === tasks && !isFinished(item)) || dependents.includes(item)) return false;
     const owner = this.#plan.now.withUid(ownerUid) ? undefined : this.#facts.saved.withUid(ownerUid);
-    // A task that starts again gets a new claim for an ephemeral volume.
+    // Do not restore the claim of an ephemeral volume, because a task that starts again gets a new claim.
     if (owner?.kindId === tasks && item.kindId === kindId(names.PersistentVolumeClaim)) return false;
     return owner !== undefined && this.#isRestored(owner, [...dependents, item]);
   }
@@ -192,10 +192,7 @@ function withRestoredSpec(old: Item, item: Item): AnyObject | undefined {
   return { ...desired, metadata: next, ...(observed === undefined ? {} : { status: observed }) } as AnyObject;
 }
 
-/**
- * Returns the metadata without `generation` and `managedFields`, which only track changes and are ignored in
- * comparisons.
- */
+/** Returns the metadata to compare. It omits `generation` and `managedFields`, which only track changes. */
 export function comparableMetadata({
   generation: _generation,
   managedFields: _fields,

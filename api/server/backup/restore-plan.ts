@@ -108,7 +108,7 @@ export class RestorePlan {
     return [...this.writes.values()].filter(isRevived) as Placed<KubeObject>[] as Placed<T>[];
   }
 
-  /** Reports whether the restore deletes an existing object, begins to, or replaces it with another of its name. */
+  /** Reports whether the restore deletes an existing object, marks it for deletion, or replaces it with another UID. */
   ends({ key, object: { metadata } }: Item): boolean {
     const after = this.after(key)?.metadata;
     return after?.uid !== metadata.uid || (!!after?.deletionTimestamp && !metadata.deletionTimestamp);

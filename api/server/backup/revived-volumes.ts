@@ -64,8 +64,8 @@ function followPresentVolume(
   const { metadata, spec } = claim;
   if (!present) {
     if (spec.volumeName !== undefined || !dataSourceOf(claim)) return;
-    // Change the UID, which names the claim's volume. A node may still hold the old volume, and populating would
-    // erase it.
+    // Change the claim's UID, from which its volume's name is derived. A node may still hold the old volume, and
+    // populating the claim from its data source would erase that volume.
     const uid = derivedUid(metadata.uid);
     plan.amend(key, { ...claim, metadata: { ...metadata, uid } });
     return;
@@ -158,7 +158,7 @@ function matchVolume(
   );
 }
 
-/** Says where the data of a claim that is put back comes from. */
+/** Adds to the plan's report where the data of a restored claim is. Marks the claim Lost if its volume is gone. */
 function describeData({ key, object: claim }: Placed<PersistentVolumeClaim>, plan: RestorePlan): void {
   const { volumeName } = claim.spec;
   if (volumeName === undefined) return;

@@ -36,7 +36,7 @@ function unconfirmedNode(node: Node, { nowMs }: Facts): Node {
 
 function unconfirmedTask(task: Task, { nowMs }: Facts): Task {
   const { spec, status } = task;
-  // The placeholder of a Reservation has no agent that would confirm it.
+  // Skip the placeholder task of a Reservation too, because no agent would confirm it.
   if (spec.nodeName === undefined || spec.reservation !== undefined || isTerminal(status.phase)) return task;
   // Remove the disconnected condition, so that the timeout for replacing the task restarts if the node is unreachable.
   const before = status.conditions?.filter(({ type }) => type !== disconnectedCondition);
@@ -80,7 +80,7 @@ function unconfirmedSnapshot(snapshot: AnyObject): AnyObject {
   return snapshot.status ? { ...snapshot, status: { ...snapshot.status, readyToUse: false } } : snapshot;
 }
 
-/** Clients do not trust the status of an object whose controller has not observed its generation. */
+/** Lowers `observedGeneration`, so that clients do not trust the status until the controller has written it again. */
 function unobserved(object: AnyObject): AnyObject {
   const { metadata, status } = object;
   const { generation = 1 } = metadata;

@@ -8,7 +8,7 @@ import { kindId, parseStoreKey } from '../objects/keys.ts';
 import { encodeObject } from '../objects/object-bytes.ts';
 import type { Entry } from './registry-state.ts';
 
-/** The mark is in the status, so it has no effect on a job that the cluster still has. */
+/** Sets `status.dispatch.restored`. This does not affect a job that still exists, as a restore keeps its status. */
 export function markIfUndispatched(entry: Entry): Entry {
   const key = parseStoreKey(entry.key);
   if (key.type !== 'object' || key.kindId !== kindId(names.Job)) return entry;

@@ -19,7 +19,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Guard, GuardedWrite } from '../writes/disruption-guard.ts';
 import { dataTaskUsers, volumeUsers } from './volume-users.ts';
 
-/** Returns undefined for any other object. The guard throws ApiError Conflict. */
+/** Returns the guard for creating a data task, or undefined for other objects. The guard throws ApiError Conflict. */
 export function dataTaskGuard({ served, backend: { cache } }: Call, object: AnyObject): Guard | undefined {
   if (kindId(served.kind) !== kindId(names.Task) || !isDataTask(object)) return undefined;
   return async () => {
@@ -33,7 +33,7 @@ function claimRewrites({ metadata, spec }: Task, cache: WatchCache): GuardedWrit
   const write: GuardedWrite = { compares: [], operations: [] };
   for (const { persistentVolume: source } of spec.volumes ?? []) {
     const volume = source && cache.kind(names.PersistentVolume).get(source.name)?.parse<PersistentVolume>();
-    // No task can use the claim of an unpopulated volume.
+    // Skip an unpopulated volume, because no task can use its claim yet.
     if (!source || !volume || isUnpopulated(volume)) continue;
     const { namespace = '', name, uid } = volume.spec.claimRef ?? {};
     const cached = cache.kind(names.PersistentVolumeClaim).get(`${namespace}/${name}`);

@@ -21,10 +21,7 @@ import { registryPrefix } from '../objects/keys.ts';
 export interface MaintenanceOptions {
   store: Store;
   etcd: EtcdEndpoints;
-  /**
-   * The data directory of the etcd member on this machine. Defragmentation writes a copy of the database
-   * there.
-   */
+  /** The data directory of the etcd member on this machine. Defragmentation writes a copy of the database there. */
   dataDirectory: string;
   clock: Clock;
   logger: Logger;
@@ -39,10 +36,7 @@ export const defragmentLockKey = `${registryPrefix}defragmenting`;
 const intervalMs = 60_000;
 const defragmentSeconds = 300;
 
-/**
- * Returns the next member to defragment, if any. The leader comes last, because pausing it stalls every
- * request.
- */
+/** Returns the next member to defragment, if any. The leader comes last, because pausing it stalls every request. */
 export function decideDefragment(
   members: readonly ProbedMember[],
   minUnusedBytes: number,
@@ -114,8 +108,7 @@ export class EtcdMaintenance {
       compares: [{ key: defragmentLockKey, modRevision: 0 }],
       operations: [{ type: 'put', key: defragmentLockKey, value: Buffer.from('{}'), leaseId }],
     });
-    // Choose the member again under the lock, because the previous lock holder may already have defragmented
-    // it.
+    // Choose the member again under the lock, because the previous lock holder may already have defragmented it.
     const member = succeeded ? await this.#next() : undefined;
     if (member) await this.#defragment(member);
     await store.revokeLease(leaseId);

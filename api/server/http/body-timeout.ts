@@ -26,11 +26,11 @@ export function limitBodyTime(
     );
   };
   let timer = clock.after(limitMs, check);
-  // The listener closes the connection after a response to an incomplete request.
+  // Stop the timer once the response is sent. If the body is still incomplete, the server closes the connection.
   response.once('close', () => timer.cancel());
 }
 
-/** Lets the body take any time, as long as some data arrives within each period. Image layers need this. */
+/** Lets the body take any time, as long as some data arrives within each `limitMs`. Image layers need this. */
 export function allowSlowBody(request: IncomingMessage): void {
   slowBodies.add(request);
 }

@@ -4,7 +4,7 @@
  * and closes that address's oldest connection.
  *
  * Invariant: connections from nodes, system components and administrators neither count toward the limit nor are
- * closed to enforce it. The agents of a large cluster alone have more.
+ * closed to enforce it. The agents of a large cluster would exceed the limit by themselves.
  */
 import type { Socket } from 'node:net';
 import { DroppedConnection } from '../../meta/dropped-connection.ts';
@@ -12,10 +12,7 @@ import { DroppedConnection } from '../../meta/dropped-connection.ts';
 export class ConnectionTable {
   readonly #limit: number;
   #total = 0;
-  /**
-   * The connections that may be closed when the limit is reached, keyed by source address and port, oldest
-   * first.
-   */
+  /** The connections that may be closed at the limit, keyed by source address and port, oldest first. */
   readonly #byAddress = new Map<string, Map<number, Socket>>();
 
   constructor(limit: number) {

@@ -37,7 +37,7 @@ export class DropLog {
   readonly #options: DropLogOptions;
   /** The number of drops in the current period, by reason. */
   readonly #recent = new Map<DropReason, number>();
-  /** One error can reach a socket, its HTTP/2 session and each of the session's streams. */
+  /** The errors already logged. One error can reach a socket, its HTTP/2 session and each of the session's streams. */
   readonly #reported = new WeakSet<Error>();
 
   constructor(options: DropLogOptions) {
@@ -61,7 +61,7 @@ export class DropLog {
 
   /** Returns an `error` listener for `socket`, or for an HTTP/2 session or stream on it. */
   reporter(socket: TLSSocket): (error: Error) => void {
-    // A destroyed socket no longer knows its peer.
+    // Read the peer's address in advance, because a destroyed socket no longer has it.
     const peer = { ...peerOf(socket), user: certificateOf(socket)?.commonName };
     return (error) => this.#report(error, 'protocol', peer);
   }

@@ -37,7 +37,7 @@ export interface Http2ReadsOptions {
 type Peer = Pick<ApiRequest, 'certificate' | 'remoteAddress' | 'disconnect'>;
 
 const sessionOptions = {
-  // The controllers watch every kind, custom ones included.
+  // Allow many streams, because the controllers watch every kind, custom ones included, on one connection.
   settings: { maxConcurrentStreams: 10_000, maxHeaderListSize: 16 * 1024 },
   // In megabytes. Unsent responses count, so with the default of 10, a few lists would make new requests fail.
   maxSessionMemory: 1000,
@@ -74,7 +74,7 @@ export class Http2Reads {
       const refusal = this.#isClosed
         ? shuttingDown()
         : new DroppedConnection('protocol', 'only administrators, nodes and components may use HTTP/2');
-      // The server's other listeners still read the certificate from this socket.
+      // Destroy the socket later, because the server's other listeners still read the certificate from it.
       setImmediate(() => socket.destroy(refusal));
       return;
     }
@@ -85,7 +85,8 @@ export class Http2Reads {
     const session = performServerHandshake(socket, sessionOptions);
     this.#sessions.add(session);
     socket.once('close', () => this.#sessions.delete(session));
-    // A closed session would wait for the client to close its side, which a frozen client never does.
+    // Destroy the socket, or a closed session would wait for the client's side to close, which a frozen client
+    // never does.
     socket.once('finish', close);
     session.on('error', report).on('error', close);
     session.setTimeout(this.#options.idleMs, () => session.close());

@@ -5,8 +5,8 @@ import type { Clock } from '../../../lib/clock.ts';
 
 /**
  * Node.js accepts one connection per turn of the event loop, so the long turns of a busy server would lock out new
- * clients. While connections keep arriving, a group therefore waits for as long as the previous group took, within
- * these bounds.
+ * clients. While connections keep arriving, the next group of requests therefore waits for as long as the previous
+ * group took to serve, but for at least `minTurns` turns and otherwise at most `maxMs`.
  */
 const acceptPause = { minTurns: 8, maxMs: 250 };
 

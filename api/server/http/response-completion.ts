@@ -4,9 +4,7 @@
  */
 import type { ApiRequest, ApiResponse } from './request.ts';
 
-/**
- * Calls `listener` once: when the body has been sent, the stream has ended, or the client has disconnected.
- */
+/** Calls `listener` once: when the body has been sent, the stream has ended, or the client has disconnected. */
 export function onResponseEnd(request: ApiRequest, response: ApiResponse, listener: () => void): void {
   const { body, stream, messages, onStreamEnd } = response;
   if ((Buffer.isBuffer(body) && !stream) || request.signal.aborted) {

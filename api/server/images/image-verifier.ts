@@ -12,7 +12,7 @@ import type { Backend, ImageCheck } from '../call.ts';
 import { remoteRepository, storedRepository } from './repository-readers.ts';
 
 const timeoutMs = 8000;
-/** After a timeout, requests fail at once for this long, so that controllers keep serving other workloads. */
+/** After a registry times out, its lookups fail at once for this long, so that controllers serve other workloads. */
 const backoffMs = 30_000;
 const verifiedMs = 600_000;
 

@@ -74,7 +74,7 @@ export class LimitedUpload {
     this.#usage.bytes += bytes;
   }
 
-  /** Yields the body while it fits. Reads the rest too, because a client sees a refusal only after it has sent all. */
+  /** Yields the body while it fits. Drains the rest, because a client reads a refusal only after sending everything. */
   async *chunks(request: ApiRequest): AsyncGenerator<Buffer> {
     let [passed, dropped] = [0, 0];
     for await (const chunk of request.bodyStream?.() ?? [request.body]) {

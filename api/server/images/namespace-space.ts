@@ -40,8 +40,9 @@ const measure = `${prelude}
 echo "bytes $(size)"`;
 
 /**
- * Another namespace may link a blob at any moment. The script therefore moves a blob away before it looks for links
- * a second time. A push that links the blob after that finds it missing, and fails before it is recorded.
+ * Collects one namespace's garbage. Another namespace may link a blob at any moment, so the script moves each
+ * unlinked blob away, checks for links again, and moves linked blobs back. A push that links a blob after that
+ * check finds it missing, and fails before its version is recorded.
  */
 export const collectScript = `${prelude}
 filter() { grep "$@" || [ $? = 1 ]; }
@@ -78,7 +79,7 @@ rm -rf $trash $work
 after=$(size)
 echo "bytes $((before > after ? before - after : 0))"`;
 
-/** docker-registry cancels an upload only for a request that knows how much of it has arrived. */
+/** Deletes an upload's files. docker-registry cancels an upload only for a request that states its current offset. */
 const discard = `${prelude}
 rm -rf ./"$own"*/_uploads/"$2"
 echo "bytes 0"`;
@@ -86,12 +87,12 @@ echo "bytes 0"`;
 const wait = `${prelude}
 flock -w 60 $lock echo "bytes 0"`;
 
-/** Returns the disk space of all that the namespace has pushed, recorded or not. Throws ApiError ServiceUnavailable. */
+/** Returns the bytes that the namespace has pushed, in a StoredImage or not. Throws ApiError ServiceUnavailable. */
 export function measureSpace(owner: SpaceOwner): Promise<number> {
   return run(owner, { script: measure });
 }
 
-/** The UIDs of the namespaces that this server is collecting. A second script would only wait for the lock. */
+/** The UIDs of the namespaces whose garbage this server is collecting. A second script would only wait for the lock. */
 const collecting = new Set<string>();
 
 /** Removes what no StoredImage of the namespace lists, and returns the bytes freed. Throws ApiError. */
@@ -116,7 +117,7 @@ export async function freeSpace(owner: SpaceOwner): Promise<number> {
   return run(owner, { script: collectScript, input }).finally(() => collecting.delete(namespaceUid));
 }
 
-/** Removes what has arrived of an upload. `id` must be one non-empty path segment. */
+/** Removes the data that an unfinished upload has stored. `id` must be one non-empty path segment. */
 export async function discardUpload(owner: SpaceOwner, id: string): Promise<void> {
   await run(owner, { script: discard, args: [id] });
 }

@@ -12,11 +12,11 @@ export interface PushedManifest {
   manifests?: string[];
 }
 
-/** Each entry costs a request to docker-registry. Container runtimes stop at about 128 layers. */
+/** The most layers or platforms. Each costs a request to docker-registry, and runtimes stop at about 128 layers. */
 const maxEntries = 1000;
 const largeLayerBytes = 1024 ** 2;
 
-/** Throws ApiError BadRequest, where docker-registry would answer with status 500. */
+/** Throws ApiError BadRequest for an invalid manifest, which docker-registry would answer with status 500. */
 export function parseManifest(body: Buffer, mediaType: string): PushedManifest {
   const { schemaVersion, config, layers, manifests } = fieldsOf(body);
   if (schemaVersion !== 2) throw invalid('schemaVersion must be 2');
@@ -46,7 +46,7 @@ export function contentOf(
   }
   const digests = new Set(manifests);
   const parts = versions.filter(({ digest }) => digests.has(digest));
-  // Until the index arrives, its platforms have no tag, so a prune deletes them.
+  // The platforms of a multi-platform image have no tag until its index is pushed, so a prune may have deleted them.
   if (parts.length < digests.size)
     throw new ApiError('Conflict', 'a platform of the image was deleted during the push; push it again');
   return { manifests: [...digests], sizeBytes: parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };

@@ -23,8 +23,8 @@ import { forwardRequest } from '../verbs/proxied-request.ts';
 import { ensureRegistry, registryKey, registryPort } from './registry-job.ts';
 
 /**
- * How long a request waits for a registry that is starting, moving or collecting garbage. An agent retries the pull,
- * and its other pulls queue behind this one.
+ * How long a request waits for a registry that is starting, moving or collecting garbage. A node waits only
+ * briefly, because its agent retries the pull, and its other pulls queue behind the waiting request.
  */
 export const registryWaitMs = { user: 45_000, node: 3000 };
 const retryMs = 200;
@@ -39,7 +39,7 @@ export async function requestRegistry(
   request: ApiRequest,
   waitMs: number,
 ): Promise<ApiResponse> {
-  // Without agents, no registry can ever start.
+  // Fail early if this server has no client for node agents, because no registry could ever start.
   agentClient(backend);
   await ensureRegistry(backend);
   const { signal } = request;
@@ -52,10 +52,10 @@ export async function requestRegistry(
   });
   if (request.method === 'GET' && response.status < 300) return response;
   const body = await readAll(response.body as AsyncIterable<Buffer>);
-  // A streamed body keeps the registry's Content-Length, which is the result of a HEAD request.
+  // For HEAD, return an empty stream instead of a buffer, so that the registry's Content-Length is kept.
   if (response.status < 500)
     return request.method === 'HEAD' ? { ...response, body: noBody() } : { ...response, body };
-  // Registry clients show the message of a 4xx response, but only the status of a 5xx response.
+  // Report a full volume as a 4xx error, because registry clients show only the status of a 5xx response.
   if (/"Err":28\b|no space left/.test(body.toString()))
     throw new ApiError(
       'RequestEntityTooLarge',

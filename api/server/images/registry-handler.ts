@@ -65,7 +65,7 @@ export async function handleRegistry(backend: Backend, asked: RegistryRequest): 
   const collected = parseGarbagePath(method, asked.path);
   if (collected !== undefined) return collectGarbage(backend, collected);
   const target = parseRegistryPath(method, asked.path);
-  // The previous request of the same push may have gone to another API server.
+  // Wait for the cache, because the previous request of the same push may have gone to another API server.
   await backend.cache.waitUntilCurrent();
   const namespaceUid = namespaceUidOf(backend.cache, target.namespace);
   if (namespaceUid === undefined) throw notFound(names.Namespace, target.namespace);
@@ -114,9 +114,9 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     ...Object.entries(mountParameters(call)),
   ]);
   const path = `blobs/uploads/${reference}?${passed}`;
-  // Node.js does not frame the body of a GET or DELETE, so it could pass as a second request.
+  // Forward no body with a GET or DELETE. Node.js would not frame it, so it could pass as a second request.
   if (request.method === 'GET' || request.method === 'DELETE') return forward(call, path, { headers: {} });
-  // With the content type of a form, docker-registry would read the parameters of a mount from the body.
+  // Force a binary content type. With that of a form, docker-registry would read mount parameters from the body.
   const headers = {
     ...headersOf(call, ['content-length', 'content-range']),
     'content-type': 'application/octet-stream',
@@ -127,9 +127,9 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     await limit.begin(Number(request.headers['content-length'] ?? 0));
     return await forward(call, path, { headers, bodyStream: () => limit.chunks(request) });
   } catch (error) {
-    // A client that cannot send its whole layer reports a broken pipe, and never reads the cause.
+    // Drain the body first. A client that cannot send its whole layer reports a broken pipe instead of the error.
     await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
-    // The stored part of a refused layer would use up the rest of the quota.
+    // Discard the stored part of a refused layer, which would otherwise use up the rest of the quota.
     if (limit.refusal && reference !== '') await discardUpload(call, reference).catch(() => {});
     throw limit.refusal ?? error;
   }
@@ -183,7 +183,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   return response;
 }
 
-/** A garbage collection that began before the version was recorded did not know it. Throws ApiError Conflict. */
+/** Throws ApiError Conflict if a garbage collection that began before the version was recorded has removed its data. */
 async function requireUncollected(
   call: RegistryCall,
   digest: string,
@@ -200,7 +200,7 @@ async function requireUncollected(
       throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
 }
 
-/** docker-registry accepts any size that a manifest states, so the quota relies only on the stored blobs. */
+/** Reads the sizes of the stored blobs for the quota, as docker-registry accepts any size that a manifest states. */
 async function blobSizes(call: RegistryCall, { blobs }: PushedManifest): Promise<Map<string, number>> {
   const sizes = new Map<string, number>();
   for (const digest of new Set(blobs)) {
@@ -258,7 +258,7 @@ async function forward(
   const { headers } = response;
   if (typeof headers['location'] === 'string')
     headers['location'] = headers['location'].replace(root, repositoryPath(namespace, repository));
-  // The dashboard has the same origin, so a browser must not run a blob. No shared cache may keep one.
+  // A browser must not run a blob as a page, as the dashboard has the same origin. No shared cache may store a blob.
   Object.assign(headers, { 'x-content-type-options': 'nosniff', 'cache-control': 'no-store' });
   return response;
 }

@@ -27,7 +27,10 @@ const config = {
   },
 };
 
-/** Garbage collection takes the lock and kills the registry. After any other exit, the container restarts. */
+/**
+ * Runs docker-registry. Garbage collection takes the lock and kills the registry, and the script starts it again
+ * once the lock is free. After any other exit, the container restarts.
+ */
 const script = `command -v docker-registry >/dev/null || { echo "this node has no docker-registry: install the package docker-registry" >&2; exit 1; }
 echo '${JSON.stringify(config)}' >${registryFiles.config}
 trap 'exit 0' TERM
@@ -82,7 +85,7 @@ export async function ensureRegistry(backend: Backend): Promise<void> {
   await ensureObject(backend, names.Job, { metadata: imageRegistry, spec: structuredClone(jobSpec) });
 }
 
-/** The registry and the API servers share the only certificate of an authority whose key is discarded. */
+/** Creates the one certificate that the registry and the API servers share. Its CA's key is discarded. */
 async function createCertificates(): Promise<Record<string, string>> {
   const { name } = imageRegistry;
   const authority = await createCertificateAuthority(`${name}-ca`);

@@ -30,7 +30,7 @@ export function registryPermission(
   { backend: { cache } }: { backend: { cache: WatchCache } },
 ): ResourceAttributes | 'granted' {
   if (user.name === anonymousUser.name) throw new ApiError('Unauthorized', 'Unauthorized');
-  // Clients check their credentials at the root.
+  // Any authenticated user may read the root path, which clients request to check their credentials.
   if (path === registryRoot) return 'granted';
   const namespace = parseGarbagePath(method, path);
   if (namespace !== undefined) {
@@ -40,7 +40,8 @@ export function registryPermission(
   const target = parseRegistryPath(method, path);
   if (target.endpoint === 'blobs/uploads' || method === 'PUT') {
     const push = contentPermission(user, 'create', target);
-    // A name with a registry host needs its own permission, because it would pass a policy that trusts that registry.
+    // Pushing a name with a registry host needs its own permission: policies that trust that host would admit the
+    // image.
     return hasRegistryHost(target) ? { ...push, subresource: 'qualified' } : push;
   }
   if (method === 'DELETE') return contentPermission(user, 'delete', target);

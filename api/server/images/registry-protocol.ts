@@ -62,7 +62,7 @@ export function parseGarbagePath(method: string, path: string): string | undefin
   return namespace;
 }
 
-/** Parses `NAMESPACE/NAME`. Accepts only the spelling of the name under which tasks look it up. */
+/** Parses `NAMESPACE/NAME`. Accepts only the normalized name (no `docker.io` or `library`), which tasks look up. */
 export function parseRepository(text: string): Repository | undefined {
   const [namespace = '', ...rest] = text.split('/');
   const repository = rest.join('/');
@@ -91,7 +91,7 @@ const errorCodes: Record<number, string> = {
   429: 'TOOMANYREQUESTS',
 };
 
-/** Adds to a v1.Status response what registry clients expect of an error. */
+/** Adds the `errors` list and the headers that registry clients expect to a v1.Status response. */
 export function asRegistryError({ status, headers, body }: ApiResponse): ApiResponse {
   const fields = JSON.parse(body.toString()) as Status;
   const errors = [{ code: errorCodes[status] ?? 'UNKNOWN', message: fields.message }];

@@ -85,7 +85,7 @@ export function remoteRepository(
       withLogin(async (from) => (await client.manifest(from, reference, signal)).bytes),
     blob: (digest) =>
       withLogin(async (from) => readBody(await client.blob(from, digest, 0, signal), maxManifestBytes)),
-    // Registries without this endpoint respond with various errors.
+    // Treat errors as "no referrers API", because registries without that endpoint respond with various errors.
     referrers: (digest) =>
       withLogin((from) => client.referrers(from, digest, signal)).catch((error: unknown) => {
         if (hasReason(error, 'TooManyRequests')) throw error;
@@ -94,10 +94,10 @@ export function remoteRepository(
   };
 }
 
-/** Parsing the machine's CAs takes tens of milliseconds. */
+/** Caches a TLS context for each `registryCA`, because parsing the machine's CAs takes tens of milliseconds. */
 const secureContexts = new Memo<string, SecureContext>(16);
 
-/** Unless the policy names the registry, a tenant chose it, and it must not lead to the server's own machine. */
+/** A registry that the policy does not name was chosen by a tenant, so it must not resolve to the server's machine. */
 function connections(
   { spec: { registryCA, plainHTTP } }: ImagePolicy,
   isNamed: boolean,

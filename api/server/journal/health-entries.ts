@@ -18,7 +18,7 @@ const maxMessageLength = 500;
 /** Returns an entry if a problem began, changed its cause or ended, or if a service went down or came up. */
 export function healthEntry(old: KubeObject, next: KubeObject, nowMs: number): JournalEntry | undefined {
   const [before, after] = [old, next].map((object) => healthOf(object, { nowMs }));
-  // An Event already reports the end of a job.
+  // Skip a failed job, because an Event already reports its end.
   if (!before || !after || after.state === 'Failed' || next.metadata.deletionTimestamp) return undefined;
   const change =
     problemChange(before, after) ?? (isKind(next, Job) ? serviceChange(old as Job, next, after) : undefined);

@@ -31,10 +31,7 @@ export class VersionConverter {
     this.#parts = parts;
   }
 
-  /**
-   * Converts stored objects to the API version that `kind` specifies. The results are in the same order as
-   * the input.
-   */
+  /** Converts stored objects to the API version that `kind` specifies, and returns them in the same order. */
   async readAll(
     kind: AnyKind,
     stored: readonly CachedObject[],

@@ -38,7 +38,7 @@ export function eventTrimmer(backend: Backend): Loop {
   return new Loop({ name: 'orphaned-events', intervalMs, clock, logger, step });
 }
 
-/** The namespaces with the most Events about deleted objects lose their oldest ones, and warnings last. */
+/** Deletes the oldest Events about deleted objects from the namespaces that have the most. Warnings go last. */
 async function removeOrphanedEvents(backing: Backing): Promise<void> {
   const { cache, store } = backing;
   const events = cache.kind(names.Event);
@@ -76,6 +76,6 @@ function isDeleted(
   const served = kinds.byKind(group, version, kind);
   if (!served?.kind.namespaced) return false;
   const object = cache.kind(served.kind).get(`${namespace}/${name}`);
-  // Another object may have taken the name.
+  // Compare UIDs, because another object may have taken the deleted object's name.
   return !object || (uid !== '' && object.fact(uidOf) !== uid);
 }

@@ -62,7 +62,7 @@ export class HistoryTrimmer {
   }
 }
 
-/** Deletes the whole history of finished and deleted runs, until at most `maxRuns` have one. */
+/** Deletes the histories of jobs and workflows that finished and were deleted, until at most `maxRuns` remain. */
 export async function removeOldRuns(store: Backing['store'], maxRuns: number): Promise<void> {
   const runs: { namespace: string; revision: Revision; keys: string[] }[] = [];
   for (const kind of runKinds)
@@ -70,7 +70,7 @@ export async function removeOldRuns(store: Backing['store'], maxRuns: number): P
       for (const [at, { key, modRevision }] of versions.entries()) {
         const prefix = deletedRunPrefix(key);
         if (prefix === undefined) continue;
-        // The record of the deletion sorts last, so the next pass finds a run whose removal was interrupted.
+        // Remove the version that records the deletion last, so that the next pass can finish an interrupted removal.
         let first = at;
         while (versions[first - 1]?.key.startsWith(prefix)) first--;
         const keys = versions.slice(first, at + 1).map(keyOf);

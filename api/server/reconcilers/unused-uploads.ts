@@ -48,7 +48,7 @@ export class UnusedUploads {
     for (const namespace of new Set(uploads.map(({ key }) => splitKey(key).namespace ?? ''))) {
       await cache.waitUntilCurrent();
       if (signal.aborted || cache.isRestoring) return;
-      // Delete them all at once, before a new job can come to use one of them.
+      // Delete the expired Uploads concurrently, to leave a new job little time to start using one of them.
       await Promise.all(this.#expired(namespace).map((upload) => this.#remove(upload)));
     }
   }

@@ -29,8 +29,8 @@ const comma = Buffer.from(',');
 const listEnd = Buffer.from(']}\n');
 
 /**
- * `objects` must be in the requested API version, unless `isStored` is set. They are then converted one at a time,
- * such as from Task to Pod, and mostly after this function has returned.
+ * `objects` must be in the requested API version, unless `isStored` is set. Stored objects are converted one at a
+ * time, such as from Task to Pod, and mostly after this function has returned.
  */
 export function listResponse(
   context: ResponseContext,
@@ -46,7 +46,7 @@ function formatOf(context: ResponseContext, metadata: ListMeta, isStored: boolea
   const representation = representationOf(context);
   const { kind } = context.served;
   const shown = (object: CachedObject): CachedObject => (isStored ? object.inVersion(kind) : object);
-  // Convert a view directly, which saves serializing the result and parsing it again.
+  // Convert a view, such as Pod, from the parsed object. That saves serializing the result and parsing it again.
   const parsed = (object: CachedObject): AnyObject =>
     isStored && kind.view ? kind.view.show(object.parse()) : shown(object).parse();
   switch (representation.type) {

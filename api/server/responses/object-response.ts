@@ -71,7 +71,7 @@ function warningLine(text: string): string {
   return `299 - ${JSON.stringify(asAscii(text))}`;
 }
 
-/** A warning can quote the user's text, and Node.js refuses to send a header with most other characters. */
+/** Escapes non-ASCII characters. A warning can quote the user's text, and Node.js refuses most of them in a header. */
 function asAscii(text: string): string {
   return text.replace(/[\x7f-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

@@ -10,7 +10,7 @@ interface Entries {
   valueByKey: Map<string, string>;
 }
 
-/** Returns the objects that have a value, in key order. */
+/** Returns the objects whose indexed value is `value`, in key order. */
 export type Index = (cache: KindCache, value: string) => CachedObject[];
 
 /** Creates an index of the value that `read` returns. Objects without a value are left out. */

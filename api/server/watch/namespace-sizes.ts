@@ -19,10 +19,7 @@ export class NamespaceSizes {
     return this.#events.get(namespace) ?? 0;
   }
 
-  /**
-   * Starts adding the sizes of a kind's objects to the namespace totals. Call it while the kind's cache is
-   * still empty.
-   */
+  /** Starts adding the sizes of a kind's objects to the namespace totals. Call it while the kind's cache is empty. */
   follow(id: string, cache: KindCache): void {
     const sizes = id === eventKind ? this.#events : this.#objects;
     cache.subscribe({
@@ -34,10 +31,7 @@ export class NamespaceSizes {
     });
   }
 
-  /**
-   * Resets all namespace totals to zero. Call it before the watch cache is refilled, which counts every
-   * object again.
-   */
+  /** Resets all totals to zero. Call it before the watch cache is refilled, which counts every object again. */
   clear(): void {
     this.#objects.clear();
     this.#events.clear();

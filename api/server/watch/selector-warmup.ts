@@ -14,16 +14,16 @@ interface Warmup {
   done: Promise<void>;
 }
 
-/** The number of objects that a request may have to parse in one turn. */
+/** The most objects that a request parses synchronously. With more unparsed objects, it waits for a warm-up. */
 const maxUnparsed = 2000;
 const warmups = new WeakMap<KindCache, WeakMap<AnyKind, Warmup>>();
 
-/** Resolves when a selection that reads all namespaces is quick to match. Concurrent callers share the work. */
+/** Resolves when the objects that a selection across namespaces must match are parsed. Callers share the work. */
 export function warmUp(cache: KindCache, selection: Selection): Promise<void> {
   return parseAs(cache, parsedKindOf(selection));
 }
 
-/** Resolves when the tasks of a node are quick to find. */
+/** Resolves when the tasks are parsed, so that looking up a node's tasks in the index does not block. */
 export function warmUpTaskIndex(tasks: KindCache): Promise<void> {
   return parseAs(tasks, indexedKind);
 }
@@ -36,7 +36,7 @@ async function parseAs(cache: KindCache, kind: AnyKind | undefined): Promise<voi
   if (last && changed && changed.length <= maxUnparsed) return last.done;
   const parse = (): Promise<void> =>
     forEachInTurns(changed ?? cache.keys, (key) => cache.get(key)?.labels(kind));
-  // An unreadable object must fail only the requests that match against it.
+  // Ignore parse errors here. An unreadable object must fail only the requests whose selectors examine it.
   const done = Promise.resolve(last?.done)
     .then(parse)
     .catch(() => {});

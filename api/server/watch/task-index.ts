@@ -17,7 +17,7 @@ export const indexedKind = anyKind(taskKind);
 const nodeField = 'spec.nodeName';
 
 const tasksOfJob: Index = indexBy((task) => task.labels(indexedKind)[jobNameLabel]);
-/** Many namespaces can have a job of the same name. */
+/** Indexes tasks by `namespace/job`, because many namespaces can have a job of the same name. */
 const tasksOfJobKey: Index = indexBy((task) => {
   const job = task.labels(indexedKind)[jobNameLabel];
   return job === undefined ? undefined : `${splitKey(task.key).namespace}/${job}`;

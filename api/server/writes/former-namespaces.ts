@@ -83,8 +83,7 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
     onEvent: ({ type, object }) => {
       if (type === 'DELETED' && object.key === name) end();
     },
-    // A reset of the watch cache needs no handling here, because the API server already closes all watches on
-    // a reset.
+    // A reset of the watch cache needs no handling here, because the API server closes all watches on a reset.
     onReset: () => {},
   });
 }

@@ -115,7 +115,7 @@ function sum<T>(items: readonly T[] | undefined, countOf: (item: T) => number): 
   return (items ?? []).reduce((all, item) => all + countOf(item), 0);
 }
 
-/** A long path counts more, and so does one with a repeat count, which may compile to 1,000 instructions. */
+/** A long path counts as several entries. So does a regex with a repeat count, which may need 1,000 instructions. */
 function pathEntries(path = ''): number {
   return 1 + Math.floor(path.length / 100) + (/\{\d/.test(path) ? 50 : 0);
 }

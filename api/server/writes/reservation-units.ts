@@ -17,10 +17,7 @@ import {
 import type { Task } from '../../kinds/tasks/task.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 
-/**
- * One task's entry in a node's list of allocated resources, reduced to the fields that Reservation accounting
- * needs.
- */
+/** One task's entry in a node's allocated resources, with only the fields that Reservation accounting needs. */
 interface Held {
   requests: ResourceAmounts;
   reservation?: string;

@@ -55,10 +55,7 @@ const allowances = {
    * storage limit, and an update that fixes the job would be rejected.
    */
   events: 0.25,
-  /**
-   * Controllers may exceed a namespace's storage limit, so that they can replace failed tasks in a full
-   * namespace.
-   */
+  /** Controllers may exceed the storage limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
   /**
    * Lets users still make small edits in a full namespace, such as scaling down a job to free storage. Even

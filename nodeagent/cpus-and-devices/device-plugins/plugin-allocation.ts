@@ -73,7 +73,7 @@ export function cdiNamesOf({ cdiDevices, annotations }: ContainerResponse): stri
   return [...cdiDevices.map(({ name }) => name), ...annotated.flatMap(([, names]) => names.split(','))];
 }
 
-/** Converts the variables, mounts and device files of a response. `locate` maps the path of a mount. */
+/** Converts the variables, mounts and device files of a plugin's response. `locate` translates a mount's host path. */
 export async function editsOf(
   { envs, mounts, devices }: ContainerResponse,
   locate: (hostPath: string) => Promise<string>,

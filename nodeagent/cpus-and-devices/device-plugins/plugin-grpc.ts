@@ -46,7 +46,7 @@ export class PluginClient {
 
   constructor(socket: string) {
     this.#client = new Client(`unix:${socket}`, credentials.createInsecure(), {
-      // A restarted plugin has the same socket path, and must not inherit its predecessor's backoff.
+      // Share no subchannel: a restarted plugin has the same socket path, and would inherit its predecessor's backoff.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 1000,

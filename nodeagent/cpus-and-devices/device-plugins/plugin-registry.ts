@@ -27,10 +27,10 @@ export interface PluginRegistryOptions {
 export interface Plugin {
   /** Unset while the plugin is disconnected. */
   connection?: { client: PluginClient; options: PluginOptions };
-  /** The IDs of all its devices, and of the healthy ones. */
+  /** The IDs of all the plugin's devices. `healthy` lists the healthy ones. */
   all: string[];
   healthy: string[];
-  /** The IDs that it reports as unhealthy. Unset until it has reported its devices. */
+  /** The IDs of the unhealthy devices. Unset until the plugin has reported its devices. */
   unhealthy?: string[];
   disconnectedAtMs?: number;
 }

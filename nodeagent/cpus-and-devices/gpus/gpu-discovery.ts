@@ -160,15 +160,15 @@ export class GpuDiscovery {
     }
   }
 
-  /** Generates the spec if the GPUs, the driver or the toolkit have changed, or the driver may have been reloaded. */
+  /** Regenerates the CDI spec if the GPUs, the driver or the toolkit changed, or the driver may have been reloaded. */
   async #specFor(gpus: readonly Gpu[], signal: AbortSignal): Promise<Partial<SavedInventory>> {
     const { gpus: before = [], spec: previous, specVersion: previousVersion } = this.#state ?? {};
     const driverOf = (all: readonly Gpu[]): unknown => all.find(({ problem }) => !problem)?.driverVersion;
-    // A spec names the driver's libraries by version.
+    // Drop the previous spec if the driver's version has changed, because a spec names the libraries by version.
     const isForOtherDriver = driverOf(gpus) && driverOf(before) && driverOf(gpus) !== driverOf(before);
     const kept = previous && !isForOtherDriver ? { spec: previous } : {};
     const units = unitsOf(gpus);
-    // nvidia-ctk fails as a whole, or hangs, if one GPU does not respond.
+    // Keep the previous spec if a GPU does not respond, because nvidia-ctk would then fail for all GPUs, or hang.
     if (kept.spec && gpus.some(({ problem }) => problem === lostProblem)) return kept;
     const toolkit = await this.#ctk.find();
     const specVersion = JSON.stringify([

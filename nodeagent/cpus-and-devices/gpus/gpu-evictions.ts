@@ -74,7 +74,7 @@ export function gpusOf({ task, containers }: TaskRecord): string[] {
   return [...Object.keys(task.spec.devices ?? {}), ...held].filter(isNvidia);
 }
 
-/** Resolves `resource=name`. With time slicing, NVIDIA's plugin names the replicas of a GPU `UUID::0` and so on. */
+/** Returns the UUID for `resource=name`. With time slicing, NVIDIA's plugin names replicas `UUID::0` and so on. */
 export function uuidOf(name: string, devices: readonly Device[]): string {
   const own = name.replace(/^[^=]*=|::\d+$/g, '');
   return devices.find(({ aliases }) => aliases?.includes(own))?.name ?? own;

@@ -24,7 +24,7 @@ export interface GpuInventory {
 /** What a task gets for one `nvidia.com/gpu`: a whole GPU, or a MIG instance. */
 export interface GpuUnit {
   uuid: string;
-  /** The name that nvidia-ctk gives it by default, such as `0` or `0:1`. */
+  /** The name that nvidia-ctk gives the GPU or MIG instance by default, such as `0` or `0:1`. */
   index: string;
   product: string;
   memoryMiB: number | undefined;
@@ -94,7 +94,7 @@ function inFile({ uuid, index }: GpuUnit, devices: readonly Device[]): Device | 
   return devices.find((device) => namesOf(device).some((name) => wanted.includes(name)));
 }
 
-/** Compares the driver's own device files. The others, such as those in /dev/dri, depend on the toolkit. */
+/** Compares the devices' /dev/nvidia* files. Their other files, such as those in /dev/dri, depend on the toolkit. */
 function isSameDevice(left: Device, right: Device): boolean {
   const filesOf = ({ edits }: Device): string =>
     (edits.at(-1)?.deviceNodes ?? [])
@@ -119,7 +119,7 @@ export function labelsOf(gpus: readonly Gpu[]): Record<string, string | null> {
 
 export interface GpuFindings {
   inventory: GpuInventory | undefined;
-  /** The UUIDs of the units that the node can pass to a container. */
+  /** The UUIDs of the GPUs and MIG instances that the node can pass to a container. */
   described: ReadonlySet<string>;
   /** The GPUs of the connected device plugins, as `resource=id`. */
   ofPlugins: { all: readonly string[]; unhealthy: readonly string[] };

@@ -23,7 +23,7 @@ export interface MigInstance {
 
 export const lostProblem = 'does not respond; it may have fallen off the bus';
 
-/** A GPU that needs a reset reports this in place of `pstate`. */
+/** The fields that every driver supports. A GPU that needs a reset says so in its `pstate` field. */
 const requiredFields = ['uuid', 'index', 'memory.total', 'driver_version', 'pstate'];
 /** Older drivers reject a query that has one of these fields. */
 const optionalFields = [
@@ -37,7 +37,7 @@ const optionalFields = [
 
 export class NvidiaSmi {
   readonly #program: Pick<VendorProgram, 'run'>;
-  /** The name comes last, because it may contain commas. */
+  /** The fields to query. `name` comes last, because a GPU's name may contain commas. */
   #fields = [...requiredFields, ...optionalFields, 'name'];
 
   constructor(program: Pick<VendorProgram, 'run'>) {
@@ -46,11 +46,11 @@ export class NvidiaSmi {
 
   /**
    * Returns the GPUs that respond, and the `known` ones that no longer do. Throws an Error that describes the
-   * problem if the output does not tell.
+   * problem if the output of nvidia-smi is unusable.
    */
   async read(known: readonly Gpu[], signal: AbortSignal): Promise<Gpu[]> {
     const gpus = await this.#query([], signal);
-    // With older drivers, one lost GPU ends the query before it lists any other.
+    // Query each known GPU separately. With older drivers, one lost GPU ends the query before it lists any other.
     if (gpus.length === 0)
       for (const { index } of known) gpus.push(...(await this.#query([`--id=${index}`], signal)));
     const hasMig = gpus.some(({ instances }) => instances);
@@ -58,7 +58,7 @@ export class NvidiaSmi {
     const all = new Map<string, Gpu>(known.map((gpu) => [gpu.uuid, { ...gpu, problem: lostProblem }]));
     for (const gpu of gpus) {
       const before = all.get(gpu.uuid);
-      // A failed GPU cannot report all of its properties.
+      // Keep the earlier properties of a failed GPU, because it cannot report all of them.
       if (before && gpu.problem) all.set(gpu.uuid, { ...before, problem: gpu.problem });
       else if (!gpu.instances) all.set(gpu.uuid, gpu);
       else {
@@ -81,7 +81,7 @@ export class NvidiaSmi {
   }
 }
 
-/** The exit code does not decide, because nvidia-smi also uses it for a problem of one GPU. */
+/** Parses the GPUs even after a non-zero exit code, which nvidia-smi also returns if only one GPU has a problem. */
 function parseQuery({ exitCode, output }: ProgramOutput, fields: readonly string[]): Gpu[] {
   const rows = output.split('\n').filter((line) => line.startsWith('GPU-'));
   const reportsLoss = /Unable to determine the device handle|GPU is lost|No devices were found/.test(output);
@@ -109,7 +109,7 @@ function parseRow(row: string, fields: readonly string[]): Gpu {
 
 const isNumber = (text: string): boolean => /^\d{1,9}$/.test(text);
 
-/** A field that a model does not support has a value such as `[N/A]`, which is no problem. */
+/** Returns why a GPU is unhealthy, if it is. A value such as `[N/A]` only means that the model lacks the field. */
 function problemOf(row: string, value: (field: string) => string): string | undefined {
   const isSet = (field: string): boolean => /^(yes|[1-9]\d*)$/i.test(value(field));
   if (row.includes('GPU is lost')) return lostProblem;

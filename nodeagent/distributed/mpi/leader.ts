@@ -49,7 +49,7 @@ export async function lead(
   }
 }
 
-/** An MPI launcher that ignores the host file runs all ranks on the leader, and still reports success. */
+/** Returns exit code 1 if no worker ran a command. A launcher that ignores the host file still reports success. */
 function checkUse(unused: ReadonlySet<number>, { addresses }: MpiSettings): number {
   if (unused.size === 0) return 0;
   if (unused.size < addresses.length - 1) {
@@ -120,13 +120,13 @@ function configure(
   const parameters: [version4: string, version5: string, value: string][] = [
     ['orte_default_hostfile', 'prte_default_hostfile', hostFile],
     ['plm_rsh_agent', 'plm_ssh_agent', shell],
-    // Workers cannot start each other's daemons.
+    // Disable tree spawn, because workers cannot start each other's daemons.
     ['plm_rsh_no_tree_spawn', 'plm_ssh_no_tree_spawn', '1'],
     // Open MPI 5 waits forever if it may not call all workers at once.
     ['plm_rsh_num_concurrent', 'plm_ssh_num_concurrent', `${addresses.length}`],
     // Members that share a node can share its address, but mpirun must treat them as separate hosts.
     ['opal_if_do_not_resolve', 'prte_do_not_resolve', '1'],
-    // Open MPI would bind the first rank of every member on a node to the same core.
+    // Disable core binding, or Open MPI would bind the first rank of every member on a node to the same core.
     ['hwloc_base_binding_policy', 'hwloc_default_binding_policy', 'none'],
   ];
   return {

@@ -27,7 +27,7 @@ export interface Message {
 
 const maxLineLength = 1 << 20;
 
-/** The signals with which a user may stop a member. Node.js would start its debugger on SIGUSR1. */
+/** The signals with which a user may stop a member. Without a handler, SIGUSR1 would start the Node.js debugger. */
 export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
 export function send(socket: Socket, message: Message): void {

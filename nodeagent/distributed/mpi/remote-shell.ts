@@ -54,7 +54,7 @@ exit "$code"
 function callAt(path: string): RemoteCall {
   const [host = '', ...words] = readFileSync(`${path}.command`, 'utf8').split(' ');
   const reply = openSync(path, fifoFlags);
-  // A later call may get the same process ID.
+  // Remove the call's files at once, because a later call may get the same process ID.
   for (const file of [path, `${path}.command`]) rmSync(file);
   const finish = (exitCode: number): void => {
     writeFileSync(reply, `${exitCode}\n`);

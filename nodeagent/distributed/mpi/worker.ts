@@ -14,7 +14,7 @@ const reconnectMs = 200;
 /** Resolves when the leader has exited. The leader's exit code decides whether the job has succeeded. */
 export async function work(settings: MpiSettings): Promise<void> {
   let isConnected = false;
-  // mpirun passes the leader's stop signal on to the ranks. The worker stays, so that they can save their state.
+  // Once connected, ignore stop signals. mpirun passes the leader's signal to the ranks, which need time to save state.
   for (const signal of stopSignals)
     process.on(signal, () => {
       if (!isConnected) process.exit(exitCodeOf({ signal }));

@@ -20,7 +20,7 @@ export interface StoredSource extends ImagePin {
   namespace: string;
 }
 
-/** Appears only in names. The agent never looks it up. */
+/** The registry host in the names of stored images on a node. The agent never resolves it in DNS. */
 const registry = 'gantry.internal';
 
 export function storedSourceOf({ metadata }: Task, image: string): StoredSource | undefined {

@@ -27,7 +27,7 @@ export interface HostFirewallOptions {
   clock: Clock;
 }
 
-/** The longest time for which a reload of the firewall blocks traffic. */
+/** How often the agent restores its rules. A reload of the firewall blocks traffic for at most this long. */
 const intervalMs = 10_000;
 
 export class HostFirewall {
@@ -136,7 +136,7 @@ async function edit(command: string, changesFor: (listing: string) => string | u
   if (input !== undefined) await runStartCommand(`${command}-restore`, ['--wait', '--noflush'], { input });
 }
 
-/** The agent cannot evaluate foreign rules. It assumes that a table that names the bridge is set up for it. */
+/** Returns whether a table names the task bridge. The agent cannot evaluate its rules, so it assumes they allow it. */
 async function mentionsTaskBridge(table: string): Promise<boolean> {
   return (await tryStartCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')])).stdout.includes(
     taskBridge,

@@ -85,7 +85,7 @@ type Outcome = { response: object } | { status: string; details: string };
 
 export async function callPlugin(call: PluginCall, options: CallOptions): Promise<Outcome> {
   try {
-    // A socket's path can have at most 107 bytes, and a node's host root can be longer than that.
+    // Connect through a handle of the directory, because a socket's path is limited to 107 bytes.
     const directory = await open(dirname(call.socket));
     const socket = join(handlePath(directory), basename(call.socket));
     return await send({ ...call, socket }, options).finally(() => directory.close());

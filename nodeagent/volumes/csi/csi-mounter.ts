@@ -121,15 +121,15 @@ export class CsiMounter implements Mounter {
     if (problem) throw new Error(problem);
     const plugin = drivers.plugin(source.driver);
     const driver = { plugin, settings, capabilities: await capabilitiesOf(plugin) };
-    // Report first. The controller then cannot begin to detach the volume after the attachment was read.
+    // Report the volume as in use before reading its attachment, so that the controller cannot detach it afterwards.
     if (!use.isInline) await this.reportInUse();
     const isAttached = !use.isInline && needsAttachment(settings);
     const publishContext = isAttached ? await this.#awaitAttachment(source, signal) : {};
     signal.throwIfAborted();
     await this.#stageAndPublish(use, driver, publishContext);
     const target = targetPathOf(use);
-    // Without this check, the task would write to the node's disk. The driver of an inline volume may just
-    // create files.
+    // Check that the mount exists, or the task would write to the node's disk. Inline volumes are exempt, because
+    // their driver may just create files.
     if (!use.isInline && !(await paths.isMounted(target)))
       throw new Error(
         `the driver reported success, but the node sees no mount at ${target}; the driver's container must mount ${podsPath} with mountPropagation: Bidirectional`,
@@ -205,10 +205,7 @@ export class CsiMounter implements Mounter {
     if (!isInUse) await this.#unstage(use);
   }
 
-  /**
-   * Calls the driver only to undo steps that may have begun. A task whose mount never began can thus end without
-   * it.
-   */
+  /** Calls the driver only to undo steps that may have begun, so a task that never mounted can end without a driver. */
   async #unpublish(use: VolumeUse): Promise<void> {
     await this.#unpublishTarget(use);
     if (this.#otherUses(use).length === 0) await this.#unstage(use);
@@ -234,7 +231,7 @@ export class CsiMounter implements Mounter {
     await paths.remove(stagingTargetPath, `${stagingRoot}/${driver}`);
   }
 
-  /** Compares handles, because several PersistentVolumes can refer to the same volume of a driver. */
+  /** Returns the volume's other uses. Compares handles, as several PersistentVolumes can name the same CSI volume. */
   #otherUses(use: VolumeUse): VolumeUse[] {
     const name = uniqueVolumeName(sourceOf(use));
     return this.persistentUses().filter(
@@ -249,7 +246,7 @@ function ofDriver<T>(use: VolumeUse, work: Promise<T>): Promise<T> {
   });
 }
 
-/** A volume that the driver does not know needs no unmounting, provided that the mount table agrees. */
+/** Treats NOT_FOUND from the driver as unmounted. `paths.remove` then checks the mount table. */
 function ignoreNotFound(error: unknown): void {
   if (!hasStatus(error, 'NOT_FOUND')) throw error;
 }

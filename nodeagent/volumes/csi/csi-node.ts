@@ -23,7 +23,7 @@ interface Publication {
   added: string | undefined;
 }
 
-/** Returns the drivers that are published, which are those whose labels the node has. */
+/** Publishes the drivers whose topology labels the node has or can get, and returns those drivers. */
 export async function publishDrivers(
   client: Client,
   { node: name, drivers, added }: Publication,

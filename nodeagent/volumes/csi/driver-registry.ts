@@ -130,7 +130,8 @@ export class DriverRegistry {
       if (registrar.retryAtMs > nowMs) pauseMs = Math.min(pauseMs, registrar.retryAtMs - nowMs);
       else registrar.attempt = this.#attempt(join(this.#directory, name), registrar);
     }
-    // A restarted agent first lets the drivers register again, so that they do not leave the CSINode.
+    // Publish only after each registrar's first attempt, so that a restarted agent does not drop drivers from the
+    // CSINode.
     const isSettled = [...this.#registrars.values()].every(
       ({ attempt, failures }) => !attempt || failures > 0,
     );
@@ -176,7 +177,7 @@ export class DriverRegistry {
       const message = `plugin ${name}: ${messageOf(error)}`;
       const object = { apiVersion: 'v1', kind: 'Node', metadata: { name: node } };
       events.record(object, { type: 'Warning', reason: 'PluginRegistrationFailed', message });
-      // A registrar exits when it gets an error, and may not respond.
+      // Ignore a failure of this call, because a registrar exits when it is told of an error, and may not respond.
       await call('NotifyRegistrationStatus', { pluginRegistered: false, error: message }).catch(() => {});
       throw error;
     }

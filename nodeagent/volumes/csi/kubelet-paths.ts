@@ -30,7 +30,7 @@ export class KubeletPaths {
     return join(this.#hostRoot, path);
   }
 
-  /** The specification has the driver create a target, and the caller its parent. */
+  /** Creates the parent of a target path. According to the CSI specification, the driver creates the target itself. */
   async prepareTarget(target: string): Promise<void> {
     await mkdir(dirname(this.onMachine(target)), { recursive: true, mode: 0o711 });
     await this.forgetPublication(target);
@@ -51,7 +51,7 @@ export class KubeletPaths {
     return (await mountPoints()).includes(real);
   }
 
-  /** Returns undefined unless the target is published. A reboot unmounts it and leaves the file. */
+  /** Returns undefined unless the target is published. Checks the mount too, as `published.json` outlives a reboot. */
   async publication(target: string): Promise<Publication | undefined> {
     if (!(await this.isMounted(target))) return undefined;
     return readFile(this.#publicationFile(target), 'utf8')

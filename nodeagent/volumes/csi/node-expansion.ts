@@ -39,7 +39,7 @@ export async function expandIfNeeded(
 ): Promise<number | undefined> {
   const claim = await context.client.get(PersistentVolumeClaim, mounted.claim);
   const isPending = isConditionTrue(claim.status.conditions, 'FileSystemResizePending');
-  // The first node that grows the file system ends the condition. The others see only the new capacity.
+  // The first node that grows the file system clears the condition, so other nodes must compare the capacity instead.
   const isBehind =
     accessModeOf(claim) === 'ReadWriteMany' &&
     storageBytes(claim.status.capacity ?? {}) > knownBytes &&

@@ -92,7 +92,7 @@ export function publishedContext(use: VolumeUse, settings: CSIDriver | undefined
   };
 }
 
-/** Reports whether the agent gives the volume's files to the task's fsGroup. */
+/** Reports whether the agent changes the group of the volume's files to the task's fsGroup. */
 export function agentAppliesFsGroup(use: VolumeUse, { settings, capabilities }: DriverTraits): boolean {
   const policy = settings?.spec.fsGroupPolicy ?? 'ReadWriteOnceWithFSType';
   if (isReadOnly(use) || policy === 'None' || capabilities.includes('VOLUME_MOUNT_GROUP')) return false;

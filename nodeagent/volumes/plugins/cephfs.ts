@@ -74,7 +74,7 @@ async function realMountPoint({ mountPoint }: VolumeUse): Promise<string> {
   return join(await realpath(dirname(mountPoint)), basename(mountPoint));
 }
 
-/** A mount never recovers if its process has died or Ceph has evicted it. A mount that only hangs counts as alive. */
+/** Returns false if nothing is mounted, `ceph-fuse` has died, or Ceph has evicted it. Throws if the mount hangs. */
 async function isAlive(path: string, signal: AbortSignal): Promise<boolean> {
   return (await isMountPoint(path)) && !(await isBrokenMount(path, signal));
 }
@@ -98,7 +98,7 @@ async function startClient(
     '--keyring=/dev/null',
     '--admin-socket=',
     '--log-file=',
-    // By default, the client formats debug messages for every request, and keeps them in memory.
+    // Turn off debug logging. By default, the client formats messages for every request, and keeps them in memory.
     '--debug-client=0/0',
     '--debug-objectcacher=0/0',
     `--name=client.${user}`,
@@ -106,13 +106,14 @@ async function startClient(
     `--client-mountpoint=${path}`,
     `--client-metadata=${sessionNodeKey}=${node}`,
     '--client-mount-timeout=30',
-    // The kernel knows the groups and capabilities of a process, and Ceph's own check does not.
+    // Let the kernel check permissions. It knows the groups and capabilities of a process, and Ceph's own check
+    // does not.
     '--fuse-default-permissions=true',
     '--client-permissions=false',
     ...(source.readOnly ? ['-o', 'ro'] : []),
     mountPoint,
   ];
-  // Every user of the node can read a process's arguments.
+  // Pass the key in the environment, because every user of the node can read a process's arguments.
   const env = { ...toolEnvironment, CEPH_ARGS: `--key=${secret('key')}` };
   const { exitCode, stderr } = await tryCommand(cephFuse, args, { env, signal, timeoutMs });
   if (exitCode !== 0) throw new Error(`${cephFuse}: ${stderr.trim().split('\n').slice(-2).join('; ')}`);

@@ -56,7 +56,7 @@ export const persistentVolume: VolumePlugin<'persistentVolume'> = {
   },
 };
 
-/** `path` is set for a path on this node alone. If the node did not provision that path, it must allow it. */
+/** `path` is set for a node-local volume. Unless the node provisioned it, it must be an allowed host path. */
 async function openPersistent(
   volume: TaskVolume,
   request: OpenRequest,

@@ -20,7 +20,8 @@ export const hostPath: VolumePlugin<'hostPath'> = {
   inline: {
     async open({ node, source }, request) {
       const { subPath, readOnly } = request;
-      // Only a privileged namespace can have this volume. Any namespace can have a claim, which never gets this right.
+      // Only inline volumes may bypass the allowlist, as they need a privileged namespace. Any namespace can have
+      // claims.
       const allowsAny = node.allowsAnyHostPath === true;
       const handle = await openNodePath({ ...source, subPath, readOnly }, node, { allowsAny });
       return {
@@ -57,7 +58,8 @@ async function openWhole(
   // The agent changes the propagation only of its own directories, whose mounts it removes with the node.
   const isOwn = node.ownDirectories?.some((directory) => isAtOrBelow(dirname(source), directory));
   if (propagation && isOwn) {
-    // CSI drivers mount different parts of this directory, and a parent cannot be shared after its child.
+    // Share /var/lib/kubelet first. CSI drivers mount different parts of it, and a parent cannot be shared after
+    // its child.
     const kubelet = join(node.hostRoot ?? '/', kubeletPath);
     if (isAtOrBelow(source, kubelet)) await shareDirectory(kubelet);
     await shareDirectory(source);

@@ -21,7 +21,7 @@ import type { Mounter } from '../mounter.ts';
 import type { FileSources } from '../volume-files.ts';
 import type { MountedVolume, VolumeToMount } from '../volume-mounts.ts';
 
-/** A type that a task can have needs `inline`, and one that a PersistentVolume can have needs `mounter`. */
+/** A type that tasks can list in their spec needs `inline`. A type of PersistentVolume needs `mounter`. */
 export type VolumePlugin<N extends VolumeTypeName> = (N extends TypeAllowed<'inline'>
   ? { inline: InlinePlugin<NonNullable<Volume[N]>> }
   : { inline?: never }) &
@@ -71,7 +71,7 @@ export interface TaskVolume<Source = unknown> extends FileSources {
   spec: Volume;
   /** A path that belongs to the volume until the task ends. The plugin creates it if it needs it. */
   directory: string;
-  /** What the mounter has made of the result of `toMount`. */
+  /** The mounted volume, if `toMount` asked a mounter to mount one. */
   mounted: MountedVolume | undefined;
   /**
    * Runs `work`, unless it is running or has succeeded since the agent started. With `repeats`, only concurrent

@@ -5,7 +5,7 @@
  */
 import { toolOptions } from '../../command.ts';
 
-/** `pivot_root` also releases the node's other mounts, so that a long copy does not keep them busy. */
+/** Sets up the confined root. `pivot_root` also releases the node's other mounts, so a long copy does not hold them. */
 const confine = `
 root=$1 source=$2 work=$3 script=$4
 mount -t tmpfs -o mode=0700,size=1m tmpfs "$root"

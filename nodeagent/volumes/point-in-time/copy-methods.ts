@@ -12,7 +12,7 @@ export interface CopyMethod {
 export function reflinkCopy(from: string, to: string): CopyMethod {
   const quoted = (path: string): string => `'/work/${path.replaceAll("'", `'\\''`)}'`;
   return {
-    // A reflink first writes a file's dirty pages, which would lengthen the pause.
+    // Flush before the pause, because a reflink first writes a file's dirty pages, which would lengthen the pause.
     live: 'sync -f /work',
     paused: `cp --archive --reflink=always -T ${quoted(from)} ${quoted(to)}`,
   };

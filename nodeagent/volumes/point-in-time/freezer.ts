@@ -10,7 +10,7 @@ import { poll } from '../../../lib/poll.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { toolOptions } from '../../command.ts';
 
-/** Freezes and thaws the cgroups. It fails if the time was up, so the agent learns that the tasks resumed too early. */
+/** Freezes the cgroups, and thaws them when its input closes. Fails if its timeout made the tasks resume early. */
 const script = `
 trap '' HUP INT TERM PIPE
 seconds=$1 frozen=$2 thawed=$3; shift 3

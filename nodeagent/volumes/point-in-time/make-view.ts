@@ -37,7 +37,7 @@ export async function makeView(order: ViewOrder): Promise<string> {
   if (image && fitsInVolume(await spaceOf(image))) {
     const view = viewAt(image);
     const method = reflinkCopy('data', relative(image, join(partOf(view), 'data')));
-    // A volume with very many files takes too long to reflink in one pause. Two passes may still succeed.
+    // If the reflink copy fails, for example because very many files make the pause too long, try a two-pass copy.
     const done = await copy(order, { view, method, work: image }).catch(() => signal.throwIfAborted());
     if (done) return done;
   }
@@ -59,7 +59,7 @@ async function copy(
   const root = join(part, 'root');
   await removeFiles(part);
   try {
-    // The copy may hold a tenant's setuid programs and device files, which users of the node must not reach.
+    // Use mode 0700: the copy may hold a tenant's setuid programs and device files, which node users must not reach.
     await mkdir(root, { recursive: true, mode: 0o700 });
     await runConfined(method.live, { root, source, work, signal });
     await paused((thawed) =>

@@ -148,12 +148,13 @@ export class Views {
         return work(thawed);
       });
     try {
-      // Nothing syncs a view, so one from before a reboot may be incomplete.
+      // Put the boot ID in the name. Views are not synced to disk, so a view from before a reboot may be incomplete.
       return {
         directory: await makeView({ rootDirectory, source, uid, name: `${name}.${bootId}`, paused, signal }),
       };
     } catch (error) {
-      // Each further attempt would pause the writers again. The task's controller decides whether that is worth it.
+      // Evict the task instead of retrying, which would pause the writers again. Its controller decides whether to
+      // retry.
       if ((hasPaused || error instanceof PauseTooLong) && !signal.aborted) {
         const message = `no point-in-time view of volume ${request.volume}: ${messageOf(error)}`;
         evict(uid, { reason: 'Evicted', message });

@@ -63,7 +63,7 @@ export class WriterPauses {
   ): Promise<void> {
     const { records, clock } = this.#options;
     const writers = (): TaskRecord[] => records().filter((record) => writesTo(record, volume));
-    // A container runtime fails to create a container in a frozen cgroup.
+    // Wait for starting containers, because a container runtime fails to create a container in a frozen cgroup.
     const polling = { clock, intervalMs: startPollMs, timeoutMs: startTimeoutMs };
     if (!(await poll(() => !writers().some(isStarting), polling)))
       throw new Error('a task that writes to the volume is still starting');

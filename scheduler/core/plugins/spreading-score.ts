@@ -25,7 +25,7 @@ export function spreadOf(task: SchedulingTask, job: string, tallyOf: (key: strin
   return { all, same: same.most > 0 ? same : all };
 }
 
-/** Returns how many fewer tasks a node or domain has than the fullest one, from 0 to `same.most`. */
+/** Returns how many fewer tasks a node or domain has than the one with the most, from 0 to `same.most`. */
 export function vacanciesOf({ all, same }: Spread, place: number): number {
   const own = same.counts.get(place) ?? 0;
   const count = own + ((all.counts.get(place) ?? 0) > own ? 0.5 : 0);

@@ -47,7 +47,7 @@ import { resourceAmounts } from '../../../api/meta/quantity.ts';
 export interface ClaimState extends VolumeReach {
   /** Whether several nodes can mount the volume, but only one at a time. */
   isExclusive?: true;
-  /** The node whose tasks currently use such a volume. */
+  /** For an exclusive volume, the node whose tasks currently use it. */
   usedOn?: string;
   /** The nodes that hold replicas of a shared volume, separated by commas. */
   replicas?: string;
@@ -108,7 +108,7 @@ export class ClaimTable {
   readonly #usedOn = new Map<string, Set<string>>();
   /** The node of each data task that mounts a volume, by the volume's name. */
   readonly #dataTaskNodes = new Map<string, string[]>();
-  /** The volume types that any node has listed. They tell CSI drivers from other external provisioners. */
+  /** The volume types that any node has listed. They distinguish CSI drivers from other external provisioners. */
   readonly #volumeTypes = new Set<string>();
 
   constructor(charge: ChargeDisk) {
@@ -244,10 +244,7 @@ export class ClaimTable {
     this.#classes.delete(metadata.name);
   }
 
-  /**
-   * Adds or updates a volume. Returns the key of the claim that it is bound to, or undefined if it is
-   * unbound.
-   */
+  /** Adds or updates a volume. Returns the key of the claim that it is bound to, or undefined if it is unbound. */
   setVolume(volume: PersistentVolume): string | undefined {
     const before = this.#volumes.get(volume.metadata.name);
     if (before) this.removeVolume(before);
@@ -282,10 +279,7 @@ export class ClaimTable {
     this.#usedOn.set(node, (this.#usedOn.get(node) ?? new Set<string>()).add(key));
   }
 
-  /**
-   * Records that a task no longer uses the PersistentVolumeClaim, because the task was removed or its
-   * placement was rolled back.
-   */
+  /** Records that a task no longer uses the claim, because the task was removed or its placement was rolled back. */
   release(key: string, node: string): void {
     const use = this.#uses.get(key);
     if (!use) return;

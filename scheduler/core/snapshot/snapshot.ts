@@ -29,10 +29,7 @@ export interface ResourceColumns {
    * allocatable amount has dropped below the total requests of its tasks.
    */
   readonly free: Float64Array;
-  /**
-   * Equal to 1 / allocatable, or 0 if the node has none of the resource. Precomputed to avoid a division in
-   * scoring loops.
-   */
+  /** 1 / allocatable, or 0 if the node has none of the resource. Precomputed to avoid a division in scoring loops. */
   readonly inverse: Float64Array;
 }
 
@@ -55,10 +52,7 @@ export interface Snapshot {
   readonly runtimeHandlers: readonly (readonly string[] | undefined)[];
   /** For each node, how many volumes of a type it can use at once. */
   readonly volumeLimits: readonly (readonly { type: string; count: number }[] | undefined)[];
-  /**
-   * The number of long-running tasks (`restartPolicy: Always`) on each node. All other tasks count as
-   * short-lived.
-   */
+  /** The number of long-running tasks (`restartPolicy: Always`) on each node. All others count as short-lived. */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
   /**
@@ -165,10 +159,7 @@ export interface Snapshot {
    * not count. With a key from `versionKeyOf`, only the tasks of one template count.
    */
   tasksOfJob(job: string): Tally;
-  /**
-   * Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes that lack the
-   * topology label.
-   */
+  /** Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes without the label. */
   tasksOfJobIn(job: string, topology: Topology): Tally;
   /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
   tasksByIdentity(): Iterable<TasksWithIdentity>;
@@ -183,7 +174,7 @@ export interface Snapshot {
    * such change invalidates results that were computed per domain.
    */
   readonly topologyChanges: number;
-  /** Forgets topologies that no node is in, once there are many. Call this only between scheduling decisions. */
+  /** Drops the cached topologies that have no node, once there are many. Call it only between scheduling decisions. */
   dropUnusedTopologies(): void;
   /** The labels of each known namespace. */
   readonly namespaces: ReadonlyMap<string, Labels>;

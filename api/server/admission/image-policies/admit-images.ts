@@ -35,7 +35,7 @@ export function needsImageCheck(call: Call): boolean {
   const { backend, served, path } = call;
   if (backend.cache.kind(names.ImagePolicy).size === 0) return false;
   if (path.subresource !== undefined) return path.subresource === 'ephemeralcontainers';
-  // Controllers only copy templates. They report a refused task on its workload, and retry.
+  // Skip a template that a controller copies. Its tasks are checked, and the controller reports a refusal and retries.
   return writesTask(call) || (traitsOf(served.kind).template !== undefined && !isController(call));
 }
 
@@ -47,7 +47,7 @@ export async function admitSignedImages(call: Call, object: AnyObject, old?: Any
   const added = imagesOf(call, object).filter((use) => !known.has(identity(use)));
   if (added.length === 0) return;
   const { cache } = call.backend;
-  // The namespace or a pull secret may just have been written through another API server.
+  // Wait for the cache, because the namespace or a pull secret may just have been written through another API server.
   if (!isController(call) || !cache.kind(names.Namespace).get(call.path.namespace ?? ''))
     await cache.waitUntilCurrent();
   const policies = policiesOf(call).filter(({ spec }) => spec.mode === 'Enforce' || !isController(call));
@@ -77,7 +77,7 @@ export function keepPinnedDigests(call: Call, proposed: AnyObject, old: AnyObjec
     const pinned = before.get(use.owner);
     if (use.image === undefined || !pinned?.startsWith(`${use.image}@`)) continue;
     const name = nameOf(pinned);
-    // Where no policy applies, the user wrote the digest and may remove it.
+    // Keep the digest only if a policy covers the image. Otherwise the user wrote the digest, and may remove it.
     if (name && policiesOf(call).some((policy) => covers(policy, name))) use.set(pinned);
   }
 }
@@ -90,7 +90,7 @@ function covers({ spec }: ImagePolicy, name: ImageName): boolean {
   return spec.images.some((pattern) => matchesImage(pattern, canonicalName(name)));
 }
 
-/** The placeholder tasks of a Reservation only hold capacity. */
+/** The placeholder tasks of a Reservation only hold capacity, so they need no image. */
 const isPlaceholder = ({ spec, image }: SpecImage): boolean =>
   spec.reservation !== undefined && image === undefined;
 
@@ -121,7 +121,7 @@ interface PolicyCheck {
   policy: ImagePolicy;
 }
 
-/** Gantry's own tasks in kube-system, such as the ingress proxies and the registry, have no image. */
+/** Reports a container without an image, except in kube-system: Gantry's ingress proxies and registry have no image. */
 function checkImageless(call: Call, check: PolicyCheck): void {
   const { images, mode } = check.policy.spec;
   if (call.path.namespace !== systemNamespace && images.some(isCatchAll))
@@ -151,7 +151,7 @@ async function applyPolicy(call: Call, check: PolicyCheck, image: string): Promi
   } catch (error) {
     const isDenied = hasReason(error, 'Unauthorized', 'Forbidden');
     const hint = isDenied ? `; ${problems[0] ?? 'check imagePullSecrets'}` : '';
-    // A workload is often applied together with its pull secret. Its tasks are verified in any case.
+    // Only warn if a workload's pull secret is missing, as it is often applied next. The tasks are verified anyway.
     const isEarly = isDenied && problems.length > 0 && !writesTask(call);
     report(call, check, { problem: messageOf(error) + hint, refuses: isEnforced && !isEarly });
     return image;
@@ -173,7 +173,7 @@ function report(
     use.image === undefined
       ? 'a container without an image'
       : `image ${JSON.stringify(use.image.slice(0, maxReferenceLength))}`;
-  // The problem may quote a registry, and warnings are sent as HTTP headers.
+  // Keep only printable ASCII, because the problem may quote a registry, and warnings are sent as HTTP headers.
   const message =
     `${use.field}: ${subject} does not satisfy ImagePolicy "${policy.metadata.name}": ${problem}`.replace(
       /[^\x20-\x7e]/g,

@@ -25,16 +25,16 @@ import type { SupervisorOptions } from '../conmon.ts';
 import type { ExecCommandLine, ExecParams } from '../exec-command-line.ts';
 
 export interface RuntimeType {
-  /** The programs that the agent looks for on its node. Each one that it finds becomes a handler of that name. */
+  /** The programs that the agent looks for on its node. Each program found becomes a handler of the same name. */
   programs: readonly string[];
   /** Reports whether a handler's name stands for this runtime. */
   serves(handler: string | undefined): boolean;
   /**
-   * Whether a task runs on a kernel of its own, in a sandbox that its holder container owns. The node then sees one
-   * cgroup for all containers, and none of their processes, users or sockets.
+   * Whether a task runs on its own kernel, in a sandbox that its holder (pause) container owns. The node then sees
+   * one cgroup for all containers, and none of their processes, users or sockets.
    */
   hasOwnKernel: boolean;
-  /** Reports whether the runtime takes the addresses from the task's interface, for a network stack of its own. */
+  /** Reports whether the runtime moves the IP addresses of the task's interface into its own network stack. */
   takesAddresses?(handler: string | undefined): boolean;
   /** Returns why the handler cannot work on this node. `isConfigured` is true if a flag names the handler. */
   nodeProblem(
@@ -118,7 +118,7 @@ export abstract class RuntimeProgram {
   /** Returns the command line of an interactive exec. */
   abstract exec(container: OciContainer, params: ExecParams): Promise<ExecCommandLine>;
 
-  /** Returns the ID of the container whose process and cgroup on the node contain those of this container. */
+  /** Returns the ID of the container whose host process and cgroup run this container. By default, that is itself. */
   hostOf({ cid }: OciContainer): string {
     return cid;
   }

@@ -45,7 +45,7 @@ export const gvisor: RuntimeType = {
   containerProblem(task, container, { deviceEdits }) {
     if (deviceEdits?.length) return 'devices such as GPUs are not supported under gVisor';
     const alone = { containers: [container], initContainers: [], ephemeralContainers: [] };
-    // On the node's network, runsc would take the node's addresses.
+    // Treat an unset `hostNetwork` as true, which is refused: runsc would take over the node's IP addresses.
     return gvisorCauses({ hostNetwork: true, ...task, ...alone }, 'spec')[0]?.message;
   },
   open: ({ name, path }, root) => new Runsc(path, root, usesNetstack(name) ? [] : ['--network=host']),
@@ -57,9 +57,9 @@ interface OciConfig {
 }
 
 /**
- * Creates the container and leaves the monitor behind. The monitor starts the container once its FIFO has a reader,
- * because `runsc start` gives the container its own standard streams. It then exits as the container does, or
- * with 137 if the sandbox dies.
+ * Creates the container, and starts the monitor process in the background. The monitor runs `runsc start`, because
+ * the container inherits that command's standard streams. It does so once the `start` FIFO has a reader. It exits
+ * with the container's exit code, or with 137 if the sandbox dies.
  */
 const monitorScript = `
 directory=\${0%/*} cid=$1
@@ -97,7 +97,7 @@ class Runsc extends RuntimeProgram {
       ...config,
       // runsc rejects `rro`. Its read-only mounts always include their submounts.
       mounts: mounts.map((mount) => ({ ...mount, options: mount.options.filter((one) => one !== 'rro') })),
-      // The task's cgroup holds the limits.
+      // Set no limits here, because the task's cgroup limits the whole sandbox.
       linux: sandbox ? { namespaces } : { namespaces, cgroupsPath, resources: { cpu: { cpus } } },
       annotations: {
         'io.kubernetes.cri.container-type': sandbox ? 'container' : 'sandbox',
@@ -131,7 +131,7 @@ class Runsc extends RuntimeProgram {
     };
   }
 
-  /** Only the task's cgroup limits the containers in a sandbox. */
+  /** Does nothing for a container inside a sandbox, because only the task's cgroup limits it. */
   override async update(container: OciContainer, resources: object): Promise<string | undefined> {
     return container.holder ? undefined : super.update(container, resources);
   }
@@ -178,7 +178,7 @@ class Runsc extends RuntimeProgram {
     return holder ?? cid;
   }
 
-  /** The monitor of a container that never started would otherwise wait forever. */
+  /** Kills the monitor process, which would wait forever if the container never started. */
   override afterDelete({ holder, runDirectory }: OciContainer): void {
     if (!holder) return;
     const pid = Number(readIfExists(join(runDirectory, 'pidfile')));
@@ -195,7 +195,7 @@ const trialTimeoutMs = 10_000;
  * it works with a node's CPU, kernel and ptrace policy (https://github.com/google/gvisor/issues/9750).
  */
 export async function sandboxProblem(runsc: string): Promise<string | undefined> {
-  // A fork and a signal handler make gVisor save and restore the CPU's state, whose size depends on the model.
+  // Fork and handle a signal, so that gVisor saves and restores the CPU state, whose size depends on the CPU model.
   const script = 'trap "exit 0" USR1; /bin/true && kill -USR1 $$; exit 1';
   const args = ['--network=none', '--ignore-cgroups', 'do', '/bin/sh', '-c', script];
   const { exitCode, stderr } = await tryStartCommand(runsc, args, { cwd: '/', timeoutMs: trialTimeoutMs });

@@ -82,10 +82,7 @@ export class Runc extends RuntimeProgram {
     return `${name}://${version}`;
   }
 
-  /**
-   * Reports whether this runc version needs ID mappings in config.json when joining an existing user
-   * namespace.
-   */
+  /** Reports whether this runc version needs ID mappings in config.json to join an existing user namespace. */
   async wantsJoinedIds(): Promise<boolean> {
     const version = /^runc:\/\/(\d+)\.(\d+)\.(\d+)/
       .exec(await this.version())
@@ -97,7 +94,7 @@ export class Runc extends RuntimeProgram {
   }
 }
 
-/** The runtime of tasks without a RuntimeClass. Unlike a handler, it is known to be runc itself. */
+/** The runtime of tasks without a RuntimeClass. It is always runc, so `start` can use runc's exec FIFO directly. */
 export class DefaultRunc extends Runc {
   override async start(
     container: OciContainer,

@@ -3,7 +3,7 @@ import type { RuntimeType } from './container-runtime.ts';
 import { gvisor } from './gvisor.ts';
 import { runc } from './runc.ts';
 
-/** runc comes first, because it serves every handler that no later runtime does. */
+/** The last runtime that serves a handler's name wins. runc serves every name, so it comes first, as the fallback. */
 export const runtimeTypes: readonly RuntimeType[] = [runc, gvisor];
 
 /** Returns the runtime behind a handler's name. A task without a handler uses runc. */
