@@ -50,10 +50,7 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
   return object;
 }
 
-/**
- * Fields whose values are arbitrary user data. @kubernetes/client-node renames some API fields, such as
- * `from` to `_from`, and this file restores the API names. Keys inside user data must not be renamed.
- */
+/** Fields whose values are arbitrary user data. Keys inside them are never renamed, even if they look like `_from`. */
 const userData = new Set(['default', 'enum', 'example']);
 
 /**
@@ -66,9 +63,8 @@ function withWireNames(value: unknown, parent?: string): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, child]) => {
-      // @kubernetes/client-node renames some API fields, for example `default` to `_default`, and the code
-      // below restores the API names. Leave the keys under a CRD schema's `properties` alone: the user chose
-      // them, and may really have a field named `_default`.
+      // Do not rename the keys under a CRD schema's `properties`. The user chose them, and may really have a field
+      // named `_default`.
       if (parent === 'properties') return [key, withWireNames(child)];
       const name = wireName(key);
       return [name, userData.has(name) ? child : withWireNames(child, name)];

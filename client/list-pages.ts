@@ -21,7 +21,7 @@ export async function* listPages<T extends KubeObject>(
 ): AsyncGenerator<ObjectList<T>> {
   let page = await client.list(resource, { ...parameters, limit: firstLimit || undefined });
   yield page;
-  // The continue token names the snapshot, and the API server refuses a second version beside it.
+  // The continue token identifies the snapshot, so the API server rejects a request that also names a version.
   const { resourceVersion: _version, resourceVersionMatch: _match, at: _at, ...selection } = parameters;
   while (page.metadata.continue) {
     page = await client.list(resource, { ...selection, limit, continue: page.metadata.continue });

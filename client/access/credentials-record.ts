@@ -14,11 +14,7 @@ export async function readCredentialsRecord(
   return (await client.get(ConfigMap, credentialsRecord, { signal }).catch(undefinedIfNotFound))?.data ?? {};
 }
 
-/**
- * Updates entries of the ConfigMap `kube-system/gantry-credentials`, which records revoked certificates and
- * the progress of credential rotations. All given entries change in a single write. A null value deletes its
- * entry. Other entries are unchanged.
- */
+/** Updates the given entries of the ConfigMap in a single write. A null value deletes its entry. */
 export async function writeCredentialsRecord(
   client: Pick<Client, 'create' | 'patch'>,
   entries: Readonly<Record<string, object | null>>,

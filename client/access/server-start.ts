@@ -1,4 +1,4 @@
-/** Lets a component that starts together with its API server wait for it, instead of failing and backing off. */
+/** Lets a component wait for an API server that starts at the same time, instead of failing and backing off. */
 import { connect } from 'node:net';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';

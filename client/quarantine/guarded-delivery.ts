@@ -1,9 +1,9 @@
 /**
- * Delivers an informer's changes under the quarantine. An object whose change made the handlers hang or crash stays
- * in the cache, but the handlers hear of it only once it is released or deleted.
+ * Delivers an informer's changes to its handlers, except for quarantined objects. An object whose change made the
+ * handlers hang or crash stays in the cache, but the handlers are not notified until it is released or deleted.
  *
- * Objects outside of namespaces, such as nodes, are never withheld. Their handlers examine the objects of all
- * tenants, and one of those is the likely cause.
+ * Cluster-scoped objects, such as nodes, are never withheld. Their handlers examine the objects of all tenants, so
+ * a tenant's object is the likelier cause of the failure.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
@@ -25,7 +25,7 @@ export class GuardedDelivery<T extends KubeObject> {
     this.#redeliver = redeliver;
   }
 
-  /** Calls `notify` with the version that the handlers saw last, unless the object is held. */
+  /** Calls `notify` with the version that the handlers saw last, unless the object is quarantined. */
   deliver(object: T, old: T | undefined, notify: (old: T | undefined) => void): void {
     const work = this.#workOf(object);
     const { key } = work;
@@ -39,8 +39,8 @@ export class GuardedDelivery<T extends KubeObject> {
   }
 
   /**
-   * Always calls `notify`, because the garbage collector must learn of every deletion. If a later version was
-   * withheld, passes the one that the handlers saw last.
+   * Always calls `notify`, because the garbage collector must learn of every deletion. If updates of the object
+   * were withheld, passes the version that the handlers saw last.
    */
   deliverDeletion(object: T, notify: (last: T) => void): void {
     const work = this.#workOf(object);
@@ -50,8 +50,8 @@ export class GuardedDelivery<T extends KubeObject> {
   }
 
   /**
-   * Calls `notify` for a new handler, unless the object is held. A standby process can have cached the object before
-   * the leader recorded its failure. A held object is delivered as a new one when it is released.
+   * Passes a cached object to a newly added handler, unless the object is quarantined. A standby process may have
+   * cached the object before the leader recorded the failure. Once released, the object is delivered as an addition.
    */
   replay(object: T, notify: () => void): void {
     const work = this.#workOf(object);

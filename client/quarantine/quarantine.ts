@@ -4,7 +4,7 @@
  *
  *   supervisor or tracer names the work → a record in the API (records.ts) → every process of the component skips it
  *
- * Invariant: only the worker that failed skips an object. All others, such as the garbage collector, go on.
+ * Invariant: only the worker that failed skips an object. Other workers, such as the garbage collector, process it.
  */
 import { Lease, type Resource } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -64,8 +64,8 @@ interface HeldWork {
 const reviewEveryMs = 10_000;
 const idleMs = 3600_000;
 /**
- * Limits the attempts to record the previous process's failure, which block all work. Without a limit, a webhook that
- * rejects the record and needs that work to recover would cause a deadlock.
+ * Limits the attempts to record the previous process's failure, because no work starts until they end. Without a
+ * limit, the process would deadlock if a webhook rejects the record and cannot recover without that work.
  */
 const maxRecordAttempts = 3;
 
@@ -76,7 +76,7 @@ export class Quarantine implements WorkGuard {
   readonly #events: EventRecorder;
   readonly #loop: Loop;
   readonly #unrecorded: Required<Failure>[] = [];
-  /** The records that the API server has refused. They still protect this process. */
+  /** The records that could not be stored in the API server. This process still skips their objects. */
   readonly #unstored: QuarantineRecord[] = [];
   readonly #held = new Map<string, HeldWork>();
   #groups = new Map<string, QuarantineRecord[]>();
@@ -110,8 +110,8 @@ export class Quarantine implements WorkGuard {
   }
 
   /**
-   * Resolves once the records are known, including that of the previous process. No work may start earlier. Never
-   * resolves after `stop`.
+   * Resolves once the quarantine records are loaded, including the record of the previous process's failure. No
+   * work may start earlier. Never resolves after `stop`.
    */
   start(): Promise<void> {
     return new Promise((resolve) => {
@@ -181,7 +181,7 @@ export class Quarantine implements WorkGuard {
     this.#onReady?.();
     const nowMs = this.#clock.now();
     for (const [id, { retry, reportedAtMs }] of [...this.#held]) {
-      // Held work that is no longer asked for, such as a deleted task, is forgotten.
+      // Forget quarantined work that no worker asks about any more, such as a deleted task.
       if (nowMs - reportedAtMs > 2 * repeatEventMs) this.#held.delete(id);
       retry?.();
     }
@@ -189,7 +189,7 @@ export class Quarantine implements WorkGuard {
     return this.#groups.size + this.#held.size > 0 ? reviewEveryMs : idleMs;
   }
 
-  /** Returns false if the process may not read the records, like a scheduler with a role of its own. */
+  /** Returns false if RBAC forbids this process to list the records, as it may for a scheduler with its own role. */
   async #mayListRecords(): Promise<boolean> {
     const { client, logger } = this.#options;
     try {
@@ -208,8 +208,8 @@ export class Quarantine implements WorkGuard {
   async #record({ cause, culprit }: Required<Failure>): Promise<void> {
     const { client, component, logger } = this.#options;
     const { worker, resource, key, version } = culprit as Culprit;
-    // If the object has changed since, it is not held. The failure still counts towards the limit of its namespace,
-    // so that a tenant cannot avoid the quarantine with constant edits.
+    // An object that has changed since the failure is not quarantined. The failure still counts towards the limit
+    // of the namespace, so that a tenant cannot avoid the quarantine with constant edits.
     const content = await readObject(client, { resource, key }).then(
       (object) => (versionOf(object) === version ? contentOf(object) : ''),
       (error: unknown) => {
@@ -264,7 +264,7 @@ function culpritOf(work: Work): Culprit {
   return { id: idOf(work), worker, resource, key, version: versionOf(object) };
 }
 
-/** Identifies an object's version in a work trace. This runs for all work, so it is cheaper than `contentOf`. */
+/** Identifies an object's version in a work trace. Used instead of the slower `contentOf`, as it runs for all work. */
 function versionOf(object: KubeObject | undefined): string | undefined {
   return object && `${object.metadata.uid}/${object.metadata.generation ?? ''}`;
 }

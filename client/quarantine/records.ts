@@ -2,8 +2,8 @@
  * The stored form of the quarantine (design 0099). Each time that an object makes a component hang or crash, the
  * component creates a Lease in kube-system, where tenants can neither forge nor remove it.
  *
- * A record holds one version of one object, so editing the object releases it without any write. The record then
- * remains for an hour, and counts towards the limit of its namespace.
+ * A record quarantines one version of one object, so editing the object releases it without changing the record.
+ * The record then remains for an hour, and counts towards the failure limit of the object's namespace.
  */
 import { systemNamespace } from '../../api/kinds/names.ts';
 import type { Lease, Resource } from '../../api/kinds/resources.ts';
@@ -23,11 +23,14 @@ export const quarantineKey = 'gantry.dev/quarantine';
 export const quarantineScope = { namespace: systemNamespace, labelSelector: quarantineKey };
 export const quarantinedReason = 'Quarantined';
 export const releasedReason = 'QuarantineReleased';
-/** A component repeats the event of a held object this often, so an event that is much older is outdated. */
+/** How often a component repeats the event of a quarantined object. A much older event is therefore outdated. */
 export const repeatEventMs = 5 * 60_000;
 
 const keepForMs = 3600_000;
-/** Each failure interrupts all tenants, so a namespace that causes this many in an hour is held as a whole. */
+/**
+ * After this many failures in an hour, a worker skips the namespace's objects of that kind. Each failure interrupts all
+ * tenants.
+ */
 const maxFailuresPerNamespace = 3;
 
 export interface QuarantineRecord {
@@ -60,7 +63,7 @@ export function namespaceOf({ resource, key }: Pick<QuarantineRecord, 'resource'
   return resource.namespaced && key.includes('/') ? key.slice(0, key.indexOf('/')) : '';
 }
 
-/** Returns the same text for all objects of one kind and namespace that one worker processes. */
+/** Returns the key of a group: the objects of one kind and namespace that one worker processes. */
 export function groupOf(work: Pick<QuarantineRecord, 'component' | 'worker' | 'resource' | 'key'>): string {
   const { component, worker, resource } = work;
   return `${component}/${worker}/${resource.apiVersion}/${resource.plural}/${namespaceOf(work)}`;
@@ -70,12 +73,12 @@ export function isRecent({ time }: QuarantineRecord, nowMs: number): boolean {
   return nowMs - Date.parse(time) < keepForMs;
 }
 
-/** Returns whether a record holds an object with this content. A record without an object expires instead. */
+/** Returns whether the record quarantines an object with this content. A record for a missing object expires. */
 export function holdsContent(record: QuarantineRecord, content: string, nowMs: number): boolean {
   return record.content === content && (content !== noObject || isRecent(record, nowMs));
 }
 
-/** Returns whether the records of one group hold all of its objects. */
+/** Returns whether a group (see `groupOf`) has failed so often that all of its objects are quarantined. */
 export function holdsGroup(records: readonly QuarantineRecord[], nowMs: number): boolean {
   const recent = records.filter((record) => isRecent(record, nowMs));
   return recent.length >= maxFailuresPerNamespace && !['', systemNamespace].includes(namespaceOf(recent[0]!));
@@ -118,7 +121,7 @@ export async function readObject(
     .catch(undefinedIf('NotFound', 'BadRequest'));
 }
 
-/** Returns whether the record still holds its object. An object that cannot be read counts as unchanged. */
+/** Returns whether the record still quarantines its object. An object that cannot be read counts as unchanged. */
 export async function holdsCurrentObject(
   client: Client,
   record: QuarantineRecord,
@@ -136,7 +139,7 @@ const outcomes: Record<Failure['cause'], string> = {
   unknown: 'fail',
 };
 
-/** Says why the record holds its object, and how to release it. */
+/** Explains why the record's object is quarantined, and how to release it. */
 export function recordMessage(record: QuarantineRecord): string {
   const { component, worker, resource, key, cause, time, content } = record;
   const failure = `made ${component} ${outcomes[cause]} at ${time}`;
@@ -146,7 +149,7 @@ export function recordMessage(record: QuarantineRecord): string {
     : `${resource.kind} ${key} ${failure}, so it is skipped by the ${worker}. Edit or delete it to release it; an administrator can retry it unchanged with ${command}`;
 }
 
-/** Says why the records of one group hold all of its objects, and how to release them. */
+/** Explains why all objects of a group (see `groupOf`) are quarantined, and how to release them. */
 export function groupMessage([record]: readonly QuarantineRecord[]): string {
   const { component, worker, resource } = record!;
   const namespace = namespaceOf(record!);

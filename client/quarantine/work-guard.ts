@@ -4,7 +4,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 
 /** The processing of one object by one part of a component. */
 export interface Work {
-  /** The part, as messages name it, such as `workflows controller`. */
+  /** The name of the component's part in messages, such as `workflows controller`. */
   worker: string;
   resource: Resource<KubeObject>;
   key: string;
@@ -13,8 +13,8 @@ export interface Work {
 }
 
 export interface WorkGuard {
-  /** Returns whether the work must be skipped. If so, `retry` is called once it is worth asking again. */
+  /** Returns whether the work is quarantined. If so, `retry` is called later, when the caller should ask again. */
   holds(work: Work, retry?: () => void): boolean;
-  /** Runs `body`, and holds the work responsible if that makes the process hang or crash. */
+  /** Runs `body`. If `body` makes the process hang or crash, `work` is recorded as the cause. */
   run<R>(work: Work, body: () => R): R;
 }

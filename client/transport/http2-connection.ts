@@ -1,7 +1,7 @@
 /**
  * One HTTP/2 connection to an API server, which carries the lists and watches of a component (design 0091).
  *
- * Invariant: a request that was given up on a silent connection is never retried on that connection.
+ * Invariant: if a request is abandoned after the connection has gone silent, its retry uses another connection.
  */
 import {
   type ClientHttp2Session,
@@ -34,11 +34,11 @@ interface Read {
   type: ReadType;
 }
 
-/** A connection that is silent for this long may be dead. Bookmarks arrive sooner, and callers time out later. */
+/** A connection without data for this long may be dead. Longer than the bookmark interval, shorter than timeouts. */
 const silentMs = 25_000;
-/** With the default of 64 KiB, a page of a list would take many round trips. */
+/** The flow-control window. With the default of 64 KiB, a page of a list would take many round trips. */
 const windowBytes = 4 * 1024 * 1024;
-/** As in Node's HTTP/1.1 pool. TCP then notices a server whose machine has restarted. */
+/** The same as in Node's HTTP/1.1 pool. Keep-alive probes detect that the server's machine has restarted. */
 const tcpKeepAliveMs = 1000;
 
 export class Http2Connection {
@@ -83,7 +83,7 @@ export class Http2Connection {
     return !this.#session.closed && !this.#session.destroyed && !this.#socket.destroyed;
   }
 
-  /** Whether a small response could have to wait behind a large one. */
+  /** Whether a page of a list is being read, so that a small response could have to wait behind it. */
   get isBusy(): boolean {
     return this.#pages > 0;
   }
@@ -151,7 +151,7 @@ export class Http2Connection {
         this.#lastDataMs = this.#clock.monotonicMs();
         yield chunk as Buffer;
       }
-      // Node.js ends a stream normally when its connection closes.
+      // Node.js reports no error on a stream whose connection closes, so check for that here.
       if (stream.rstCode || this.#failure) throw new Error('the connection was closed');
     } catch (error) {
       throw this.#explain(error);

@@ -84,10 +84,7 @@ function pidNamespaceOf(pid: number | 'self'): Promise<string | undefined> {
   return readlink(`/proc/${pid}/ns/pid`).catch(() => undefined);
 }
 
-/**
- * Returns the PIDs of all processes, highest first. The list is used to find the process that made a request.
- * That process has usually just started, so it tends to have a high PID.
- */
+/** Returns all PIDs, highest first, because the process that made a request has usually just started. */
 async function allPids(): Promise<number[]> {
   const names = await readdir('/proc').catch(() => []);
   return names

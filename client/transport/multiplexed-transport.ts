@@ -12,7 +12,7 @@ import { Http2Connection, type ReadType, type TlsOptions } from './http2-connect
 import { defaultDeadlineMs, HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
 
-/** How long the client uses only HTTP/1.1 after a refusal. The server may have been upgraded by then. */
+/** How long the client uses only HTTP/1.1 after a server has refused HTTP/2. The server may be upgraded meanwhile. */
 const refusalMs = 60_000;
 
 /** The latest connection to each server. Clients with the same configuration send their probes over it. */
@@ -64,11 +64,11 @@ class MultiplexedTransport implements Transport {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** Prefers an open connection, because a new one would add a TLS handshake to the load of a slow server. */
+  /** Probes /livez, on an open connection if possible. A TLS handshake would add to the load of a slow server. */
   #probe(request: TransportRequest): Promise<TransportAnswer> {
     const connection = this.#latest.get(this.#base.href);
     if (!connection?.isUsable || connection.isBusy) return this.#http1.request(request);
-    // A broken connection does not show that the server is down.
+    // A broken connection does not prove that the server is down, so probe again over HTTP/1.1.
     return this.#buffered(request, 'probe').catch(() => this.#http1.request(request));
   }
 
@@ -95,7 +95,7 @@ class MultiplexedTransport implements Transport {
   }
 
   #connection(tls: TlsOptions): Http2Connection {
-    // A renewed certificate has a new TLS context.
+    // A renewed certificate has another TLS context, and needs another connection.
     if (this.#current?.isUsable && this.#current.secureContext === tls.secureContext) return this.#current;
     this.#current?.close();
     const connection = new Http2Connection(this.#base, tls, this.#clock);

@@ -15,8 +15,8 @@ export function labelKeysOf({ metadata }: KubeObject): string[] {
 }
 
 /**
- * Returns the values of `selectorIndex` for an object that selects `required`. Any one label is enough, because
- * a selected object has them all.
+ * Returns the `selectorIndex` keys of an object whose selector requires the labels `required`. Indexing by one
+ * label is enough, because every selected object has all of them.
  */
 export function selectorKeysOf({ metadata: { namespace = '' } }: KubeObject, required?: Labels): string[] {
   return [keysOf(namespace, required)[0] ?? namespace];

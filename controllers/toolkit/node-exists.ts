@@ -1,7 +1,4 @@
-/**
- * Returns whether the node exists. Queries the API server, because a cache may not have observed a new node
- * yet.
- */
+/** Returns whether the node exists. Queries the API server, because a cache may not have observed a new node yet. */
 import { Node } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';

@@ -1,4 +1,4 @@
-/** Builds the writes of controllers, such as those that they combine in transactions. Pure functions. */
+/** Builds the write operations that controllers send, often combined in transactions. Pure functions. */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';

@@ -42,7 +42,7 @@ export class CollectedKinds {
   /** Watches a kind, and returns a function that removes it. `enqueue` receives the keys of its objects. */
   add(informer: Informer<KubeObject>, enqueue: (key: string) => void): () => void {
     const { group, plural } = informer.resource;
-    // If two resources claim one kind, owner references mean the first.
+    // If two resources have the same group and kind, owner references resolve to the one that was added first.
     const id = this.resourceOf(informer.resource) ? `${plural}.${group}` : idOf(informer.resource);
     this.#kinds.set(id, { informer, enqueue });
     informer.onList(() => {
@@ -95,7 +95,7 @@ export class CollectedKinds {
     }
   }
 
-  /** The deletion of a terminating owner may be waiting for `child`. */
+  /** Enqueues the terminating owners of `child`, because their deletion may be waiting for `child`. */
   #enqueueTerminatingOwners(child: KubeObject): void {
     for (const reference of child.metadata.ownerReferences ?? []) {
       const owner = this.cachedOwner(reference, child);
@@ -111,8 +111,8 @@ function idOf({ apiVersion, kind }: KindReference): string {
 }
 
 /**
- * Identifies the owner that a reference leads to. The UID is not enough: a reference with a wrong name
- * leads nowhere, although an object with that UID exists.
+ * Returns a key for the owner that a reference names. The UID is not enough: a reference with the wrong name has no
+ * owner, even if an object with that UID exists.
  */
 export function referenceId(owner: OwnerReference, child: KubeObject): string {
   return JSON.stringify([child.metadata.namespace, idOf(owner), owner.name, owner.uid]);

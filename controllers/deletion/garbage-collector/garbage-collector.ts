@@ -67,7 +67,7 @@ export async function collect(object: KubeObject, collection: Collection): Promi
       ? await evaluateOwner(object, finalizer, collection)
       : await evaluateDependent(object, collection);
     await applyAction(action, object, collection);
-    // No watch event may ever report the deletion of an owner that is not cached, so check again, with backoff.
+    // The deletion of an owner that is not cached may never cause a watch event, so check again, with backoff.
     const isKept = action.type === 'keep' && object.metadata.deletionTimestamp === undefined;
     return isKept && collection.kinds.hasUncachedOwner(object) ? { requeueAfterMs: 0 } : undefined;
   } catch (error) {

@@ -14,7 +14,7 @@ export async function ownerStateOf(
   { client, kinds }: { client: Client; kinds: CollectedKinds },
 ): Promise<OwnerState> {
   if (kinds.cachedOwner(owner, child)) return 'present';
-  // If an informer relists during the request below, the result is discarded together with this map.
+  // Take the map before the request. If an informer relists meanwhile, the result goes into the discarded map.
   const { deletedOwners } = kinds;
   const reference = referenceId(owner, child);
   if (deletedOwners.get(reference)) return 'absent';

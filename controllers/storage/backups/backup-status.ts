@@ -24,7 +24,7 @@ export function failed(status: BackupStatus, why: Explanation, nowMs: number): B
   return inPhase(status, { ...why, phase: 'Failed' }, nowMs);
 }
 
-/** The limit for the claim's labels in a backup. They are passed to restic on its command line. */
+/** The longest JSON of a claim's labels that a backup records. The labels are passed on restic's command line. */
 const maxLabelsLength = 8192;
 
 export function started(
@@ -53,7 +53,7 @@ export function started(
   return inPhase({ ...status, claim: record, startTime: timestamp(nowMs) }, running, nowMs);
 }
 
-/** What the backup script prints. `summary` is restic's own. */
+/** What the backup script reports. `summary` is the summary that restic prints. */
 interface BackupOutput {
   verifiedPercent?: number;
   restoreBytes?: number;
@@ -97,7 +97,7 @@ export function missing({ verifiedPercent: _percent, ...status }: BackupStatus, 
   return inPhase(status, { ...why, phase: 'Missing' }, nowMs);
 }
 
-/** Splits a list in the output of a script. */
+/** Splits a space-separated list from the output of a script. */
 export function wordsOf(list: unknown): string[] {
   return typeof list === 'string' ? list.split(' ').filter(Boolean) : [];
 }

@@ -26,12 +26,12 @@ export interface ClaimFacts {
   otherBackups: readonly VolumeBackup[];
   /** The data task that writes to the claim's repository. */
   writer: Task | undefined;
-  /** The data tasks that restore from it, or confirm its backups. */
+  /** The data tasks that restore from the claim's repository, or confirm the backups in it. */
   readers: readonly Task[];
   /** Undefined only if the claim has no backups. */
   namespace: Namespace | undefined;
   claim: PersistentVolumeClaim | undefined;
-  /** The volume whose claimRef proves that it is the claim's. */
+  /** The claim's volume. Undefined unless the volume's claimRef has the claim's UID. */
   volume: PersistentVolume | undefined;
   /** The active tasks that mount the claim, ordered by name. */
   users: readonly Task[];
@@ -49,7 +49,7 @@ export interface BackupSource extends TaskPlace {
   volume: PersistentVolume;
 }
 
-/** Why a backup cannot start. It waits if the cause is temporary, and fails otherwise. */
+/** Why a backup cannot start. The backup waits if the cause is temporary (`passes`), and fails otherwise. */
 export interface Obstacle extends Explanation {
   passes?: boolean;
 }
@@ -85,7 +85,7 @@ export function targetNotFound(name: string): Explanation {
   return { reason: 'TargetNotFound', message };
 }
 
-/** Prefers a node that has the volume mounted. */
+/** Returns a node that can read the volume for a backup. Prefers a node that has the volume mounted. */
 function nodeThatReads(
   volume: PersistentVolume,
   { users, nodes, requiredNode }: ClaimFacts,
@@ -100,7 +100,7 @@ function nodeThatReads(
   return able.find((name) => users.some((task) => task.spec.nodeName === name)) ?? able[0];
 }
 
-/** Returns the backups that have data in the claim's own repository in a target, or may have. */
+/** Returns the backups that may have data in the claim's repository in a target. Excludes imported backups. */
 export function repositoryBackups(targetName: string, { backups }: ClaimFacts): VolumeBackup[] {
   return backups.filter(
     ({ spec, status }) => !spec.source && spec.targetName === targetName && status.startTime !== undefined,

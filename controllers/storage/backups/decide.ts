@@ -81,7 +81,7 @@ function afterHookStep(backup: VolumeBackup, facts: ClaimFacts): BackupStep | un
 /** Reports whether later writes to the volume can no longer get into the backup. */
 function hasReadVolume(backup: VolumeBackup, { writer, volume }: ClaimFacts): boolean {
   if (!writer || !worksOn(writer, backup)) return false;
-  // A volume on one node has a point-in-time view, which is complete when the container starts.
+  // A volume on one node is read from a point-in-time view, which is complete when the data task's container starts.
   const hasView = volume !== undefined && nodeOfVolume(volume) !== undefined;
   const { phase, containerStatuses } = writer.status;
   return phase === 'Succeeded' || (hasView && containerStatuses?.[0]?.state?.running !== undefined);
@@ -101,7 +101,7 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
     const ended = { backup, status: failed(backup.status, outcome, nowMs) };
     return { changes: withRepositorySize([ended], stored, outcome.repositoryBytes), remove: writer };
   }
-  // restic cannot tell a volume whose files are being deleted from one that has few files.
+  // If the volume was being deleted, restic has succeeded with only some of the files, so check the volume.
   const isIntact = volume && referencedNames(writer.spec, 'PersistentVolume').includes(volume.metadata.name);
   const message = "the claim's volume was deleted or replaced during the backup";
   const status = isIntact

@@ -1,7 +1,7 @@
 /**
  * Decides how the data of deleted VolumeBackups is removed from their target. Pure functions.
  *
- * Invariant: deleting a namespace or a BackupTarget deletes no data, because those mistakes are what backups are for.
+ * Invariant: deleting a namespace or a BackupTarget deletes no data, because backups must survive such mistakes.
  * Neither does deleting an imported backup, because its repository may belong to another cluster.
  */
 import { backupFinalizer, repositoryDirectory } from '../../../api/kinds/backups/backup-names.ts';
@@ -29,7 +29,7 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
   const keepsData = !namespace || namespace.metadata.deletionTimestamp !== undefined;
   const release = deleted.filter((one) => keepsData || !targetOf(one) || !ownsData(one));
   if (release.length > 0) return { release: release.slice(0, maxAtOnce) };
-  // Pruning rewrites files that a restore may be reading. A cancelled restore can stay on an unreachable node.
+  // Wait for restores, as pruning rewrites files that they read. Ignore cancelled ones: their node may be unreachable.
   const isRead = readers.some(
     ({ metadata, status }) => !isTerminal(status.phase) && !metadata.deletionTimestamp,
   );
@@ -76,7 +76,7 @@ function isDeleted({ metadata }: VolumeBackup): boolean {
   );
 }
 
-/** Returns NaN if no attempt to delete the backup's data has failed. */
+/** Returns when the last attempt to delete the backup's data failed, or NaN if no attempt has failed. */
 function failedAtMs({ status }: VolumeBackup): number {
   return Date.parse(conditionOf(status.conditions, deletedCondition)?.lastHeartbeatTime ?? '');
 }

@@ -74,7 +74,7 @@ function containerThatMounts(task: Task, claimName: string): string {
   return (container ?? spec.containers[0])?.name ?? '';
 }
 
-/** Discards the output. It may contain secrets, and more users can read a status than can exec. */
+/** Discards the hook's output, which may contain secrets: more users can read a backup's status than can exec. */
 async function exitCodeFrom(stream: Pick<ChannelSocket, 'frames'>): Promise<number | undefined> {
   for await (const frame of stream.frames())
     if (frame.channel === channel.status) return exitCodeOf(frame.payload);

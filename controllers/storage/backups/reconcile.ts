@@ -1,6 +1,6 @@
 /**
- * The VolumeBackup controller. Its keys are those of claims, because the backups of a claim share a repository.
- * It reads backups and their data task from the API server, so that a stale cache cannot repeat a hook.
+ * The VolumeBackup controller. It reconciles one claim at a time, because the backups of a claim share a
+ * repository. It reads backups and their data task from the API server, so that a stale cache cannot repeat a hook.
  */
 import {
   backupFinalizer,
@@ -51,7 +51,7 @@ import { saveTaskSecret } from './task-secret.ts';
 const byClaim = 'backup-claim';
 const hookRetryMs = 2_000;
 
-/** A reconcile waits for a hook. The many workers keep one tenant's slow hooks from delaying the others. */
+/** A hook blocks its reconcile, so the concurrency is high. One tenant's slow hooks then delay no other tenant. */
 export function backupController(openStream?: OpenStream): ControllerDefinition {
   const claimOfDataTask = (task: Task): string[] => [inputOf(task, 'CLAIM') ?? []].flat();
   return controller(VolumeBackup)
@@ -122,7 +122,7 @@ async function readFacts(key: string, context: ReconcileContext): Promise<ClaimF
   };
 }
 
-/** Ignores the backups of an earlier claim with the same name. */
+/** Annotates the claim with the time of its last backup. Ignores backups of an earlier claim with the same name. */
 async function noteLastBackup({ claim, backups }: ClaimFacts, { client }: ReconcileContext): Promise<void> {
   if (!claim) return;
   const { annotations = {} } = claim.metadata;
@@ -177,7 +177,7 @@ async function write(step: BackupStep, context: ReconcileContext): Promise<void>
     await client.transact(writes);
   } catch (error) {
     const [{ backup } = { backup: undefined }] = changes;
-    // Conflict means that the node cannot take the task. If the backup has changed instead, the next write fails too.
+    // Treat Conflict as the node refusing the task. If the cause is a changed backup, the write below fails too.
     if (!create || !backup || !(isApiRejection(error) || hasReason(error, 'Conflict'))) throw error;
     const why = { reason: 'TaskNotStarted', message: `the data task was refused: ${messageOf(error)}` };
     return write({ changes: [{ backup, status: failed(backup.status, why, clock.now()) }] }, context);

@@ -110,7 +110,7 @@ repository_bytes() { if run stats --json --mode raw-data; then total_size; else 
 command -v restic >/dev/null || report ResticNotFound "restic is not installed on node $NODE; install the package restic there"
 `;
 
-/** Opens the target. Creates its marker only while the target has no ID, which is once. */
+/** Opens the target. Creates the marker repository only at first use, while the target has no repository ID. */
 export const checkScript = `${prelude}
 if [ -z "$TARGET_ID" ] && ! marker --no-lock cat config && is_missing; then
   marker init || fail TargetUnreachable "node $NODE cannot write to the backup target"
@@ -157,7 +157,7 @@ printf '{"verifiedPercent":%s,"restoreBytes":%s,"repositoryBytes":%s,"missing":"
   "$VERIFY_PERCENT" "$bytes" "$(repository_bytes)" "$missing" "$summary" >/dev/termination-log
 `;
 
-/** Reports which of the tags the repository has, as `TAG`, or as `TAG=BYTES` for those in UNMEASURED_TAGS. */
+/** Reports which of TAGS the repository has, each as `TAG`, or as `TAG=BYTES` if it is in UNMEASURED_TAGS. */
 export const confirmScript = `${prelude}
 read_snapshots || fail RepositoryCorrupt "the claim's repository cannot be opened"
 sed 's/},{"time"/\\n/g' scratch/output | grep -vF '"${failedTag}"' >scratch/snapshots || true

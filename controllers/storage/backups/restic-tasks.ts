@@ -99,10 +99,10 @@ export function checkTask(target: BackupTarget, node: string): Draft<Task> {
   return dataTask({ ...work, name: checkTaskName(name), purpose: purposes.check, node });
 }
 
-/** Keeps an environment variable below the kernel's limit of 128 kB. */
+/** The most tags in EXPECTED_TAGS. Keeps that environment variable below the kernel's limit of 128 kB. */
 const maxExpected = 2000;
 
-/** `backup` has started. The task reports which of the `expected` backups its repository lacks. */
+/** `backup` must have the status of a started backup. The task also reports which `expected` backups are missing. */
 export function backupTask(
   backup: VolumeBackup,
   { volume, expected }: { volume: string; expected: readonly VolumeBackup[] },
@@ -128,14 +128,14 @@ export function backupTask(
   });
 }
 
-/** `backups` have the same claim and the same target. */
+/** All `backups` must have the same claim and the same target. */
 export function deletionTask(backups: readonly VolumeBackup[], place: TaskPlace): Draft<Task> {
   const work = { ...repositoryAccess(backups, place), script: deleteScript };
   const name = writerName(claimKeyOf(backups[0]!));
   return dataTask({ ...work, name, purpose: purposes.deletion, node: place.node });
 }
 
-/** `backups` have the same repository. */
+/** All `backups` must be in the same repository. */
 export function confirmationTask(
   name: string,
   backups: readonly VolumeBackup[],
@@ -151,7 +151,7 @@ export function confirmationTask(
   return dataTask({ ...work, name, purpose: purposes.confirmation, node: place.node });
 }
 
-/** Lists the target's repositories or, if `scope` has a directory, the snapshots of those of its `claims`. */
+/** Lists the target's repositories. If `scope` has a directory, lists the snapshots of its `claims` instead. */
 export function listingTask(
   scope: SecretScope & { claims?: readonly string[] },
   { name, node }: Pick<DataTask, 'name' | 'node'>,
@@ -192,7 +192,7 @@ function targetAccess(scope: SecretScope, node: string): Access {
     status,
   } = scope.target;
   return {
-    // The responses of a metadata service usually do not pass the node's routing to a task's own network.
+    // An instance role needs the cloud's metadata service, whose responses usually cannot reach a task's own network.
     hostNetwork: s3?.instanceRole ?? false,
     env: {
       NODE: node,

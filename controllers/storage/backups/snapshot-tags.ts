@@ -1,6 +1,6 @@
 /**
- * Defines the tags of a restic snapshot, from which a cluster that has only the target can describe the backup. The
- * first tag is the UID of the VolumeBackup, and snapshots of earlier versions have no other. Pure functions.
+ * Defines the tags of a restic snapshot, from which another cluster can rebuild the VolumeBackup. The first tag is
+ * the UID of the VolumeBackup. Snapshots by earlier Gantry releases have only that tag. Pure functions.
  */
 import type { VolumeBackup } from '../../../api/kinds/resources.ts';
 import { isJsonObject } from '../../../lib/json.ts';

@@ -1,4 +1,4 @@
-/** One step of a controller of backups, as its decide.ts returns it and its reconcile.ts carries it out. */
+/** One step of a backup controller. Each controller's decide.ts returns a step, and its reconcile.ts carries it out. */
 import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import type { Draft } from '../../../client/client.ts';
 import type { BackupStatus } from './backup-status.ts';

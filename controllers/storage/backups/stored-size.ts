@@ -10,8 +10,8 @@ import { formatMebibytes, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { BackupChange } from './step.ts';
 
 /**
- * Returns `changes` together with those that record a size that a script has measured. `backups` are those that stay
- * in the repository, oldest first.
+ * Extends `changes` so that one backup records `measured`, the repository's size in bytes, and no other backup has
+ * a size. `backups` are the backups that stay in the repository, oldest first.
  */
 export function withRepositorySize(
   changes: readonly BackupChange[],
@@ -30,12 +30,12 @@ export function withRepositorySize(
   return [...statuses].map(([backup, status]) => ({ backup, status }));
 }
 
-/** The size of a backup is not known before it runs, so a quota stops only the backups that start once it is used up. */
+/** Returns the error for a quota that is already used up. A backup's own size is unknown before it runs. */
 export function exhaustedQuota(
   quotas: readonly ResourceQuota[],
   backups: readonly VolumeBackup[],
 ): Explanation | undefined {
-  // The status of a quota can lag behind the backup that has just completed.
+  // Sum the sizes here, because a quota's status may not yet include a backup that has just completed.
   const used = backups.reduce((sum, { status }) => sum + (status.repositoryBytes ?? 0), 0);
   for (const { metadata, spec } of quotas) {
     const hard = spec?.hard?.[backupStorageResource];

@@ -8,7 +8,7 @@ export type TaskOutcome =
   | { state: 'succeeded'; output: Record<string, unknown> }
   | ({ state: 'failed'; repositoryBytes?: number } & Explanation);
 
-/** How long a task may fail to start. The agent retries, and some causes pass within seconds. */
+/** How long errors in starting a task are tolerated. The agent retries, and some errors clear within seconds. */
 const startTimeoutMs = 15_000;
 /** How often a controller looks at a task that has not started, because a timeout causes no event. */
 export const pendingTaskPollMs = 5_000;

@@ -24,7 +24,7 @@ export async function saveTaskSecret(client: Client, scope: SecretScope): Promis
   const { password, ...credentialKeys } = targetSecretKeys;
   if (!source[password]) return;
   const key = Buffer.from(source[password], 'base64').toString().trim();
-  // The manual tells administrators to repeat this calculation with openssl.
+  // Keep this derivation stable: the manual tells administrators to reproduce it with openssl.
   const passwordOf = (name: string): string => btoa(createHmac('sha256', key).update(name).digest('hex'));
   const credentials = Object.entries(source).filter(([name]) =>
     Object.values<string>(credentialKeys).includes(name),

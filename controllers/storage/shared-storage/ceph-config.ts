@@ -5,7 +5,7 @@ import type { Monitor, SharedSettings } from '../../../api/kinds/storage/shared-
 export const fileSystem = 'shared';
 export const pools = { metadata: 'shared-metadata', data: 'shared-data' };
 
-/** A manager otherwise loads every installed module, even those that are off. */
+/** The modules to disable. A Ceph manager otherwise loads every installed module, even those that are turned off. */
 const unusedModules =
   'alerts diskprediction_local influx insights iostat localpool mirroring nfs osd_perf_query osd_support restful selftest snap_schedule stats telegraf test_orchestrator zabbix';
 
@@ -83,8 +83,8 @@ export function newKey(): string {
 }
 
 /**
- * Returns new keyrings. Only the monitors' nodes get `admin`. `join` lets a node add its disk to the cluster,
- * and is part of `admin` so that new monitors know it.
+ * Generates the keyrings. Only the monitors' nodes get `admin`. `join` lets a node add its disk to the cluster.
+ * `admin` also contains the `join` key, so that new monitors accept that key.
  */
 export function newKeyrings(): { admin: string; join: string } {
   const entry = (name: string, caps: Record<string, string>): string =>

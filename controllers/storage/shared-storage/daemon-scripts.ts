@@ -4,7 +4,10 @@
  * Invariant: no script deletes file data. A store that Ceph no longer lists is renamed instead.
  */
 
-/** Without os-release, a manager logs errors continually. A new local volume is writable by everyone. */
+/**
+ * Starts every script. Links os-release, without which a Ceph manager keeps logging errors. Restricts /store, because a
+ * new local volume is writable by everyone.
+ */
 const prologue = (program: string): string => `PATH=$PATH:/usr/sbin
 command -v ${program} >/dev/null || { echo "this node has no ${program}: run 'gantry storage install' on it" >&2; exit 1; }
 ln -s /usr/lib/os-release /etc/os-release 2>/dev/null || true
@@ -13,7 +16,7 @@ chmod 700 /store
 mkdir -p "/store/$FSID"
 cd "/store/$FSID"`;
 
-/** A monitor that was removed from the cluster cannot rejoin with its old copy of the cluster's maps. */
+/** Discards the state of a monitor that was removed from Ceph, because it cannot rejoin with its old cluster maps. */
 export const monitorScript = `${prologue('ceph-mon')}
 if [ -d "$ID" ] && map=$(timeout 5 ceph mon dump 2>/dev/null); then
   echo "$map" | grep -q " mon\\.$ID$" || rm -r "$ID"
@@ -44,7 +47,7 @@ export const metadataScript = statelessScript(
   "mon 'allow profile mds' mgr 'allow profile mds' osd 'allow rwx' mds allow",
 );
 
-/** `osd new` returns the same ID when it is repeated with the same UUID and key. */
+/** Starts an OSD. Safe to repeat, because `osd new` returns the same ID for the same UUID and key. */
 export const dataScript = `${prologue('ceph-osd')}
 map=$(ceph -n client.bootstrap-osd osd dump)
 if [ -e osd/created ] && ! echo "$map" | grep -q "$(cat osd/uuid)"; then

@@ -27,7 +27,7 @@ export function decideSharedStorage({ settings: old, status, nodes, stores }: Sh
   for (const node of nodes) {
     const { name } = node.metadata;
     const monitor = monitors.find((each) => each.node === name);
-    // While `isNew` is set, the monitors could still replace the cluster with an empty one, so store no data yet.
+    // Store no data while `isNew` is set, because the monitors could still replace the Ceph cluster with an empty one.
     const hasData = !settings.isNew && holdsData(node, { isMember: stores.has(storeName(name)), status });
     if (monitor || hasData) plan.stores.push(storeVolume(node, settings.nodeSize));
     if (monitor) plan.jobs.push(monitorJob(monitor, settings));

@@ -1,7 +1,7 @@
 /**
- * Defines the jobs that run Ceph, and the local volume in which a node keeps its part. Each job runs on one node.
- * It has the type PerNode, so that a drain leaves it running. A job is created once and never updated, so that
- * administrators can customize it. Pure functions.
+ * Defines the jobs that run Ceph, and the local volume in which each node keeps Ceph's data. Each job runs on one
+ * node, and has the type PerNode so that a drain leaves it running. A job is created once and never updated, so
+ * that administrators can customize it. Pure functions.
  */
 
 import { apiAccessPath } from '../../../api/kinds/names.ts';
@@ -24,7 +24,7 @@ import { shortName } from './members.ts';
 const { namespace } = sharedStorage;
 /** The Secret with the key that lets a node add its disk. */
 export const joinSecret = { namespace, name: 'shared-storage-join' };
-/** Starts the name of a node in Ceph's placement map, where it must differ from names such as `default`. */
+/** The prefix of node names in Ceph's CRUSH map. It avoids collisions with built-in names such as `default`. */
 export const crushHostPrefix = 'node-';
 
 type TaskSpecDraft = NonNullable<NonNullable<NonNullable<Draft<Job>['spec']>['template']>['spec']>;
@@ -83,7 +83,7 @@ function job(
   spec: TaskSpecDraft,
 ): Draft<Job> {
   const labels = { [roleLabel]: role };
-  // Select the node by name. A node can change its own hostname label, and would then get the keys.
+  // Select the node by name. Any node could set its hostname label to match, and would then get the keys.
   const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: [node] }];
   return {
     metadata: { name, namespace, labels },
@@ -115,7 +115,7 @@ function job(
 
 interface ContainerSettings {
   env: Record<string, string>;
-  /** On a busy node, a daemon gets CPU time in proportion to this request, and every task's I/O waits for it. */
+  /** The CPU request, which sets the daemon's share of a busy node. A starved daemon delays every task's I/O. */
   cpu?: string;
   memory: string;
 }

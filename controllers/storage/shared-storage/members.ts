@@ -41,8 +41,8 @@ export function exclusionReason(node: Node): string | undefined {
 }
 
 /**
- * Returns whether the node should hold data. A node that holds data keeps it when it fails or is cordoned. Once
- * it is excluded, it stays until Ceph has moved the data away.
+ * Returns whether the node should hold data. A node that holds data keeps it when the node fails or is cordoned. A
+ * node that is excluded by its label keeps its data until Ceph has moved the data away.
  */
 export function holdsData(
   node: Node,
@@ -74,8 +74,8 @@ export function firstMonitors(nodes: readonly Node[]): Monitor[] {
 }
 
 /**
- * Replaces a monitor whose node was deleted, was excluded or has a new address. It does so only while both
- * other monitors are in the quorum. Otherwise the old monitor may be the only way to regain a quorum.
+ * Replaces a monitor whose node was deleted, was excluded or has a new address, but only while both other monitors
+ * are in the quorum. Otherwise the old monitor may be the only way to regain a quorum.
  */
 export function nextMonitors(
   monitors: readonly Monitor[],

@@ -85,8 +85,8 @@ function unused(
     .flatMap((name) => parseUniqueVolumeName(name) ?? [])
     .map((volume) => attachmentName(volume, node.metadata.name));
   const listed = listedVolumes(node);
-  // An attached volume is first listed in the node's status. Removing it from that list then changes the
-  // Node, and so fails if the agent has meanwhile reported the volume as in use.
+  // Detach a volume only once it is in the node's `volumesAttached`. The transaction then also updates the Node,
+  // and so fails if the agent has meanwhile reported the volume as in use.
   const isSettled = (one: NodeAttachment): boolean => !attached.includes(one) || listed.includes(one.volume!);
   return live.filter(
     (one) => !one.isNeeded && !inUse.includes(one.attachment.metadata.name) && isSettled(one),

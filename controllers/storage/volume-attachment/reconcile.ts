@@ -154,7 +154,7 @@ async function detach(name: string, context: ReconcileContext): Promise<Result |
     return { attachment, volume: volume && uniqueNameOf(volume), isNeeded };
   });
   const { detach, attached } = decideDetach(node, all);
-  // After a detachment, the cache can have the new Node and the old attachment. The volume must not be listed again.
+  // The cache may show an attachment that was just deleted. Check, so as not to add it back to `volumesAttached`.
   const added = attached.filter((volume) => node && !listedVolumes(node).includes(volume));
   for (const { attachment, volume } of all)
     if (volume && added.includes(volume) && !(await isCurrent(attachment, context))) return undefined;
@@ -172,7 +172,7 @@ async function detach(name: string, context: ReconcileContext): Promise<Result |
     writes.push({ verb: 'update', resource: Node, object, subresource: 'status' });
   }
   if (writes.length === 0 || (await isWritten(() => client.transact(writes)))) return undefined;
-  // Most changes of a Node do not trigger this controller, so it retries by itself.
+  // The write conflicted. Requeue, because most changes of a Node do not trigger this controller.
   return { requeueAfterMs: 0 };
 }
 

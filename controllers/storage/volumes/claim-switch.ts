@@ -123,8 +123,8 @@ export async function switchClaims(
       throw new ApiError('Conflict', `claim ${name} is not bound to volume ${from.metadata.name}`);
     if (to.metadata.deletionTimestamp !== undefined)
       throw new ApiError('Conflict', `volume ${to.metadata.name} is being deleted`);
-    // This list stays complete: no task is bound while the claim is held, and the transaction fails if the
-    // claim has changed.
+    // No task can start to use the claim after this list: none is bound while the claim is held, and the
+    // transaction fails if the claim has changed.
     const [task] = tasksThatMount(claim, (await client.list(Task, { namespace })).items);
     if (task) throw new ApiError('Conflict', `task ${task.metadata.name} still uses claim ${name}`);
   }
@@ -132,8 +132,8 @@ export async function switchClaims(
 }
 
 /**
- * Reports whether a switch keeps the old volume's data despite its reclaim policy. A claim is also Lost while its
- * node only fails to reach data that is newer than the replacement.
+ * Reports whether a switch keeps the old volume's data despite the reclaim policy Delete. The data of a Lost claim
+ * may be only unreachable for now, and newer than the data in the replacement.
  */
 export function retainsOldVolume({ claim, from }: ClaimSwitch): boolean {
   return (

@@ -16,7 +16,7 @@ type TaskSpecDraft = NonNullable<Draft<Task>['spec']>;
 type VolumeDraft = NonNullable<TaskSpecDraft['volumes']>[number];
 
 export interface DataTask {
-  /** Derive it from the operation's UID and attempt, so that a restarted controller finds the same task. */
+  /** Derive the name from the operation's UID and attempt, so that a restarted controller finds the same task. */
   name: string;
   /** The value of the label `gantry.dev/data-task`, such as `backup`. */
   purpose: string;
@@ -73,8 +73,8 @@ export function dataTask(task: DataTask): Draft<Task> {
 export const fillPurpose = 'populate';
 
 /**
- * Reports whether a data task delays the deletion of its volumes. A task that has filled a volume does so until it
- * is deleted, because its controller first checks that the source was complete.
+ * Reports whether a data task delays the deletion of its volumes. A task that has filled a volume delays it until
+ * the task is deleted, because the controller must first check that the source stayed intact during the copy.
  */
 export function needsItsVolumes({ metadata, status }: Task): boolean {
   return !isTerminal(status.phase) || metadata.labels?.[dataTaskLabel] === fillPurpose;

@@ -38,10 +38,7 @@ import { usableCapacity } from './size/expansion.ts';
 export type ClaimAction =
   | { do: 'release' }
   | { do: 'setStatus'; status: PersistentVolumeClaim['status'] }
-  /**
-   * The action that binds the claim to this available volume. It is chosen if the claim refers to the volume
-   * by name, if the volume refers to the claim, or if it is the best match.
-   */
+  /** Binds the claim to an available volume: one that the claim names, one that names the claim, or the best match. */
   | { do: 'bind'; volume: PersistentVolume }
   | ProvisioningAction;
 
@@ -96,8 +93,8 @@ export function decideClaim(
 }
 
 /**
- * Returns the existing volume that suits the claim best. With WaitForFirstConsumer, that is known only once a
- * scheduler has selected a node. A class of local volumes always provisions, as it does when a task is bound.
+ * Returns the existing volume that suits the claim best. With WaitForFirstConsumer, returns none until a scheduler
+ * has selected a node. A claim of a local class always gets a new volume, as it does when a task is bound.
  */
 function bestMatch(
   claim: PersistentVolumeClaim,
@@ -112,10 +109,7 @@ function bestMatch(
   return matches.find((volume) => !unmetCondition(reachOf(volume), node));
 }
 
-/**
- * Returns a message explaining why an existing volume's data is inaccessible, or undefined if the data is
- * accessible.
- */
+/** Returns why an existing volume's data is inaccessible, or undefined if the data is accessible. */
 function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefined {
   const { metadata, spec } = volume;
   const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
@@ -163,7 +157,7 @@ function claimStatus(
   return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };
 }
 
-/** Adds the Confirmed condition while nothing has observed a restored volume, and removes it afterwards. */
+/** Gives the claim the condition Confirmed=Unknown until a node has found or mounted its restored volume. */
 function withConfirmation(
   status: PersistentVolumeClaim['status'],
   volume: PersistentVolume | undefined,
@@ -208,10 +202,7 @@ export type VolumeAction =
   | { do: 'drop'; finalizer: string };
 
 export interface VolumeFacts {
-  /**
-   * Whether the PersistentVolumeClaim in the volume's claimRef exists. The UID must match as well as the
-   * name.
-   */
+  /** Whether the claim in the volume's claimRef exists. The UID must match as well as the name. */
   hasClaim: boolean;
   /** Whether the volume's node exists, so that its agent can delete the data. */
   hasNode: boolean;
@@ -238,10 +229,10 @@ export function decideVolume(
   }
   if (phase !== status.phase) return [{ do: 'setPhase', phase }];
   if (wasMounted) return [{ do: 'confirm' }];
-  // An external provisioner deletes the data first, and then the volume. Without the volume, it would leak.
+  // An external provisioner deletes the data and then the PersistentVolume. Deleting it here would leak the data.
   if (isExternalProvisioner(metadata.annotations?.[provisionedByAnnotation])) return [];
   const isOver = phase === 'Released' && deletionTimestamp === undefined;
-  // With Retain, only the object is deleted, so files that reappear on the node stay there.
+  // Also delete a lost volume that has been replaced. Its policy is Retain, so files that reappear on the node stay.
   const isLeftOver =
     metadata.annotations?.[replacedWhileLostAnnotation] !== undefined &&
     (!hasNode || (isDataMissing(volume) && mountErrorOf(volume) === undefined));

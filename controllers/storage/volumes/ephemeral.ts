@@ -21,7 +21,7 @@ import { controller, type ReconcileContext, type Result } from '../../../client/
 import { messageOf } from '../../../lib/errors.ts';
 
 const claimIndex = 'ephemeral-claim';
-/** A quota that refuses the claim can be raised without an event that this controller watches. */
+/** How soon a rejected claim is retried. No watched event reports that a quota has been raised. */
 const retryMs = 10_000;
 
 export const ephemeralVolumeController = controller(Task)

@@ -1,6 +1,6 @@
 /**
- * Confirms the restored volumes whose data no node agent can look for, such as CSI and NFS volumes. A container starts only
- * after its volumes are mounted, so its start shows that they exist. Reads only caches.
+ * Confirms restored volumes whose data no node agent can check, such as CSI and NFS volumes. A container starts
+ * only after its volumes are mounted, so a started container proves that the volumes exist. Reads only caches.
  */
 import { PersistentVolume, PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
 import {
@@ -32,7 +32,7 @@ export function wasMountedSinceRestore(volume: PersistentVolume, { cache }: Pick
   const { namespace = '', name = '', uid } = volume.spec.claimRef ?? {};
   const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
   if (!claim || claim.metadata.uid !== uid || claim.spec.volumeName !== volumeName) return false;
-  // An undo writes no time into the annotation. It recreates the volume, so the creation time serves instead.
+  // An undo sets the annotation to `true`, not a time. It recreates the volume, so use the creation time instead.
   const sinceMs = Date.parse(annotations[unconfirmedAnnotation] ?? '') || Date.parse(creationTimestamp);
   return cache(Task)
     .by(claimUserIndex, `${namespace}/${name}`)

@@ -1,8 +1,8 @@
 /**
- * The table of provisioners that run inside Gantry's controllers, other than the local one. For the scheduler
- * and the volume controller they are external provisioners: with WaitForFirstConsumer the scheduler selects a
- * node first, and a released volume is not deleted for them. Each therefore has a controller of its own that
- * deletes the data and then the PersistentVolume.
+ * The table of provisioners that run inside Gantry's controllers, other than the local one. The scheduler and the
+ * volume controller treat them as external provisioners: with WaitForFirstConsumer the scheduler selects a node
+ * first, and the volume controller does not delete their released volumes. Each provisioner therefore has a
+ * controller of its own that deletes the data and then the PersistentVolume.
  */
 
 import type { Node, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';

@@ -7,7 +7,7 @@ import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import type { Caches } from '../../../client/controller.ts';
 import { tasksThatMount } from './claim-switch.ts';
 
-/** Returns the node that has a single-node claim mounted. The API server refuses a data task on any other. */
+/** Returns the node that has mounted a single-node claim. The API server refuses a data task on any other node. */
 export function requiredNode(claim: PersistentVolumeClaim, { cache }: Caches): string | undefined {
   if (!isSingleNode(accessModeOf(claim))) return undefined;
   const [user] = tasksThatMount(claim, cache(Task).list(claim.metadata.namespace));

@@ -49,16 +49,13 @@ export interface Outgoing {
 
 export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | 'lookup'> {
   namespace: string;
-  /** Whether this machine has a route to cluster IPs, but none to the tasks that have their own address. */
+  /** Whether this machine has a route to cluster IPs, but no route to tasks that have their own address. */
   useClusterIps?: boolean | undefined;
   /** The tasks of `namespace` to try first when resolving the name of a Service. */
   preferredTasks?: readonly Task[];
 }
 
-/**
- * The kinds that a controller must cache to use `outgoing`, which authorizes connections to user-supplied
- * addresses.
- */
+/** The kinds that a controller must cache to use `outgoing`. */
 export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   Node,
   EndpointSlice,
@@ -79,7 +76,7 @@ export function outgoing(
       isOffered: (address) => isOffered({ address, port }, { cache }),
       problemBehind: (address) => problemBehind({ address, port }),
     });
-  /** A Service's address leads to any of its endpoints, so all of them must be allowed. */
+  /** Returns why a Service's address is refused. It forwards to any of its endpoints, so all must be allowed. */
   const problemBehind = (destination: AddressAndPort): string | undefined => {
     const nodeAddresses = machineAddresses({ cache });
     const { endpoints, isScaledToZero } = forwardingOf(destination, { cache, nodeAddresses });

@@ -23,8 +23,8 @@ export interface Forwarding {
 }
 
 /**
- * Returns where a connection leads if it goes to a cluster IP, a load balancer IP, an external IP or a node
- * port. An endpoint can be such an address too, and then its own endpoints are included.
+ * Returns the endpoints behind a cluster IP, a load balancer IP, an external IP or a node port. If an endpoint is
+ * itself such an address, the result also includes the endpoints behind it.
  */
 export function forwardingOf(
   destination: AddressAndPort,

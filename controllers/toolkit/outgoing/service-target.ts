@@ -52,7 +52,7 @@ export function serviceTarget(
   throw new ApiError('ServiceUnavailable', `Service ${other}/${name} has no ready endpoints`);
 }
 
-/** The caller always uses the first task that is ready, so a new version with a limited share comes last, if at all. */
+/** Orders the tasks to try. Tasks with a limited share of traffic come last, or are left out if the limit is strict. */
 function candidatesFor({ metadata: { namespace, name } }: Service, { cache }: Caches): Task[] {
   const shares = new Map(
     cache(EndpointSlice)

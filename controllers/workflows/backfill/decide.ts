@@ -1,8 +1,8 @@
 /**
  * Decides which scheduled times a backfill starts or skips next, and computes its status. Pure functions.
  *
- * The CronWorkflow's `status.startedRanges` says which times have had a run. The workflows cannot, because
- * history limits delete them.
+ * The CronWorkflow's `status.startedRanges` records which times have had a run. The existing workflows cannot show
+ * this, because history limits delete them.
  */
 import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { nextTime, runNameAt, scheduleOf } from '../../../api/kinds/jobs/cron-schedule.ts';
@@ -44,7 +44,7 @@ export interface BackfillDecision {
   dueMs?: number;
 }
 
-/** Bounds on one decision, which keep a long range from blocking the other controllers. */
+/** With `maxSkips`, bounds the work of one decision, so that a long time range cannot block other controllers. */
 const maxStarts = 20;
 /** The workflows of one decision are created in one request, which must stay within the API server's limits. */
 const maxStartBytes = 256 * 1024;
@@ -121,8 +121,8 @@ function firstTimeLeft(
 }
 
 /**
- * Returns the name of a rerun. It differs from the earlier run's name, which may still be taken, but is
- * equally long.
+ * Returns the name of a rerun. The earlier run may still exist, so the name differs from that run's name. Both
+ * names have the same length.
  */
 function rerunName({ metadata, spec }: Backfill, scheduledTime: string): string {
   return `${spec.cronWorkflowName}-${shortHash([metadata.uid, scheduledTime]).slice(0, 8)}`;

@@ -69,8 +69,8 @@ async function reconcileBackfill(backfill: Backfill, context: Context): Promise<
 }
 
 /**
- * Reads the workflows that the cache lacks from the API server, so that a new workflow does not count as
- * deleted.
+ * Returns the CronWorkflow's workflows. Reads active workflows that the cache lacks from the API server, so that a
+ * just created workflow does not count as deleted.
  */
 async function runsOf(
   backfill: Backfill,

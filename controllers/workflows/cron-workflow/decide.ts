@@ -68,12 +68,12 @@ export function asCronJob(cron: CronWorkflow): AnyCronJob {
   };
 }
 
-/** Returns whether the workflow's backfill has yet to record its result, and so still needs it. */
+/** Returns whether the workflow's backfill has yet to record its result, so that the workflow must not be deleted. */
 function isUncounted({ metadata }: Workflow, backfills: ReadonlyMap<string, Backfill>): boolean {
   const backfill = backfills.get(metadata.labels?.[backfillLabel] ?? '');
   if (!backfill || isFinished(backfill)) return false;
   const { active = [], lastScheduleTime = '' } = backfill.status;
-  // The cached backfill can be older than the workflow.
+  // The cached backfill may not list a workflow that it has just started.
   const isNewer = (metadata.annotations?.[scheduledAtAnnotation] ?? '') > lastScheduleTime;
   return isNewer || active.some(({ name }) => name === metadata.name);
 }

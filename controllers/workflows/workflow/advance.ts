@@ -1,4 +1,4 @@
-/** One pass over a run: it examines the running steps, skips or starts the steps that are due, and concludes. */
+/** One reconcile pass over a workflow run: checks running steps, skips or starts due steps, and records the result. */
 import { EndpointSlice, type Job, Task, type Workflow } from '../../../api/kinds/resources.ts';
 import { approvalDeadlineMs } from '../../../api/kinds/workflows/actions.ts';
 import { storageProblem } from '../../../api/kinds/workflows/values.ts';
@@ -40,9 +40,9 @@ import { writeStatus } from './write-status.ts';
 const maxStartsPerPass = 200;
 const maxErrorsPerPass = 10;
 const maxPassMs = 1000;
-/** How long a step waits before it asks for the evaluator of expensive expressions again. */
+/** How long a step waits before it retries, if the evaluator of expensive expressions is busy. */
 const busyRetryMs = 250;
-/** How long a new child may take to appear in the cache before the controller asks the API server. */
+/** How long a created job or sub-workflow may be missing from the cache before the controller asks the API server. */
 const cacheDelayMs = 5000;
 const maxOutputBytes = 64 * 1024;
 
@@ -97,11 +97,10 @@ export class Pass {
     } while (this.#hasProgressed && !this.#isOutOfTime());
   }
 
-  /** Asks for another pass if this one has taken long. */
+  /** Returns whether this pass has used up its time. If so, schedules another pass. */
   #isOutOfTime(): boolean {
     const isLate = this.#context.clock.monotonicMs() > this.#endMs;
-    // A namespace evaluates one expensive expression at a time, so pause to let its other workflows take a
-    // turn.
+    // A namespace evaluates one expensive expression at a time, so pause to give its other workflows a turn.
     const pauseMs = this.#run.expressionCosts.size > 0 ? busyRetryMs : 0;
     if (isLate) this.#wakeAt(this.#context.clock.now() + pauseMs);
     return isLate;
@@ -114,7 +113,7 @@ export class Pass {
   }
 
   /**
-   * Stores the status changes that the controller could not derive again after a crash. Call this before
+   * Writes the status if it has changes that the controller could not derive again after a crash. Call this before
    * acting on such a change.
    */
   async #storeDecisions(): Promise<void> {
@@ -151,7 +150,7 @@ export class Pass {
   #change(step: RunStep, change: StepChange, mustStore = false): void {
     const { clock, events } = this.#context;
     this.#run.change(step, change, { nowMs: clock.now(), mustStore });
-    // A new job cannot have finished yet, so its start alone is no reason to look at all running steps again.
+    // Starting a job is not progress that repeats the loop in `advance`, because the job cannot have finished yet.
     this.#hasProgressed ||= change.ready === true || (change.phase ?? 'Running') !== 'Running';
     if (change.phase !== 'Failed') return;
     const message = `step ${step.step.name} failed: ${step.status.message ?? ''}`;
@@ -178,7 +177,7 @@ export class Pass {
     if (cached && isChildOf(run, cached)) {
       step.expectedUntilMs = 0;
       await this.#examine(step, cached);
-      // Whether a service is needed depends on other steps, not only on its job.
+      // Examine a service step in every pass, because whether it is still needed depends on other steps.
       step.examined = step.isService ? undefined : cached;
       return;
     }

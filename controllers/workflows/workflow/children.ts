@@ -70,8 +70,8 @@ export async function readChild(run: Run, step: RunStep, client: Client): Promis
 }
 
 /**
- * Creates a step's child, or returns it if it exists. Throws ApiError Conflict if another object has its name,
- * and StepError if the API server can never accept it.
+ * Creates a step's job or sub-workflow, or returns the existing one. Throws ApiError Conflict if an unrelated
+ * object has the name, and StepError if the API server can never accept the draft.
  */
 export async function createChild(
   run: Run,
@@ -145,7 +145,7 @@ function sizeWithJobs(workflow: Workflow): number {
   return sizes.get(workflow) ?? 0;
 }
 
-/** Returns whether a retry of the parent has yet to be passed on to a step's child. */
+/** Returns whether the workflow was retried, and the step's sub-workflow has not been retried yet. */
 export function awaitsRetry({ step, status }: RunStep, child: Child): boolean {
   return (
     step.workflow !== undefined && ((child as Workflow).status.retries ?? 0) < (status.workflowRetries ?? 0)

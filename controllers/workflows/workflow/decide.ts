@@ -29,7 +29,7 @@ export const stopped: StepChange = {
   message: 'the workflow was stopped',
 };
 
-/** Returns why a step is skipped, or undefined if it may run. All its predecessors are over or ready. */
+/** Returns why a step is skipped, or undefined if it may run. All `predecessors` must have ended or be ready. */
 export function skipReason({ when }: WorkflowStep, predecessors: readonly StepState[]): string | undefined {
   if (when === 'Ended' || predecessors.length === 0) return undefined;
   const isBlocked = predecessors.some(({ step, status }) => isUnsuccessful(step, status));
@@ -121,7 +121,7 @@ function hasNoTasks({ metadata, status }: Job): boolean {
   return observedGeneration >= (metadata.generation ?? 0) && replicas + terminating === 0;
 }
 
-/** Returns the end of a step whose sub-workflow has finished, or undefined if it has not. */
+/** Returns the final status of a step whose sub-workflow has finished, or undefined while the sub-workflow runs. */
 export function decideSubWorkflow(
   child: Workflow,
   { status }: StepState,

@@ -32,7 +32,7 @@ export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
 /** The limit on the text added to a job's containers. The API server would refuse a larger job anyway. */
 const maxAddedBytes = 2 * 1024 ** 2;
 
-/** Throws StepError if a copy of `added` for each container would be too large even to build. */
+/** Throws StepError if copying `added` into every container would add more than `maxAddedBytes` to the job. */
 export function requireRoomInContainers({ template: { spec } }: StepJobSpec, added: unknown): void {
   const count = spec.containers.length + (spec.initContainers?.length ?? 0);
   const kib = Math.ceil((count * Buffer.byteLength(JSON.stringify(added))) / 1024);

@@ -61,8 +61,7 @@ export function workflowController(evaluate: Evaluator = defaultEvaluator()): Co
     )
     .options({ name: 'workflow', backoff: { baseMs: 5, maxMs: maxRetryMs }, timeoutMs })
     .reconcileKey(async (key, context) => {
-      // Remove the run from memory until this pass has succeeded. After an error, the next pass loads it
-      // again.
+      // Remove the run from memory until this pass has succeeded. After an error, the next pass loads it again.
       const known = runs.get(key);
       runs.delete(key);
       const cached = context.cache(Workflow).get(key);
@@ -85,7 +84,7 @@ export function workflowController(evaluate: Evaluator = defaultEvaluator()): Co
 
 /** A blocked step is retried with backoff, unless the run needs another pass within this time anyway. */
 const maxRetryMs = 10_000;
-/** A pass may wait for the expensive expressions of several other namespaces. */
+/** The reconcile timeout. It is long, because a pass may wait for the expressions of several other namespaces. */
 const timeoutMs = 300_000;
 
 function versionOf({ metadata }: Workflow): number {

@@ -23,7 +23,7 @@ export interface RunStep extends StepState {
   readonly childKey: string;
   readonly successors: RunStep[];
   status: StepStatus;
-  /** The number of predecessors that are neither over nor ready. */
+  /** The number of predecessors that have not ended and are not ready. */
   awaited: number;
   /** The version of the child that was last examined, if examining it again would change nothing. */
   examined?: object | undefined;
@@ -39,9 +39,9 @@ export interface Conclusion {
   outputs?: Values;
 }
 
-/** Up to this size, every change is written at once. */
+/** Up to this number of steps, every change of the status is written at once. */
 const smallRunSteps = 100;
-/** A larger run is written after this share of changes per step, or after a delay that grows with its size. */
+/** A larger run's status is written after a number of changes, or after a delay. Both grow with the step count. */
 const batching = { changesPerStep: 0.25, delayMsPerStep: 2, minDelayMs: 1000 };
 const maxMessageLength = 500;
 const maxMessages = 100;
@@ -51,14 +51,14 @@ export class Run {
   workflow: Workflow;
   readonly definition: WorkflowDefinition;
   readonly steps = new Map<string, RunStep>();
-  /** Waiting steps whose predecessors are all over or ready, and whose conditions are not evaluated yet. */
+  /** Waiting steps whose predecessors have all ended or are ready, and whose conditions are not evaluated yet. */
   readonly due = new Set<RunStep>();
   /** Steps that are to start. Only those in `limited` count against `parallelism`. */
   readonly startable = { limited: new Set<RunStep>(), unlimited: new Set<RunStep>() };
   readonly running = new Set<RunStep>();
   /** The cost of each group of expressions that has proved expensive. */
   readonly expressionCosts = new Map<string, number>();
-  /** For each service, the steps that need it and are not over. */
+  /** For each service step, the steps that need it and have not ended. */
   readonly #serviceUsers: Map<string, Set<string>>;
   /** For each step, the services that it needs. */
   readonly #services = new Map<string, string[]>();
@@ -85,8 +85,8 @@ export class Run {
 
   #add(step: WorkflowStep, status: StepStatus, isExitHandler: boolean): void {
     const childName = childNameOf(this.workflow, step, status.attempt);
-    // Wait for the step's services directly. A retry restarts a service, but not the completed steps through
-    // which this step depends on it.
+    // Make the step wait for each service step that it needs, even indirectly. A retry restarts a service, but not
+    // the completed steps that lie between the service and this step.
     const services = this.#services.get(step.name) ?? [];
     const predecessors = this.predecessorsOf({ after: [...new Set([...(step.after ?? []), ...services])] });
     const added: RunStep = {
@@ -121,7 +121,7 @@ export class Run {
     return this.#runningLimited < (this.definition.parallelism ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Whether all steps other than the exit handlers are over. */
+  /** Whether all steps other than the exit handlers have ended. */
   get areStepsOver(): boolean {
     return this.#open.steps === 0;
   }

@@ -1,4 +1,4 @@
-/** The data that flows into and out of the job of a step. Each function may be called again after a crash. */
+/** Prepares the inputs of a step's job, and stores its results. Each function may be called again after a crash. */
 import { formatRanges } from '../../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../../api/kinds/resources.ts';
@@ -63,7 +63,7 @@ export async function prepareJob(
   };
 }
 
-/** Every component keeps all tasks in memory, and each task has a copy of the template. */
+/** Limits the total size of a fan-out's tasks. Each copies the template, and every component caches all tasks. */
 const maxTaskBytes = 512 * 1024 ** 2;
 
 function requireRoomForTasks({ template }: StepJobSpec, items: number): void {
@@ -176,8 +176,8 @@ async function fanOutFields({ variables }: StepInputs, context: StepContext): Pr
 }
 
 /**
- * Returns additions to the status of a step whose batch job has ended, or undefined if the step has not ended with
- * that job. Throws StepError.
+ * Returns additions to the status of a step whose batch job has ended. Returns undefined if the job only checked
+ * cached artifacts, and the step must still run. Throws StepError.
  */
 export async function finishJob(job: Job, context: StepContext): Promise<StepChange | undefined> {
   const { step } = context;
@@ -215,7 +215,7 @@ async function failureDetails({ metadata, status }: Job, { step, client }: StepC
   });
   const task = items.findLast((each) => each.status.message && each.status.reason !== invalidOutputReason);
   if (!task || failed.reason === invalidOutputReason) return {};
-  // The message may be the end of a log, whose last lines say the most.
+  // Keep the end of the message. It may be the tail of a log, whose last lines are the most useful.
   const reason = task.status.message?.trim().replace(/\s+/g, ' ').slice(-300);
   return { message: `${failed.message} Task ${task.metadata.name}: ${reason}` };
 }

@@ -91,10 +91,7 @@ async function reconcileBatchJob(
   return leftMs !== undefined && leftMs > 0 ? { requeueAfterMs: leftMs } : undefined;
 }
 
-/**
- * Returns the time until ttlSecondsAfterFinished expires, or undefined if the job has no TTL or has not
- * finished.
- */
+/** Returns the time until ttlSecondsAfterFinished expires, or undefined if the job has no TTL or is unfinished. */
 function lifetimeLeftMs({ spec, status }: BatchJob, nowMs: number): number | undefined {
   if (spec.ttlSecondsAfterFinished === undefined) return undefined;
   const end = ['Complete', 'Failed'].flatMap((type) => conditionOf(status.conditions, type) ?? [])[0];

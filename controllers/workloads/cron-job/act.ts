@@ -15,10 +15,7 @@ import { statusWrite } from '../../toolkit/writes.ts';
 import { deleteJob } from '../job/act.ts';
 import type { CronDecision, ScheduledJob } from './decide.ts';
 
-/**
- * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long
- * wait.
- */
+/** The maximum delay between reconciles, because the system clock may be adjusted during a long wait. */
 export const longestWaitMs = 600_000;
 
 type Scheduled = KubeObject & { status: { lastScheduleTime?: string } };
@@ -62,8 +59,7 @@ export async function actOnSchedule<C extends Scheduled, J extends ScheduledJob>
     const write = () => client.updateStatus(kind.schedules, { ...cron, status });
     if (!(await isWritten(write))) return undefined;
   }
-  // Delete old runs only after the status is written, so that the last failure is recorded before its run is
-  // deleted.
+  // Delete old runs only after the status is written, so that the last failure is recorded before its run is gone.
   for (const run of outdated) await deleteJob(run, client, kind.runs);
   return nextMs === undefined ? undefined : { requeueAfterMs: Math.min(nextMs - nowMs, longestWaitMs) };
 }

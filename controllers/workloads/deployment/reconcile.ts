@@ -158,7 +158,7 @@ function nextStep(
   const { current, old } = sets;
   const [job] = context.cache(Job).ownedBy(deployment);
   const admitted = job ? admittedTasks(job) : replicas;
-  // A paused Deployment completes the step that it has begun, but does not begin a release.
+  // A paused Deployment completes the current step of a staged release, but does not begin a release.
   if (stage && current && (!paused || current.spec.replicas > 0))
     return rollToStage(deployment, sets, { ...stage, admitted });
   if (stage && !paused) return 'create';
@@ -239,7 +239,7 @@ async function createReplicaSet(
       selectorOf(deployment)?.(existing.metadata.labels)
     )
       return undefined;
-    // Another ReplicaSet has the name. The collision count is part of the hash, so the next try gets another.
+    // Another ReplicaSet has the name. Raise the collision count, which changes the hash in the next name.
     const status = { ...deployment.status, collisionCount: (deployment.status.collisionCount ?? 0) + 1 };
     await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
   }
@@ -255,7 +255,7 @@ async function resize(deployment: Deployment, sizes: Sizes, context: ReconcileCo
     const wanted = { ...set, metadata: { ...metadata, annotations }, spec: { ...spec, replicas } };
     if (sameJson(wanted, set)) continue;
     hasChanged = true;
-    // The remaining sizes were computed from a stale ReplicaSet.
+    // Stop after a conflict, because the remaining sizes were computed from a stale ReplicaSet.
     if (!(await isWritten(() => context.client.update(ReplicaSet, wanted)))) break;
     recordScaling(deployment, { name: metadata.name, from: spec.replicas, to: replicas }, context);
   }

@@ -36,7 +36,7 @@ export function withRevisionOf(set: ReplicaSet, other: ReplicaSet): ReplicaSet {
   };
 }
 
-/** Counts the pods of the current ReplicaSet that have its resources. */
+/** Counts the pods of the current ReplicaSet that already have the resources of its template. */
 export function resizedPods(current: ReplicaSet, job: Job, pods: readonly Task[]): number {
   const { spec } = job.spec.template;
   if (!sameJson(withResources(spec, templateOf(current, job, false).spec), spec)) return 0;

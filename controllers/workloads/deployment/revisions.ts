@@ -24,10 +24,7 @@ const ownAnnotations = [
   historyAnnotation,
 ];
 
-/**
- * Returns the revision number. It is a bigint because numbers written by other clients may exceed the
- * precision of a double.
- */
+/** Returns the revision number as a bigint, because other clients may write numbers too large for a double. */
 export function revisionOf({ metadata }: ReplicaSet): bigint {
   const text = metadata.annotations?.[revisionAnnotation] ?? '';
   return BigInt(/^\d{1,19}$/.test(text) ? text : 0);
@@ -90,8 +87,8 @@ export function newReplicaSet(
 }
 
 /**
- * Returns the current ReplicaSet with the Deployment's annotations and minReadySeconds. It must also have the
- * highest revision number, so it gets a new one when a rollback makes it current again.
+ * Returns the current ReplicaSet with the Deployment's annotations and minReadySeconds, and with the highest
+ * revision number. A ReplicaSet that a rollback makes current again therefore gets a new number.
  */
 export function asCurrent(deployment: Deployment, set: ReplicaSet, old: readonly ReplicaSet[]): ReplicaSet {
   const annotations = { ...set.metadata.annotations, ...copiedAnnotations(deployment) };
@@ -114,7 +111,7 @@ function copiedAnnotations({ metadata: { annotations = {} } }: Deployment): Reco
   return Object.fromEntries(Object.entries(annotations).filter(([name]) => !ownAnnotations.includes(name)));
 }
 
-/** Returns the old ReplicaSets beyond revisionHistoryLimit. One that may still have pods is not included. */
+/** Returns the old ReplicaSets beyond revisionHistoryLimit, except those that may still have pods. */
 export function expiredReplicaSets({ spec }: Deployment, old: readonly ReplicaSet[]): ReplicaSet[] {
   return old
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)

@@ -45,7 +45,7 @@ export const allOf = ({ current, old }: ReplicaSets): ReplicaSet[] =>
 
 const sizeOf = ({ spec }: ReplicaSet): number => spec.replicas;
 const isActive = (set: ReplicaSet): boolean => sizeOf(set) > 0;
-/** After a scale-down, the status still counts the pods that are about to be deleted. */
+/** Capped at `spec.replicas`, because after a scale-down the status still counts the pods about to be deleted. */
 const availableIn = ({ spec, status }: ReplicaSet): number =>
   Math.min(spec.replicas, status.availableReplicas ?? 0);
 
@@ -117,7 +117,7 @@ function fewestAvailable(deployment: Deployment, admitted: number): number {
 export function grownSize(deployment: Deployment, sets: ReplicaSets): number {
   const { replicas, strategy } = deployment.spec;
   if (strategy.type === 'Recreate') return replicas;
-  // A ReplicaSet that was just scaled down still has its pods.
+  // Count `status.replicas` too, because a ReplicaSet that was just scaled down still has its pods.
   const used = sumBy(allOf(sets), (set) => Math.max(sizeOf(set), set.status.replicas));
   const free = replicas + limitsOf(deployment).surge - used;
   return Math.min(replicas, (sets.current?.spec.replicas ?? 0) + Math.max(0, free));

@@ -24,7 +24,7 @@ export interface Stage {
   release: ReleaseStatus | undefined;
 }
 
-/** Returns undefined unless a release limits the current ReplicaSet. */
+/** Returns the current stage of a staged release, or undefined if no release limits the current ReplicaSet. */
 export function stageOf(
   deployment: Deployment,
   { current, old }: ReplicaSets,

@@ -22,15 +22,15 @@ const noDeadline = 2 ** 31 - 1;
 interface Rollout extends ReplicaSets {
   /** The condition that reports a staged release or its rollback. */
   release?: NewCondition | undefined;
-  /** Whether a staged release has failed, and the Deployment still has its template. */
+  /** Whether a staged release has failed, and the Deployment still has the failed template. */
   isRollingBack?: boolean;
   /** If the Deployment resizes in place, the number of pods that have the current resources. */
   resized?: number | undefined;
 }
 
 /**
- * The deadline of a staged release applies to each step, and the release controller enforces it. Any failure is
- * reported as a timeout, which is the only reason that makes `kubectl rollout status` fail.
+ * Returns the Progressing condition during a staged release, whose controller enforces the deadline for each step.
+ * Any failure is reported as a timeout, because no other reason makes `kubectl rollout status` fail.
  */
 function stagedProgress({ message = '' }: NewCondition, isRollingBack: boolean): NewCondition {
   return isRollingBack

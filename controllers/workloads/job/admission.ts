@@ -162,7 +162,7 @@ export type Unschedulable = NonNullable<NonNullable<Job['status']['admission']>[
 
 /**
  * Returns whether tasks of the current template exceeded the queue's placement timeout. The queue may then revoke
- * their admission. The progress deadline keeps running, because the template caused that wait.
+ * their admission. The progress deadline keeps running while they wait, because the template is the cause.
  */
 export function hasPlacementTimedOut(job: Job): boolean {
   const { unschedulable } = job.status.admission ?? {};

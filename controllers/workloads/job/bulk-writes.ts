@@ -13,7 +13,7 @@ const batchesPerNamespace = 2;
 
 /** Another namespace counts as busy for this long after one of its jobs was reconciled. */
 const contendedMs = 2000;
-/** A change of fewer tasks never pauses, because it ends before it can delay other namespaces noticeably. */
+/** Creating or deleting fewer tasks never pauses, because it ends before it can delay other namespaces noticeably. */
 const minTasksToPause = 5000;
 const maxPauseMs = 2000;
 
@@ -69,7 +69,7 @@ export class BulkWrites {
   }
 }
 
-/** The API server parses and stores a whole batch before it does anything else. */
+/** Limits the size of a batch, because the API server parses and stores a whole batch before it does anything else. */
 const maxBatchBytes = 512 * 1024;
 /** The estimated bytes that each `spec.indexEnv` variable adds to a container's spec. */
 const referenceBytes = 150;

@@ -2,8 +2,8 @@
  * Translates `update.canary` into a staged release with one manual step. The rest of the controller then needs to
  * know only releases (release-step.ts). Pure functions.
  *
- * The release controller never sees the translation, which is not stored. A canary update therefore has no
- * `status.release` and reports that it is waiting through the Progressing condition (progress.ts).
+ * The translation is not stored, so the release controller never sees it. A canary update therefore has no
+ * `status.release`. It reports its wait for promotion in the Progressing condition (progress.ts).
  */
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { firstIndex } from '../../../api/kinds/jobs/job-state.ts';
@@ -41,8 +41,7 @@ export function stagingOf(job: Job): Staging {
     pauseStartTime: status.lastProgressTime ?? '',
   };
   const update = { ...spec.update, release: { steps } };
-  // The first `canary` indexes are canaries even if the job has no others, unless traffic is split with the old
-  // version.
+  // The first `canary` indexes are canaries even if that leaves no old task, unless the old version needs traffic.
   const needsStableTask = traffic !== undefined && spec.type === 'Service';
   return {
     staged: { ...job, spec: { ...spec, update }, status: { ...status, release } },

@@ -82,7 +82,7 @@ export async function markClaimsForDeletion(job: Job, task: Task, client: Client
   }
 }
 
-/** A change of a claim does not trigger its job, so the job retries a claim that has changed or is not bound yet. */
+/** The job controller does not watch claims, so it requeues if a claim has changed or is not bound yet. */
 const afterChange: Result = { requeueAfterMs: 1000 };
 const afterRefusal: Result = { requeueAfterMs: 30_000 };
 
@@ -157,7 +157,7 @@ function ownedBy(
 
 type ClaimTemplate = NonNullable<NonNullable<Job['spec']['identity']>['volumeClaimTemplates']>[number];
 
-/** Up to this number of desired claims are looked up by name. A job can desire ten million. */
+/** Up to this number, a job's claims are looked up by name. Above it they are listed: a job can want ten million. */
 const maxLookups = 1000;
 
 /** Returns the claims of the job's desired tasks that exist and are not being deleted. */

@@ -21,7 +21,7 @@ export function deletionCause(job: Job, { task, reason }: DeleteTask): Terminati
   if (!isSurplus) return causes[reason];
   if (job.spec.suspend) return 'Suspended';
   if (admittedTasks(job) < concurrencyIgnoringQueue(job)) return 'Preempted';
-  // A Deployment's rollout looks like a scale-down of an old ReplicaSet. Only old ones have a `template` in this list.
+  // Report the scale-down of a Deployment's old ReplicaSet as an update. Only old ones have a `template` in this list.
   const { replicaSets } = job.spec.update;
   const isCurrent =
     replicaSets?.some(({ name, template }) => name === workloadNameOf(task) && !template) ?? true;

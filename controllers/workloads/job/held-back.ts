@@ -33,10 +33,7 @@ function stagedCount(job: Job): number {
   return stagedReplicas(staged, total);
 }
 
-/**
- * Returns whether a release or partitioned update is waiting to be promoted. Until then, some of the job's
- * tasks keep the old template.
- */
+/** Returns whether a release or partitioned update awaits promotion, so that some tasks keep the old template. */
 export function awaitsPromotion(job: Job): boolean {
   return heldBack(job) !== undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * Puts a job that is older than its namespace's queue label into that queue, at a moment when it has no active task.
- * Joining earlier could preempt running tasks. Until then, the API server queues each new task of the job separately.
+ * Moves a job into its namespace's queue if the job was created before the namespace got its queue label. The job joins
+ * only while it has no active task, because the queue could otherwise preempt running tasks. Until then, the API server
+ * queues each new task of the job separately.
  */
 import { jobNameLabel, queueLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';

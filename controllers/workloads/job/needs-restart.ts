@@ -15,7 +15,7 @@ export function needsRestart(spec: TaskSpec, resized: TaskSpec): boolean {
   return containersOf(spec).some((container, at) => {
     const next = wanted[at] ?? container;
     return (
-      // The agent would restart the container outside the limits of the update.
+      // With this policy, the agent would restart the container without regard to the update's maxUnavailable.
       container.resizePolicy?.some(({ restartPolicy }) => restartPolicy === 'RestartContainer') ||
       // A process that has sized its heap for the old limit would be killed once the heap fills.
       memoryLimitOf(next) < memoryLimitOf(container) ||

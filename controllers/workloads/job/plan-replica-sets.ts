@@ -55,8 +55,8 @@ export function planReplicaSets(job: Job, facts: readonly TaskFacts[], nowMs: nu
 function planGroup(job: Job, group: Group, { live, nowMs }: { live: TaskFacts[]; nowMs: number }): Plan {
   const alone = jobOfReplicaSet(job, group.set);
   const hash = templateHash(alone);
-  // The job also has rolling updates of its own, for example after a ConfigMap change. While the Deployment moves
-  // pods between ReplicaSets, these replace only broken tasks, so that the two stay within maxUnavailable.
+  // The job also has rolling updates of its own, for example after a ConfigMap change. During a Deployment's
+  // rollout, the job replaces only broken tasks, so that both updates together stay within maxUnavailable.
   const isRollingOut = (job.spec.update.replicaSets?.length ?? 0) > 1;
   const facts = group.facts.map((fact) => {
     const updated =
@@ -70,8 +70,8 @@ function planGroup(job: Job, group: Group, { live, nowMs }: { live: TaskFacts[];
 }
 
 /**
- * Chooses the indexes that should have a task: first those that have one, then those whose task failed, so
- * that its retry backoff applies, then the lowest unused ones.
+ * Chooses the indexes that should have a task: first those with a live task, then those whose task failed, so that
+ * its retry backoff applies, then the lowest unused indexes.
  */
 export function indexesOf(
   facts: readonly TaskFacts[],
@@ -109,7 +109,7 @@ function withinQueue(job: Job, groups: readonly Group[]): Group[] {
   }));
 }
 
-/** Raises attempt numbers where necessary, because tasks of other ReplicaSets use the same indexes. */
+/** Picks attempt numbers that make task names unique, because tasks of other ReplicaSets use the same indexes. */
 function withUnusedNames(creations: readonly CreateTask[], facts: readonly TaskFacts[]): CreateTask[] {
   const next = new Map<number, number>();
   for (const { index, attempt } of facts) next.set(index, Math.max(next.get(index) ?? 0, attempt + 1));

@@ -58,8 +58,8 @@ export function planResizes(
       (fact) => !fact.updated && !fact.isLastStable && canResize(jobFor(job, fact.index), fact, nowMs),
     ),
   );
-  // Replaced and unavailable new tasks also count toward the limit, so that a bad size does not reach all tasks.
-  // Unscheduled tasks do not count, because they may be waiting for the capacity that the resizes free.
+  // Count tasks that are being replaced, and unavailable new tasks, so that a bad size does not reach all tasks.
+  // Unscheduled new tasks do not count, because they may be waiting for the capacity that the resizes free.
   const isBusy = (fact: TaskFacts): boolean =>
     resizable.has(fact)
       ? markOf(fact.task) !== undefined

@@ -55,7 +55,10 @@ function hasCrashLoop({ facts, time }: Observed): boolean {
   );
 }
 
-/** The queue controller writes `status.admission` to every job of an existing queue, even if the job must wait. */
+/**
+ * Returns a problem with the job's queue. The queue controller writes `status.admission` to every job of an existing
+ * queue, even if the job must wait, so a job without that field probably names a missing queue.
+ */
 function queueProblem({ job, status, time }: Observed): Explanation | undefined {
   const admitted = conditionOf(status.conditions, 'Admitted');
   if (admitted?.status !== 'False') return undefined;
@@ -80,7 +83,7 @@ function serviceProblem(observed: Observed): { cause?: Explanation | undefined; 
   const hasLostTask = isShort && ready < (job.status.readyReplicas ?? 0);
   const current =
     taskProblem(observed) ?? (hasLostTask && !isRollingOut(job) ? lossCause(observed) : undefined);
-  // The earlier causes say nothing about a new template.
+  // After a template change, drop the stored problem and outages, which describe the old template.
   if (status.templateHash !== job.status.templateHash) return { cause: current };
   const outages = outagesAfter(observed, hasLostTask ? current : undefined);
   const repeated = repeatedCause(outages);
@@ -88,11 +91,11 @@ function serviceProblem(observed: Observed): { cause?: Explanation | undefined; 
   return { cause: current ?? repeated ?? (isShort ? lastingCause(job, ready) : undefined), outages };
 }
 
-/** Returns the earlier problem, which lasts until the tasks are ready. A scheduling problem ends with placement. */
+/** Returns the stored problem, which lasts until the tasks are ready, or until placement for a scheduling problem. */
 function lastingCause(job: Job, ready: number): Explanation | undefined {
   const { problem, outages } = job.status;
   if (problem?.reason === notQueuedReason) return undefined;
-  // The missing tasks only wait in their queue.
+  // Report no problem if the missing tasks are only waiting in their queue.
   if (ready > 0 && ready >= admittedTasks(job) && problem?.reason !== 'Preempted') return undefined;
   if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
   return outages?.endTime === undefined ? outages : undefined;

@@ -183,7 +183,7 @@ async function saveOutputsOrReport(
 
 /**
  * Returns whether a decision that was made from the cache may be stored without a live read. The restart of a
- * distributed job may not, because a member that seems lost may only be missing from the cache.
+ * distributed job always needs a live read, because a member that seems lost may only be missing from the cache.
  */
 export function isSafeFromCache(job: Job, { actions, status }: JobDecision): boolean {
   const isRestart = restartsOf(status) > restartsOf(job.status);
@@ -205,10 +205,7 @@ function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
 interface Decided {
   job: Job;
   decision: JobDecision;
-  /**
-   * Set if the controller could not complete some of its planned actions for the job. The value is the error
-   * that stopped it.
-   */
+  /** The error that stopped the controller from completing its planned actions, if any. */
   error?: ApiError;
 }
 
@@ -277,10 +274,7 @@ async function execute(
   }
 }
 
-/**
- * Reads the job and all tasks labeled with its name from the API server. Returns undefined if the job was
- * deleted.
- */
+/** Reads the job and all tasks labeled with its name from the API server. Returns undefined if the job is gone. */
 async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; tasks: Task[] } | undefined> {
   try {
     const job = await client.get(Job, metadata);
@@ -330,7 +324,7 @@ export function isOnlyProgress(job: Job, status: Job['status']): boolean {
     conditions.filter(({ type }) => !kstatusTypes.includes(type));
   if (!isPlainWorkload(job) || spec.update.release || before.startTime !== status.startTime) return false;
   if (!sameConditionsHold(ownConditions(before), ownConditions(status))) return false;
-  // The cause of an outage cannot be recomputed once the task has been replaced.
+  // Never postpone a changed problem or outage: its cause cannot be recomputed once the task has been replaced.
   if (!sameJson(before.outages, status.outages) || before.problem?.reason !== status.problem?.reason)
     return false;
   if (spec.update.replicaSets)

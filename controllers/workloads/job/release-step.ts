@@ -1,5 +1,5 @@
 /**
- * Reads how far a staged release has come, which controllers/workloads/release decides. Pure functions.
+ * Reads the progress of a staged release, which controllers/workloads/release writes to the job. Pure functions.
  *
  * Invariant: a version that differs from `status.stableTemplate` gets no further than the first step, unless
  * `status.release` says so for that version.
@@ -24,7 +24,7 @@ export function versionOfTask({ spec }: Job, task: Task): string | undefined {
   return spec.update.replicaSets ? workloadNameOf(task) : task.metadata.labels?.[templateHashLabel];
 }
 
-/** A job's first template has nothing to roll back to, so it counts as stable. */
+/** Returns the version to roll back to. Without `status.stableTemplate`, the current template counts as stable. */
 export function stableVersionOf(job: Job): string {
   return versionOf(job, job.status.stableTemplate);
 }
@@ -41,7 +41,7 @@ export function activeRelease(job: Job, version = versionOf(job)): ReleaseStatus
   return isUnderway(release) || release.phase === 'RollingBack' ? release : undefined;
 }
 
-/** Users may remove steps during a release, so a number beyond the end stands for the last step. */
+/** Returns a step by number. Users may remove steps during a release, so a number past the end means the last. */
 export function stepOf({ steps }: ReleasePlan, step: number): ReleaseStep {
   return steps[Math.min(step, steps.length) - 1] ?? {};
 }
@@ -59,7 +59,7 @@ export function currentStep(job: Job, version = versionOf(job)): ReleaseStep | u
   return phase === 'Scheduled' || phase === 'RollingBack' ? undefined : stepOf(plan, step);
 }
 
-/** Returns the number of replicas to divide between the versions. For a Deployment, the queue does not limit it. */
+/** Returns the replicas to divide between the versions. A queue limits their number, except for a Deployment. */
 export function sharedReplicas(job: Job): number {
   const desired = desiredTaskCount(job);
   return job.spec.update.replicaSets ? desired : Math.min(desired, admittedTasks(job));

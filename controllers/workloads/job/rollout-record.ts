@@ -1,7 +1,7 @@
 /**
  * Maintains `status.rollout`, which tells real progress from tasks that keep failing and recovering. Pure functions.
  *
- * Invariant: a task that becomes ready again is no progress. Only a count above its earlier peak is.
+ * Invariant: a task that becomes ready again is not progress. Only a count that exceeds its earlier peak is progress.
  */
 import { progressSeconds } from '../../../api/kinds/jobs/job-state.ts';
 import type { RolloutRecord } from '../../../api/kinds/jobs/rollout-record.ts';
@@ -18,7 +18,7 @@ const forgetSetbacksMs = 3_600_000;
 export interface VersionHealth {
   tasks: number;
   ready: number;
-  /** The tasks that have crashed, or run without being ready. Those that cannot start are not included. */
+  /** The tasks that have crashed, or run without being ready. Tasks that cannot start are not included. */
   failing: number;
   /** The tasks that are being deleted although they have not failed, for example because their node is lost. */
   removed: number;
@@ -72,7 +72,7 @@ export function nextRecord(
       readyReplicas > before.mostReady ||
       updatedReplicas > before.mostUpdated ||
       latest.ready > before.mostUpdatedReady ||
-      // The new version gets a full deadline to recover from a failure that was not its own.
+      // Restart the deadline when the stable version recovers, so that the new version has time to recover too.
       (before.isStableFailing === true && !isStableFailing),
   };
 }

@@ -44,8 +44,8 @@ export async function mayAdopt({ resource, object: { metadata } }: Owner, client
 }
 
 /**
- * Adopts the ownerless `candidates` that match the owner's selector, and releases the ones that it owns but
- * that do not match. Returns whether there were any. Their watch events then trigger another reconcile.
+ * Adopts the ownerless `candidates` that match the owner's selector, and releases owned ones that do not match.
+ * Returns whether any candidate needed a change. The watch events of the changes trigger another reconcile.
  */
 export async function claim<T extends KubeObject>(
   owner: Owner,

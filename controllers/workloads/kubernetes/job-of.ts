@@ -96,9 +96,9 @@ export function belongingTo(workload: KubeObject, template: PodTemplate): PodTem
 }
 
 /**
- * Returns the workload as the job's template identifies it. After a recreated workload has adopted the job,
- * this is the deleted workload. New templates keep that UID, so that a rollback to the template of an adopted
- * pod does not replace the pod.
+ * Returns the workload with the UID that is in the job's template. If a recreated workload has adopted the job,
+ * that is the UID of the deleted workload. New templates keep that UID, so that a rollback to the template of an
+ * adopted pod does not replace the pod.
  */
 export function asKnownTo<T extends KubeObject>(job: Job | undefined, workload: T): T {
   const known = job && annotatedWorkload(job.spec.template.metadata);

@@ -1,6 +1,6 @@
 /**
  * Implements `kubectl delete --cascade=orphan` for Kubernetes workloads. Their pods belong to a Gantry Job,
- * which would go on replacing them, so the garbage collector marks the job before it lets the workload go.
+ * which would go on replacing them, so the garbage collector marks the job as orphaned before the workload is deleted.
  */
 import { withOrphaned } from '../../../api/kinds/jobs/orphaned-pods.ts';
 import { Deployment, Job } from '../../../api/kinds/resources.ts';

@@ -12,8 +12,7 @@ export type Events = Pick<EventRecorder, 'record'>;
 /** Returns a reference to the Kubernetes workload that owns the job, if any. */
 export function workloadOf(job: Job): KubeObject | undefined {
   const owner = controllerOf(job);
-  // Skip owners from Gantry's own API group, such as its CronJob and Workflow. They record their own events,
-  // so the job's events need not be copied to them.
+  // Skip owners from Gantry's own API group, such as CronJob and Workflow, which record their own events.
   if (!owner || owner.apiVersion === job.apiVersion) return undefined;
   return referenceTo(owner, job);
 }

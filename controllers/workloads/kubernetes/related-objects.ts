@@ -19,7 +19,7 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
   };
 }
 
-/** A cache index of the nodes that can give tasks their own network namespace. Its only key is this name. */
+/** A cache index of the nodes that can give tasks their own network namespace. This name is also its only key. */
 export const networksIndex = 'task networks';
 export const networksOf = (node: Node): string[] => (supportsNetworks(node) ? [networksIndex] : []);
 

@@ -4,7 +4,7 @@
  *   Scheduled ─▶ Updating ◀─▶ Paused ─▶ Promoted
  *                    └──────────┴─▶ RollingBack ─▶ RolledBack      (or Canceled, if a user goes back)
  *
- * Invariant: a step ends only on gate results from the same reconcile, never on stored ones.
+ * Invariant: a step ends only on gate results that this reconcile has measured, never on results in the status.
  */
 import { desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
 import { queryWindowMs } from '../../../api/kinds/jobs/query-window.ts';
@@ -63,7 +63,7 @@ export function startRelease(observed: Observation): ReleaseStatus {
     message: '',
   };
   const last = job.status.release;
-  // A rollback to the previous version skips the steps. Overwrite `previousVersion`, so that rolling forward does not.
+  // A rollback to the previous version skips the steps. Overwrite `previousVersion`, so that rolling forward runs them.
   if (last?.phase === 'Promoted' && last.previousVersion === version)
     return promoted(
       { ...release, previousVersion: version },
@@ -72,7 +72,7 @@ export function startRelease(observed: Observation): ReleaseStatus {
   return awaitStart(release, observed);
 }
 
-/** Returns the final state of a release whose job has the stable template again. */
+/** Returns the final state of a release after the job's template was changed back to the stable one. */
 export function endRelease(release: ReleaseStatus, restoredGeneration: number | undefined): ReleaseStatus {
   if (release.phase === 'RollingBack')
     return { ...release, phase: 'RolledBack', ...(restoredGeneration ? { restoredGeneration } : {}) };
@@ -246,7 +246,7 @@ function rollbackOf(release: ReleaseStatus, { job, plan }: Observation): Release
   );
 }
 
-/** Returns undefined if all tasks of the step are available. */
+/** Returns the state of a release that waits for the step's new tasks, or undefined if all of them are available. */
 function awaitTasks(release: ReleaseStatus, { job, plan, canaries }: Observation): ReleaseStatus | undefined {
   // Require at least one new task, even if the queue admits none after a placement timeout.
   const wanted = Math.max(1, stagedReplicas(job));
@@ -307,7 +307,7 @@ function describePause(
   return { reason: gates.some(({ result }) => result === 'NoData') ? 'GateHasNoData' : reason, message };
 }
 
-/** Returns sentences that say where the new version does not get the step's share of traffic. */
+/** Returns notes for the status message that explain why the new version does not get the step's share of traffic. */
 function shareNotes(release: ReleaseStatus, { plan, canaries, stable }: Observation): string[] {
   const step = stepOf(plan, release.step);
   const percent = percentOf(step);

@@ -15,7 +15,7 @@ import { orphansIndex } from '../kubernetes/pod-ownership.ts';
 
 export type PodState = Pick<TaskFacts, 'task' | 'ready' | 'available'>;
 
-/** Adopts and releases pods. Returns whether there were any. */
+/** Adopts and releases pods. Returns whether any pod needed a change. */
 export function claimPods(owner: Owner, context: ReconcileContext): Promise<boolean> {
   const tasks = context.cache(Task);
   const { namespace = '' } = owner.object.metadata;

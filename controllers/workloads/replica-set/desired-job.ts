@@ -27,7 +27,7 @@ export interface Wanted {
   isCurrent: boolean;
   /** Whether the job runs no other set, and takes its settings from this one. */
   isOwnJob: boolean;
-  /** The Deployment that owns the job, and the number of its pods that run elsewhere. */
+  /** The Deployment that owns the job, and the number of its pods that run outside this job. */
   deployment?: { object: Deployment; otherPods: number } | undefined;
   haveNetworks: boolean;
 }
@@ -51,7 +51,7 @@ export function desiredJobSpec(
   const known =
     entries.find((entry) => entry.name === name)?.template ??
     (before && workloadNameOf(before) === name ? before : undefined);
-  // The template of a Deployment's ReplicaSet does not change, but that of any other may.
+  // The template of a Deployment's ReplicaSet does not change, but the template of a standalone set may.
   const mayHaveChanged = isOwnJob && set.status.observedGeneration !== generation;
   const own = known && !mayHaveChanged ? withResourcesOf(set, known) : templateOf(set, job, haveNetworks);
   const template = isCurrent || isOwnJob || !before ? own : before;
@@ -116,8 +116,8 @@ export function withoutReplicaSet({ spec }: Job, name: string): Spec {
 }
 
 /**
- * Returns whether the job needs no update. A job from an earlier release has no `replicaSets`. It is left as
- * it is until something else changes.
+ * Returns whether the job needs no update. A job that an earlier Gantry version created has no `replicaSets`. Such
+ * a job is left as it is until something else changes.
  */
 export function isUpToDate({ spec }: Job, wanted: Spec): boolean {
   const { replicaSets = [], ...update } = wanted.update;

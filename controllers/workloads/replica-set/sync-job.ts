@@ -25,7 +25,7 @@ interface Sync {
   job: Job | undefined;
   /** The number of pods that the job should run for the set. */
   replicas: number;
-  /** The number of pods that it does run. */
+  /** The number of pods that the job currently runs for the set. */
   livePods: number;
 }
 
@@ -143,8 +143,8 @@ function hasLivePods(job: Job, name: string, { cache }: ReconcileContext): boole
 }
 
 /**
- * Returns the job's entries. A job from an earlier release has none, and may be in the middle of a rollout.
- * Its entries are derived from its pods, so that no pod is replaced.
+ * Returns the job's entries. A job that an earlier Gantry version created has none, and may be in the middle of a
+ * rollout. The entries of such a job are derived from its pods, so that no pod is replaced.
  */
 function entriesOf(job: Job, { cache, clock }: ReconcileContext): JobReplicaSet[] {
   if (job.spec.update.replicaSets) return job.spec.update.replicaSets;
@@ -164,8 +164,8 @@ function entriesOf(job: Job, { cache, clock }: ReconcileContext): JobReplicaSet[
 }
 
 /**
- * Removes the entries of a deleted ReplicaSet with the key `context.key`, which makes the job delete its pods.
- * The entry of an orphaned ReplicaSet stays until its last pod is gone. Returns whether there were any.
+ * Removes the job entries of the deleted ReplicaSet `context.key`, which makes the job delete that set's pods. The
+ * entry of an orphaned ReplicaSet stays until its last pod is gone. Returns whether any entry was stale.
  */
 export async function removeDeletedEntries(
   resource: Resource<KubeObject>,

@@ -3,7 +3,7 @@
  *
  *   Unknown ──▶ a data task lists the repository ──▶ Completed, or Missing
  *
- * Invariant: a backup becomes Missing only if a task has opened the target and has not found it there.
+ * Invariant: a backup becomes Missing only if a task has opened the target and has not found the backup there.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { unconfirmedStatus } from '../../../../api/kinds/backups/unconfirmed-backup.ts';
@@ -30,7 +30,7 @@ export interface ConfirmationFacts {
 }
 
 const retryMs = 30_000;
-/** Keeps a step below the limit of 100 writes in a transaction, and a task's result below that of 4 kB. */
+/** Keeps a step below the limit of 100 writes in a transaction, and a task's termination message below 4 kB. */
 const maxAtOnce = 50;
 
 export function decideConfirmation(facts: ConfirmationFacts): BackupStep {
@@ -58,14 +58,14 @@ function start(due: readonly VolumeBackup[], facts: ConfirmationFacts): BackupSt
     .slice(0, maxAtOnce)
     .map((backup) => ({ backup, status: unconfirmedStatus(knownStatus(backup), nowMs) }));
   const candidates = nodesForTarget(target, nodes);
-  // Each attempt uses another node, in case one of them has lost its access to the target.
+  // Each attempt uses another node, in case a node has lost its access to the target.
   const node = candidates[Math.floor(nowMs / retryMs) % candidates.length]!;
   const place = { target, directory: directoryOf(first, namespace), node };
   const batch = changes.map(({ backup, status }) => ({ ...backup, status }));
   return { changes, create: { task: confirmationTask(facts.taskName, batch, place), place } };
 }
 
-/** Returns the step that replaces one whose data task the API server has refused. */
+/** Returns the step to take instead of the given step, after the API server has rejected its data task. */
 export function afterRefusal({ changes = [] }: BackupStep, cause: string, nowMs: number): BackupStep {
   const why = {
     reason: 'TaskNotStarted',
@@ -107,7 +107,7 @@ function obstacleOf(backup: VolumeBackup, { targetOf, nodes }: ConfirmationFacts
   return nodes.length === 0 ? { reason: 'NoNode', message: 'no ready node can read the target' } : undefined;
 }
 
-/** A backup that was just imported has its description only in its spec. */
+/** Fills in the status of a just imported backup from `spec.source`, which alone describes it so far. */
 function knownStatus({ spec: { source }, status }: VolumeBackup): BackupStatus {
   if (!source || status.startTime !== undefined) return status;
   const { directory: _directory, tag: _tag, ...description } = source;
@@ -126,7 +126,7 @@ function stillUnknown(
   return { ...knownStatus(backup), phase: 'Unknown', conditions };
 }
 
-/** Returns NaN if the last attempt has not failed. */
+/** Returns when the last attempt to confirm the backup failed, or NaN if that attempt has not failed. */
 function failedAtMs({ status }: VolumeBackup): number {
   return Date.parse(conditionOf(status.conditions, 'Ready')?.lastHeartbeatTime ?? '');
 }

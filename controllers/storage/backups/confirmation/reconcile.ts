@@ -1,5 +1,5 @@
 /**
- * The controller that asks repositories whether they hold the backups that a restore or an import has created. Its
+ * The controller that checks whether restored and imported VolumeBackups exist in their repositories. Its reconcile
  * keys are the names of a few data tasks, so that the backups of a whole cluster do not overload a node.
  */
 import { shortHash } from '../../../../api/kinds/alerts/receiver.ts';

@@ -99,7 +99,7 @@ export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): Rest
   // name.
   if (!staging || staging.metadata.deletionTimestamp || holderOf(staging) !== holderFor(restore))
     return fail('RestoreFailed', `the staging claim ${stagingName(restore)} was deleted`);
-  // A switch to a volume on a lost node would delete the only data that can still be read.
+  // Never switch to a volume on a lost node: the switch deletes the old volume, which has the only readable data.
   const node = stagedVolume && nodeOfVolume(stagedVolume);
   if (node !== undefined && !facts.isReady(node))
     return nodeLost(`node ${node} of the new volume is not ready`);
@@ -156,7 +156,10 @@ function stagedResources(
   return bytes > claimBytes ? { requests: { storage: formatBytes(bytes) } } : resources;
 }
 
-/** The populate controller retries forever. A restore ends at the first failure, so that its user learns of it. */
+/**
+ * Turns the staging claim's progress into a step. The populate controller retries a failed copy forever, so the restore
+ * fails at the first error, and its user learns of the problem.
+ */
 function progressOf({ status }: PersistentVolumeClaim, { backup }: RestoreFacts): RestoreStep {
   const { reason = 'Staging', message = 'creating a new volume' } =
     conditionOf(status.conditions, populatedCondition) ?? {};

@@ -17,7 +17,7 @@ export interface PlacementFacts {
   volumes: readonly PersistentVolume[];
   /** The tasks of the claim's namespace. */
   tasks: readonly Task[];
-  /** The node on which each claim of the namespace is, or is being restored, by the claim's key. */
+  /** The node of each claim in the namespace, by claim key. For a claim that is being restored, its future node. */
   claimNodes: ReadonlyMap<string, string>;
 }
 
@@ -42,7 +42,7 @@ export function restoreNode(claim: PersistentVolumeClaim, facts: PlacementFacts)
     .filter((node) => hasRoom(node, claim, facts.volumes))
     .map(({ metadata }) => metadata.name);
   if (home !== undefined && candidates.includes(home)) return home;
-  // Keep the replicas of a StatefulSet apart, and the claims that shared a lost node together.
+  // Spread the replicas of a StatefulSet. Break ties so that the claims of one lost node choose the same node.
   const replicasOn = (node: string): number =>
     [...claimNodes].filter(([other, at]) => at === node && stemOf(other) === stemOf(key)).length;
   const order = (node: string): string => shortHash([home, node]);

@@ -1,6 +1,6 @@
 /**
  * The VolumeRestore controller. A restore needs no finalizer: the garbage collector deletes its staging claim, and
- * this controller ends every hold whose restore is no longer active.
+ * this controller releases every claim that is held by a restore that is no longer active.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -42,10 +42,10 @@ import {
 } from './decide.ts';
 import { restoreNode } from './placement.ts';
 
-/** Room on a node appears without an event that this controller watches. */
+/** How soon a restore looks for a node again. No watched event reports that disk space has become free. */
 const noNodeRetryMs = 10_000;
 
-/** One restore is placed at a time, so that it sees where the restores of its task's other claims went. */
+/** Concurrency is 1, so that each restore sees which node was chosen for the other claims of the same task. */
 export const restoreController = controller(VolumeRestore)
   .watches(PersistentVolumeClaim, (claim, caches) => [
     ...holdingRestore(claim),
@@ -139,7 +139,7 @@ async function readFacts(restore: VolumeRestore, context: ReconcileContext): Pro
   };
 }
 
-/** A tenant can write any name into spec.volumeName. Only the volume's claimRef proves whose it is. */
+/** Returns the claim's volume if its claimRef names the claim. A tenant can write any name into spec.volumeName. */
 async function volumeOf(
   claim: PersistentVolumeClaim | undefined,
   { client }: ReconcileContext,

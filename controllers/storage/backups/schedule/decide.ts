@@ -1,7 +1,7 @@
 /**
  * Decides which backups a VolumeBackupSchedule creates and deletes, and what its status is. Pure functions.
  *
- * After missed times, the schedule backs up once. It skips a claim whose previous backup has not ended.
+ * If several scheduled times were missed, the schedule backs up once. It skips a claim whose backup is unfinished.
  */
 import { shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { hasEnded, scheduleLabel } from '../../../../api/kinds/backups/backup-names.ts';

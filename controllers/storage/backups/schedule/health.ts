@@ -15,7 +15,7 @@ export interface ScheduleHealthInput {
   nowMs: number;
 }
 
-/** Returns at most one alert of each type, which describes the first claim that has the problem. */
+/** Returns at most one alert of each type. Each alert describes the first claim that has the problem. */
 export function evaluateScheduleHealth(
   schedule: VolumeBackupSchedule,
   input: ScheduleHealthInput,

@@ -1,4 +1,4 @@
-/** The VolumeBackupSchedule controller. It records a scheduled time only after it has created all its backups. */
+/** The VolumeBackupSchedule controller. It sets `lastScheduleTime` only after creating all backups that are due. */
 import { isDeepStrictEqual } from 'node:util';
 import { VolumeBackup, VolumeBackupSchedule } from '../../../../api/kinds/resources.ts';
 import { hasReason } from '../../../../api/meta/api-error.ts';

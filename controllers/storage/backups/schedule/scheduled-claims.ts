@@ -14,7 +14,7 @@ export interface ScheduledClaim {
   claim: PersistentVolumeClaim;
   /** Newest first. The backups of an earlier claim with the same name are left out, and so never expire. */
   backups: VolumeBackup[];
-  /** The number of backups that were left out. */
+  /** The number of backups of earlier claims with the same name. */
   formerCount: number;
 }
 

@@ -1,8 +1,8 @@
 /**
  * Decides the next step in checking a BackupTarget. Pure functions.
  *
- * The first node marks the target, and a second node must find that mark. This detects a directory that the nodes
- * do not share. The check runs again when the Secret changes, and once a minute after a failure.
+ * One node creates a marker repository in the target, and a second node must find it. This detects a directory that
+ * the nodes do not share. The check runs again when the Secret changes, and once a minute after a failure.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { targetSecretKeys } from '../../../../api/kinds/backups/backup-names.ts';

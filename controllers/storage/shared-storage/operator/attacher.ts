@@ -24,7 +24,7 @@ import { evictMount, listMounts, type Mount } from './mounts.ts';
  * that the node has no mount of the volume.
  */
 const fenceFinalizer = 'gantry.dev/fence';
-/** How long a ready node gets to write what it has buffered and unmount. */
+/** How long a ready node gets to flush its writes and unmount the volume, before the operator evicts the mount. */
 const unmountMs = 60_000;
 const recheckMs = 2000;
 

@@ -4,7 +4,7 @@ import { execa } from 'execa';
 /** Runs `ceph` with these arguments, and resolves with its output. Rejects with Ceph's message if it fails. */
 export type Ceph = (...args: string[]) => Promise<string>;
 
-/** Without a quorum, a command waits indefinitely. */
+/** Without a quorum of monitors, a `ceph` command would wait indefinitely. */
 const timeoutMs = 20_000;
 
 export const runCeph: Ceph = async (...args) => {

@@ -3,7 +3,7 @@ import { copies, type SharedStatus, type StorageNode } from '../../../../api/kin
 import { crushHostPrefix } from '../jobs.ts';
 import type { CephStatus, TreeEntry } from './ceph.ts';
 
-/** The daemon that stores data on one node. A node that got a new disk has two until the old one is purged. */
+/** The Ceph daemon that stores data on one node. After a disk replacement, a node has two until the old is purged. */
 export interface Osd {
   id: number;
   node: string;
@@ -69,7 +69,7 @@ function nodesOf(osds: readonly Osd[]): StorageNode[] {
   return [...nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Each copy is on a different node, so one or two large nodes cannot be filled beyond what the others hold. */
+/** Returns the usable bytes. Each copy needs its own node, so the smaller nodes limit what the largest can hold. */
 function capacityOf(nodes: readonly StorageNode[]): number {
   const sizes = nodes.map(({ sizeBytes }) => sizeBytes).sort((a, b) => b - a);
   const limits = Array.from(
@@ -80,7 +80,7 @@ function capacityOf(nodes: readonly StorageNode[]): number {
 }
 
 export interface OsdAction {
-  /** `purge` forgets the OSD, and applies only if Ceph confirms that all data has enough other copies. */
+  /** `purge` removes the OSD from Ceph, but only if Ceph confirms that all data has enough other copies. */
   do: 'in' | 'out' | 'purge';
   id: number;
 }

@@ -1,6 +1,6 @@
 /**
  * The `gantry-storage` program, the operator of shared storage. It runs beside each Ceph monitor (see
- * ../jobs.ts), where Ceph's programs and the administrator's key are. One of the three is the leader.
+ * ../jobs.ts), where Ceph's programs and the administrator's key are. The three instances elect a leader.
  */
 import { randomUUID } from 'node:crypto';
 import { sharedStorage } from '../../../../api/kinds/storage/shared-storage.ts';

@@ -31,8 +31,8 @@ export async function listMounts(ceph: Ceph): Promise<Mount[]> {
 }
 
 /**
- * The blocklist makes the OSDs refuse the mount's writes. The eviction releases its files to other mounts, and
- * makes those wait until the OSDs that they use have the new blocklist.
+ * Blocklists the mount, so that the OSDs refuse its writes, and then evicts it. The eviction releases its files to
+ * other mounts, and makes those mounts wait until the OSDs that they use have the updated blocklist.
  */
 export async function evictMount(ceph: Ceph, { id, address }: Mount): Promise<void> {
   await ceph('osd', 'blocklist', 'add', address);

@@ -1,4 +1,4 @@
-/** Builds the PersistentVolume and the Secret of a shared volume, and keeps the Secrets' monitors current. */
+/** Builds the PersistentVolume and the Secret of a shared volume, and updates the monitor addresses in the Secrets. */
 import {
   PersistentVolume,
   type PersistentVolumeClaim,

@@ -1,6 +1,6 @@
 /**
  * The operator's controllers for shared volumes. A volume is a CephFS subvolume with a quota, and with a key
- * that is valid only for its directory and its own namespace of objects. Every step can be repeated.
+ * that is valid only for its directory and its own RADOS namespace. Every step can be repeated.
  *
  * Invariant: a subvolume is deleted only if its PersistentVolume is released and has the reclaim policy Delete.
  */
@@ -140,7 +140,7 @@ async function requireRoom(
   { client }: ReconcileContext,
 ): Promise<NonNullable<Operator['latest']>> {
   if (!latest?.status.isAvailable) throw new Error('shared storage is not available at the moment');
-  // The cache may lack the volume of the previous claim.
+  // List from the API server, because the cache may lack a volume that was just created for another claim.
   const { items } = await client.list(PersistentVolume);
   const others = items.filter((volume) => isSharedVolume(volume) && volume.metadata.name !== name);
   const free = latest.status.capacityBytes - others.reduce((sum, volume) => sum + bytesOf(volume), 0);
@@ -193,7 +193,7 @@ async function expand(
   await context.client.patch(PersistentVolume, { name }, { type: 'merge', body });
 }
 
-/** Deletes the PersistentVolume first, so that a concurrent change to its policy or its claim fails the deletion. */
+/** Applies the reclaim policy. Deletes the object before the data, so a concurrent change to it stops the deletion. */
 async function reclaim(
   volume: PersistentVolume,
   { ceph }: Operator,

@@ -170,7 +170,7 @@ async function hold(move: VolumeMove, { volumes, tasks }: Step<'hold'>, context:
 }
 
 async function evict(move: VolumeMove, tasks: readonly Task[], context: Context): Promise<void> {
-  // Evict one task per step. After a refusal, the number of remaining tasks then shows whether any has stopped.
+  // Evict one task per step. If a budget refuses, the number of remaining tasks shows whether any was evicted before.
   const refusal = await evictAll(move, tasks.slice(0, 1), context);
   if (refusal === undefined) return;
   if (tasks.length >= (move.status.stoppedTasks ?? 0))

@@ -2,7 +2,7 @@
  * Decides the next step of a VolumeMove. Pure functions.
  *
  * Invariants: the claims are held exactly while the phase is Stopping. The controller tells the sender to finish
- * only when no task has them mounted, and switches them only after the sender has succeeded.
+ * only when no task mounts the claims, and switches their volumes only after the sender has succeeded.
  */
 import type {
   Node,

@@ -1,9 +1,9 @@
 /**
- * The VolumeMove controller. The caches only tell it when to look and what to clean up. It decides on live reads,
- * because a stale claim or task could make it switch volumes too early.
+ * The VolumeMove controller. It uses its caches only to trigger reconciles and to find what to clean up. It decides
+ * on live reads, because a stale claim or task could make it switch volumes too early.
  *
- * A move needs no finalizer: its holds, tasks, Secret and new volumes name it, and are removed once it has ended
- * or no longer exists.
+ * A move needs no finalizer. Its holds, tasks, Secret and new volumes refer to the move, and the controller removes
+ * them once the move has ended or no longer exists.
  */
 
 import { systemNamespace } from '../../../../api/kinds/names.ts';
@@ -65,7 +65,7 @@ export const volumeMoveController = controller(VolumeMove)
   .watches(Secret, (secret) => (secret.metadata.namespace === systemNamespace ? moveOf(secret) : []))
   .reads(Node)
   .reads(StorageClass)
-  // A failing reconcile must be retried soon, because the tasks may be down.
+  // Retry a failed reconcile soon, because the workload's tasks may be stopped for the move.
   .options({ name: 'volume-moves', concurrency: 8, backoff: { baseMs: 5, maxMs: 5000 } })
   .reconcileKey(reconcileMove);
 
@@ -125,7 +125,7 @@ async function cleanUp(key: string, move: VolumeMove | undefined, context: Recon
     moveOf(object)[0] === key && !(copying && isNamedFor(copying, object));
   const tasks = cache(Task).list(systemNamespace).filter(isLeftOver);
   const secrets = cache(Secret).list(systemNamespace).filter(isLeftOver);
-  // The receiver must be gone before the volumes that it writes to.
+  // Delete the new volumes only after the receiver task, which writes to them, is gone.
   const volumes =
     tasks.length > 0
       ? []

@@ -2,7 +2,7 @@
  * The shell scripts of a move's two data tasks. The sender, on the source node, runs rsync over TLS to the
  * receiver, on the target node. Both mount the volumes in the directory `$VOLUMES`, have a scratch directory
  * `$WORK`, and accept only a peer that has the certificate and key in the file `$PEM`.
- * `$GANTRY_BLOCK_COPY` is the command that runs blocks/main.ts. If it fails, rsync does its work more slowly.
+ * `$GANTRY_BLOCK_COPY` is the command that runs blocks/main.ts. If it fails, rsync copies those files, more slowly.
  *
  * Invariant: the sender exits with 0 only if the copy is on the target's disk and equals the source.
  */
@@ -21,9 +21,9 @@ cd "$VOLUMES"
 
 /**
  * Serves one request per connection. `invalidate` reads sorted paths, and makes rsync copy those files even if
- * their size and time match. It removes those with several links, because rsync writes in place and the links
- * may no longer exist on the source. It gives the others an arbitrary time. That time is not 0 or 1, which the
- * files of reproducible builds have.
+ * their size and time match. It deletes the files with several hard links, because rsync writes in place and the
+ * links may no longer exist on the source. It gives the other files an arbitrary modification time, but not 0 or 1,
+ * which the files of reproducible builds have.
  */
 export const receiverScript = `${setup}
 cat > "$WORK/serve" <<'END'

@@ -134,7 +134,7 @@ function transferTask(
       WORK: '/work',
       TMPDIR: '/work',
       PEM: '/key/pem',
-      // The agent replaces this value with the program's command line.
+      // A placeholder. The agent replaces it with the command that runs blocks/main.ts.
       GANTRY_BLOCK_COPY: 'false',
     },
     mounts: {
@@ -144,7 +144,7 @@ function transferTask(
       '/signal': { downwardAPI: { items: [finish] } },
     },
   });
-  // The agents open the nodes' firewalls for traffic between task addresses, but not for host ports.
+  // Prefer task networks: agents open the nodes' firewalls for traffic between task addresses, not for host ports.
   const hostNetwork = ![source, target].every(({ status }) =>
     isConditionTrue(status.conditions, taskNetworksCondition),
   );

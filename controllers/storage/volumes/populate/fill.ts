@@ -36,7 +36,7 @@ export interface FillState extends SourceProblem {
 /** How long a failed data task is kept, with its logs, before the next attempt. */
 const retryMs = 30_000;
 
-/** Creates a volume that no task can use until it is filled. Returns why its node has no room for it, if so. */
+/** Creates a volume that no task can use until it is filled. Returns the error if the volume's node cannot take it. */
 export async function createUnpopulated(
   volume: PersistentVolume,
   { client }: ReconcileContext,
@@ -141,7 +141,7 @@ async function startTask(
     const message = `no ready node can both read the source and mount the new volume ${volume.metadata.name}${where}`;
     return { reason: 'CopyWaiting', message, isWarning: true, requeueAfterMs: retryMs };
   }
-  // The task empties the volume. A stale cache must not start it on a volume that is already in use.
+  // Read the live volume. The task empties the volume, so a stale cache must not start it on one that is in use.
   const live = await client.get(PersistentVolume, { name: volume.metadata.name });
   if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid || whyAbandoned(live))
     return copying(node);

@@ -1,7 +1,7 @@
 /**
- * Limits the attempts of a copy that pauses the tasks of its source. A cause that does not pass, such as a large
- * file that changes all the time, would otherwise pause a database twice a minute forever. The record of the
- * attempts is on the volume that is being filled, where tenants cannot reset it. Pure functions.
+ * Limits the attempts of a copy that pauses the tasks that use the source volume. A persistent error, such as a
+ * large file that changes all the time, would otherwise pause a database twice a minute forever. The attempts are
+ * recorded on the volume that is being filled, where tenants cannot reset them. Pure functions.
  */
 import type { PersistentVolume, Task } from '../../../../api/kinds/resources.ts';
 

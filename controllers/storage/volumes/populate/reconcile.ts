@@ -1,7 +1,7 @@
 /**
  * The populate controller provisions and fills the volume of a claim that has a data source, if one of Gantry's
- * own provisioners serves the claim. The claim controller binds the two afterwards, so the claim is Pending until
- * its data is complete. The condition `Populated` reports the progress.
+ * own provisioners serves the claim. The claim controller then binds the claim to the volume, so the claim is
+ * Pending until its data is complete. The condition `Populated` reports the progress.
  *
  *   source resolved ──▶ node chosen ──▶ unpopulated volume ──▶ data task ──▶ mark removed ──▶ Bound
  */
@@ -117,7 +117,7 @@ const isOwn = ({ metadata }: PersistentVolume): boolean =>
 
 const isWaitingForClaim = ({ spec }: PersistentVolume): boolean => spec.claimRef?.uid === undefined;
 
-/** Some causes, such as a full node, end without an event that this controller watches. */
+/** Reports a problem and retries, because some problems, such as a full node, end without a watched event. */
 const blocked = (problem: SourceProblem): FillState => ({
   ...problem,
   isWarning: true,
@@ -158,7 +158,7 @@ async function provision(
   const actions = decideProvisioning(placed, { storageClass, selectedNode: cache(Node).get(node) });
   const volume = actions.find((action) => action.do === 'provision')?.volume;
   const told = actions.find((action) => action.do === 'tell');
-  // Some provisioners create the unpopulated volume themselves, and only report that here.
+  // Some provisioners create the unpopulated volume in their own controller, and return only an event here.
   if (!volume && told?.type === 'Normal') return { reason: 'Provisioning', message: told.message };
   if (!volume)
     return fail(told?.message ?? `provisioner ${storageClass.provisioner} does not support data sources`);

@@ -21,7 +21,7 @@ export const snapshotSource: DataSource<VolumeSnapshot> = {
     }
     const volume = cache(PersistentVolume).get(content.status?.snapshotHandle ?? '');
     if (!volume || volume.spec.claimRef?.uid !== content.metadata.uid) return notReady;
-    // Nothing writes to a snapshot, so it needs no view.
+    // Nothing writes to a snapshot, so the copy needs no point-in-time view.
     const work = () => copyOf(volume.metadata.name, { pointInTime: false });
     return { bytes: bytesOf(volume), node: nodeOfVolume(volume), work };
   },

@@ -3,7 +3,7 @@
  *
  *   create-directory task ──▶ has data ──▶ (bound, released) ──▶ deleted ──▶ delete-directory task ──▶ gone
  *
- * A failed task is followed by one on the next node, because the directory may be missing only on some nodes.
+ * If a task fails, the next attempt runs on another node, because the directory may be missing only on some nodes.
  */
 import type { Node, PersistentVolume, Task } from '../../../../api/kinds/resources.ts';
 import { directoryFinalizer } from '../../../../api/kinds/storage/directory-volume.ts';

@@ -17,10 +17,10 @@ import { isConditionTrue, withCondition } from '../../../../api/meta/conditions.
 
 type ClaimStatus = PersistentVolumeClaim['status'];
 
-/** A volume grows before it counts as almost full, so that automatic growth raises no alert. */
+/** The usage at which a volume grows. Below `almostFullShare`, so that a volume grows before it raises an alert. */
 const growShare = 0.8;
 const almostFullShare = 0.85;
-/** Lower than `almostFullShare`, so that usage near the threshold does not raise an alert repeatedly. */
+/** The usage below which AlmostFull clears. Below `almostFullShare`, so that the alert does not flap. */
 const recoveredShare = 0.8;
 const mebibyte = 2 ** 20;
 
@@ -31,7 +31,7 @@ export function annotationChanges(
 ): Record<string, string | null> {
   const [{ annotations: own = {} }, { annotations: reported = {} }] = [claim.metadata, volume.metadata];
   const wanted = {
-    // The provisioner of another kind of volume may write the usage to the claim itself.
+    // For a volume that is not local, keep the usage that its provisioner may have written to the claim.
     [usedBytesAnnotation]:
       reported[usedBytesAnnotation] ?? (isProvisioned(volume) ? undefined : own[usedBytesAnnotation]),
     [sizeLimitAnnotation]: reported[sizeLimitAnnotation],
@@ -66,8 +66,8 @@ export function withFullness(claim: PersistentVolumeClaim, nowMs: number): Claim
 }
 
 /**
- * Returns the sizes in bytes to which the claim should grow automatically, best first. The smaller step is for
- * a quota that has no room for the larger. Returns none while an earlier expansion is unfinished.
+ * Returns the sizes in bytes to which the claim should grow automatically, largest first. The smaller size is the
+ * fallback if a quota rejects the larger. Returns none while an earlier expansion is unfinished.
  */
 export function autoGrowSizes(claim: PersistentVolumeClaim): number[] {
   const most = annotatedBytes(claim, autoGrowAnnotation) ?? 0;

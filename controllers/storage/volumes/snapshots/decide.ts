@@ -39,7 +39,7 @@ export type SnapshotStep =
 export interface SnapshotFacts {
   /** The VolumeSnapshotContent with the name that the snapshot expects. It may belong to another snapshot. */
   content: VolumeSnapshotContent | undefined;
-  /** The claim to take the snapshot of with its volume, or why there is none. */
+  /** The source claim and its volume, or a message that says why they are not available. */
   source: { claim: PersistentVolumeClaim; volume: PersistentVolume } | string;
   classes: readonly VolumeSnapshotClass[];
   /** Whether a claim is being filled from the snapshot. */

@@ -87,7 +87,7 @@ async function reconcileContent(
     (!snapshot || metadata.annotations?.[beingDeletedAnnotation])
   )
     return release(content, volume, context);
-  // A tenant can remove a snapshot's finalizers. The copy must not outlive the quota that it was charged to.
+  // Delete a content whose snapshot is gone, so that it cannot evade the quota. Tenants can remove the finalizers.
   if (!snapshot && spec.volumeSnapshotRef.uid && spec.deletionPolicy === 'Delete') {
     await client.delete(
       VolumeSnapshotContent,
@@ -192,7 +192,7 @@ async function createVolume(
     resources: { requests: { storage } },
     volumeMode: 'Filesystem',
   };
-  // A hard limit matters even here: files that share blocks in the source are separate in the copy.
+  // The copy needs a size limit too, because files that share blocks in the source take separate space in the copy.
   const { annotations } =
     context.cache(PersistentVolume).get(content.spec.source.volumeHandle ?? '')?.metadata ?? {};
   const parameters = { [sizeLimitParameter]: annotations?.[sizeLimitAnnotation] ?? 'hard' };

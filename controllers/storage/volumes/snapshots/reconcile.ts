@@ -44,7 +44,7 @@ export const snapshotController = controller(VolumeSnapshot)
     cache(VolumeSnapshot).list(metadata.namespace).filter(isUnfinished).map(keyOf),
   )
   .reads(PersistentVolume)
-  // The API server checks a status against the quota without a transaction, so snapshots are charged one by one.
+  // Concurrency is 1, because the API server's quota check of a snapshot's status is not atomic with the write.
   .options({ name: 'volume-snapshots', concurrency: 1 })
   .reconcile(reconcileSnapshot);
 
@@ -86,7 +86,7 @@ function sourceOf(snapshot: VolumeSnapshot, caches: Caches): SnapshotFacts['sour
 
 function isFilledFrom(claim: PersistentVolumeClaim, { metadata }: VolumeSnapshot): boolean {
   const { kind, name } = dataSourceOf(claim) ?? {};
-  // Only Gantry's provisioners report their progress. Any other may be at work while the claim is Pending.
+  // Only Gantry's provisioners report progress. Assume that any other is copying for as long as the claim is Pending.
   const { reason = 'Copying' } = conditionOf(claim.status.conditions, populatedCondition) ?? {};
   return (
     kind === VolumeSnapshot.kind &&

@@ -2,7 +2,7 @@
  * Deletes the artifacts of a deleted workflow whose store has `reclaimPolicy: Delete`. A finalizer keeps the workflow
  * until its tasks have stopped writing and the jobs that delete the files exist. Those jobs outlive the workflow.
  *
- * Invariant: the files of a step stay while a workflow exists that produced them or took them from the cache.
+ * Invariant: a step's files stay as long as any workflow that produced them or reused them from the cache exists.
  */
 import { workflowStepLabel } from '../../../../api/kinds/jobs/job-labels.ts';
 import { artifactsFinalizer as finalizer } from '../../../../api/kinds/names.ts';
@@ -100,7 +100,7 @@ async function startCleanup(workflow: Workflow, context: ReconcileContext): Prom
     claimName === undefined
       ? undefined
       : await client.get(PersistentVolumeClaim, { namespace, name: claimName }).catch(undefinedIfNotFound);
-  // No task can start without its claim, or in a namespace that is being deleted.
+  // Skip the cleanup if its tasks could not start, because the claim or the namespace is gone or being deleted.
   if (claimName !== undefined && (!claim || claim.metadata.deletionTimestamp)) return;
   if ((await client.get(Namespace, { name: namespace })).metadata.deletionTimestamp) return;
   const owners = claim ? { ownerReferences: [{ ...ownerReference(claim), controller: false }] } : {};

@@ -41,7 +41,7 @@ ${body}
 done
 `;
 
-/** Tasks write to a volume directly, so `save` only lists the files, for `check`. */
+/** The scripts for a store on a volume. Tasks write there directly, so `save` only lists the files for `check`. */
 export const volumeScripts: Scripts = {
   provide: eachOnVolume(
     `  case $target in */*) mkdir -p "${paths.inputs}/\${target%/*}"; ln -sfn "$PWD/$source" "${paths.inputs}/$target" ;; esac`,
@@ -119,7 +119,7 @@ done < inputs > objects
 sort -u objects > wanted
 `;
 
-/** The number of rclone processes does not depend on the number of items. */
+/** The scripts for a store in a bucket. The number of rclone processes does not grow with the items of a fan-out. */
 export const bucketScripts: Scripts = {
   provide: `${listObjects}
 rclone copy --no-traverse --files-from-raw wanted ":s3:$BUCKET" store

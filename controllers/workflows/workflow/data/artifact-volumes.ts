@@ -22,7 +22,7 @@ import {
 type Template = Job['spec']['template'];
 
 export interface ArtifactPlan extends StoreAccess {
-  /** The source of an input that is not gathered is in the variable `sourceVariable(position)`. */
+  /** A gathered input combines all items of a fan-out. Any other is read from the directory in `sourceVariable`. */
   inputs: readonly { path: string; isGathered: boolean }[];
   outputs: readonly { name: string; path: string }[];
   /** The result of `stepDirectory`. */
@@ -65,8 +65,8 @@ export function withArtifacts({ metadata, spec }: Template, plan: ArtifactPlan):
 }
 
 /**
- * Returns the container that provides the input artifacts. A store on a volume needs it too: if an input was
- * deleted, the node would otherwise mount an empty directory in its place.
+ * Returns the container that provides the input artifacts. A store on a volume needs this container too, to detect
+ * a deleted input. The node would otherwise mount an empty directory in its place.
  */
 function providing({ inputs }: ArtifactPlan): ScriptRun | undefined {
   if (inputs.length === 0) return undefined;
@@ -95,7 +95,7 @@ const providedInput = (mountPath: string, position: number): VolumeMount => ({
   readOnly: true,
 });
 
-/** Artifacts are subdirectories of the volume. A gathered input is a directory of links to them. */
+/** Mounts artifacts as subdirectories of the claim. An input from all items of a fan-out is a directory of links. */
 function claimMounts({ inputs, outputs, directory }: ArtifactPlan): VolumeMount[] {
   const name = storeVolume;
   return [
@@ -116,7 +116,7 @@ function claimMounts({ inputs, outputs, directory }: ArtifactPlan): VolumeMount[
   ];
 }
 
-/** Artifacts are temporary directories, which one container fills before the program and another saves after it. */
+/** Mounts artifacts as temporary directories. One container downloads the inputs, and another uploads the outputs. */
 function bucketMounts({ inputs, outputs }: ArtifactPlan): VolumeMount[] {
   return [
     ...inputs.map(({ path }, position) => providedInput(path, position)),

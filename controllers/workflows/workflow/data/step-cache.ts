@@ -2,7 +2,7 @@
  * The cache of step results. An entry is a ConfigMap that is named after the digest of the step's inputs. It belongs
  * to no workflow, and is deleted when it expires. A large result continues in ConfigMaps that the entry owns.
  *
- * Invariant: an entry counts only if it is complete and unchanged, so one that a killed controller left is a miss.
+ * Invariant: only a complete, unchanged entry is a hit. A partial entry left by a killed controller is a miss.
  */
 import { ConfigMap } from '../../../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
@@ -71,7 +71,7 @@ export async function readCache(inputs: string, context: StepContext): Promise<C
   const results = maps.flatMap(({ data = {} }) => Object.entries(data));
   if (annotations?.[digestAnnotation] !== (await digestOfEntries(results))) return undefined;
   const directory = annotations[artifactsAnnotation];
-  // The directory may later be deleted, so it must be that of a step in this namespace.
+  // Gantry may later delete this directory, so accept only the directory of a step in this namespace.
   const stepOfNamespace = new RegExp(`^${key.namespace}(/[a-z0-9][a-z0-9.-]*){2}$`);
   const isValid = step.artifacts?.outputs?.length ? stepOfNamespace.test(directory ?? '') : !directory;
   return isValid ? { entry, results, directory } : undefined;

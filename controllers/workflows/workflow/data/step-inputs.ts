@@ -19,7 +19,7 @@ export interface StepInputs {
   lines: string[];
 }
 
-/** The variables of an item are annotations of its task, which may have 256 KiB in all. */
+/** The limit for one item's variables. They become annotations of its task, which may have 256 KiB in all. */
 const maxItemBytes = 100 * 1024;
 const maxFanOutBytes = 32 * 1024 ** 2;
 const maxSourceItems = 300_000;
@@ -125,7 +125,7 @@ function excerptOf(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 60)}...` : text;
 }
 
-/** Groups the lines into files, so that a volume with the lists of a large fan-out has few of them. */
+/** Groups the lines into files of 500, so that the volume that holds them has few files even for a large fan-out. */
 export function listFiles(lines: readonly string[]): Entries {
   const linesPerFile = 500;
   return Array.from({ length: Math.ceil(lines.length / linesPerFile) }, (_, file) => [

@@ -40,7 +40,7 @@ export async function gatherResults(job: Job, context: StepContext): Promise<Ent
   });
 }
 
-/** Returns each `ItemResult` of this and of earlier attempts, as JSON by index. */
+/** Returns the `ItemResult` of each item that succeeded in this job or an earlier attempt, as JSON by index. */
 export async function succeededItems(job: Job, context: StepContext): Promise<Map<string, string>> {
   const { spec, status } = job;
   const results = new Map(await loadEntries(context.status.results ?? [], context));

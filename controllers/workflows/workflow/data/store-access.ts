@@ -1,8 +1,8 @@
 /**
  * Builds the containers and jobs that run the scripts of artifact-scripts.ts. Pure functions.
  *
- * Invariant: they run in the workflow's namespace with the identity of a step, so they can reach only what that step
- * can. The controller itself never reads the store or its Secret.
+ * Invariant: the scripts run in the workflow's namespace with the identity of a step, so they can access only what
+ * that step can. The controller itself never reads the artifact store or its Secret.
  */
 
 import type { Container } from '../../../../api/kinds/tasks/task-spec.ts';
@@ -13,7 +13,7 @@ import type { ArtifactStore } from '../../../../api/kinds/workflows/step-data.ts
 import { escapeVariables } from '../../../toolkit/escape-variables.ts';
 import { bucketScripts, paths, type Scripts, volumeScripts } from './artifact-scripts.ts';
 
-/** The claim, or the Secret of the bucket. */
+/** The name of the volume with the artifact store's claim or, for a bucket, with its Secret. */
 export const storeVolume = 'gantry-artifacts';
 /** A temporary directory with a subdirectory for each input. The scripts also keep their own files there. */
 export const inputsVolume = 'gantry-inputs';
@@ -21,7 +21,7 @@ const listsVolume = 'gantry-input-lists';
 
 export interface StoreAccess {
   store: ArtifactStore;
-  /** The ConfigMaps with further lines for the scripts. */
+  /** The ConfigMaps with `TARGET SOURCE` lines that the scripts read in addition to their arguments. */
   lists?: readonly string[];
 }
 
@@ -51,7 +51,7 @@ function storeSource({ s3, claimName }: ArtifactStore): Omit<Volume, 'name'> {
 
 const nobody = 65534;
 
-/** The container runs as the step's first container does, so that admission accepts it and it can read the files. */
+/** Copies the security context of the step's first container, to pass admission and to read that container's files. */
 export function scriptContainer(
   { name, script, args, env, mounts = [] }: ScriptRun,
   { store: { s3, image }, lists = [] }: StoreAccess,

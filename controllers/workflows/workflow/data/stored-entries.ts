@@ -25,7 +25,7 @@ export function digestOf(value: unknown): string {
   return sha256Hex(sortedJson(value));
 }
 
-/** Returns `digestOf` for the object with these entries, whose keys are indexes, without blocking for long. */
+/** Returns the `digestOf` an object with these entries, whose keys are indexes. Yields to the event loop meanwhile. */
 export async function digestOfEntries(entries: Entries): Promise<string> {
   const hash = createHash('sha256').update('{');
   await mapInSlices(
@@ -36,7 +36,7 @@ export async function digestOfEntries(entries: Entries): Promise<string> {
   return hash.update('}').digest('hex');
 }
 
-/** Returns the names of the ConfigMaps. `purpose` is a word in each name. */
+/** Stores the entries, and returns the names of their ConfigMaps. `purpose` becomes part of each name. */
 export async function storeEntries(
   entries: Entries,
   purpose: string,
@@ -70,7 +70,7 @@ export async function loadEntries(names: readonly string[], context: EntriesCont
       );
     const entries = Object.entries(map.data ?? {});
     count += entries.length;
-    // A user can replace a ConfigMap, and the callers use its keys as positions in a list.
+    // Validate the keys, because a user can replace the ConfigMap and the callers use the keys as array indexes.
     if (count > maxItems || !entries.every(([index]) => /^\d{1,5}$/.test(index)))
       throw new StepError(
         'ResultLost',

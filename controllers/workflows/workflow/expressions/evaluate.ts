@@ -75,8 +75,8 @@ export async function evaluateNamed(
 }
 
 /**
- * Returns whether the request may be evaluated in this process. Regular expressions never are, because the
- * cost budget cannot interrupt their compilation.
+ * Returns whether the request is small enough to evaluate in this process. A request with a regular expression
+ * never qualifies, because the cost budget cannot interrupt the compilation of the pattern.
  */
 function looksCheap(request: EvaluationRequest, sources: readonly string[]): boolean {
   return (
@@ -97,7 +97,7 @@ async function evaluateExpensive(
       'ExpressionTooCostly',
       `the expressions read results of ${Math.ceil(characters / 1024 ** 2)} MiB, but the limit is ${maxInputCharacters / 1024 ** 2} MiB; pass large data as artifacts`,
     );
-  // A group that is evaluated again, because its job could not be created, counts only once.
+  // Reset the group's cost, so that it counts only once if it is evaluated again after a failure to create its job.
   run.expressionCosts.set(key, 0);
   if ([...run.expressionCosts.values()].reduce((sum, cost) => sum + cost, 0) >= maxRunCost)
     throw new StepError(

@@ -8,7 +8,7 @@ import { backgroundClock, type Timer } from '../../../../lib/clock.ts';
 import { InFlightLimit } from '../../../../lib/in-flight-limit.ts';
 import { type EvaluationRequest, type EvaluationResult, evaluateRequest, tooCostly } from './evaluation.ts';
 
-/** Throws if the evaluation could not take place. A later attempt may then succeed. */
+/** Throws if the evaluator itself fails, as opposed to an expression. A later attempt may then succeed. */
 export type Evaluator = (request: EvaluationRequest) => Promise<EvaluationResult>;
 
 type Child = ResultPromise<{ ipc: true; stdio: 'ignore'; buffer: false; reject: false }>;
@@ -27,8 +27,8 @@ export function defaultEvaluator(): Evaluator {
 }
 
 /**
- * `args` are the arguments with which Node.js runs main.ts. The process starts on demand, and ends when it has been
- * idle for a while, or with this process. Requests are served one at a time, in order.
+ * Returns an evaluator that runs main.ts with the Node.js arguments `args`. The child process starts on demand, and
+ * exits when it has been idle for a while or its parent exits. Requests are served one at a time, in order.
  */
 export function evaluationProcess(args: readonly string[]): Evaluator {
   const limit = new InFlightLimit(1);

@@ -39,7 +39,7 @@ export interface EvaluationRequest extends ExpressionGroup {
   workflow: Values;
 }
 
-/** A row is a JSON list with the value of each expression. There is one for each item, or else a single one. */
+/** A row is a JSON list with the value of each expression. There is one row per `forEach` item, or a single row. */
 export type EvaluationResult = { cost: number } & (
   | { rows: string[] }
   | { problem: string; isTooCostly: boolean }
@@ -49,7 +49,7 @@ export type EvaluationResult = { cost: number } & (
 export const maxGroupCost = 3 * maxCost;
 /** The maximum of a job's `completions`. */
 export const maxItems = 100_000;
-/** A row of this size exceeds the limit for any object that could hold it. */
+/** A longer row would not fit into any API object. */
 const maxRowCharacters = 2 * 1024 ** 2;
 const maxTotalCharacters = 32 * 1024 ** 2;
 const charactersPerStep = 10;

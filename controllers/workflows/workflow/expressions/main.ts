@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { hasCode } from '../../../../lib/errors.ts';
 import { type EvaluationRequest, type EvaluationResult, evaluateRequest, tooCostly } from './evaluation.ts';
 
-/** Stops an operation that takes far longer than its cost says, even if the controllers have exited meanwhile. */
+/** Stops an evaluation that takes far longer than its counted cost suggests, even if the controllers have exited. */
 const timeoutMs = 30_000;
 
 function evaluateInTime(request: EvaluationRequest): EvaluationResult {
@@ -19,5 +19,5 @@ function evaluateInTime(request: EvaluationRequest): EvaluationResult {
   }
 }
 
-// The callback receives the error if the controllers have exited. This process then ends, because it has no work.
+// The empty callback ignores the send error if the controllers have exited. This process then exits by itself.
 process.on('message', (request: EvaluationRequest) => process.send?.(evaluateInTime(request), () => {}));

@@ -1,6 +1,6 @@
 /**
- * Shares the evaluator of expensive expressions between namespaces. Each may have one request waiting or in progress,
- * so it delays another namespace by one request at most, and keeps only one of the controller's workers waiting.
+ * Shares the evaluator of expensive expressions between namespaces. A namespace may have one request queued or
+ * running, so it delays another namespace by one request at most, and blocks only one of the controller's workers.
  */
 import type { EvaluationRequest, EvaluationResult } from './evaluation.ts';
 import type { Evaluator } from './evaluation-process.ts';
@@ -20,7 +20,7 @@ export class SharedEvaluator {
     return this.#busy.has(namespace);
   }
 
-  /** Throws EvaluatorBusy. */
+  /** Throws EvaluatorBusy if the namespace already has a request in progress. */
   async evaluate(namespace: string, request: EvaluationRequest): Promise<EvaluationResult> {
     if (this.#busy.has(namespace)) throw new EvaluatorBusy();
     this.#busy.add(namespace);

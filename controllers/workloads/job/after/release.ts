@@ -20,7 +20,7 @@ const rememberedVersions = 10;
 /** Caches the result of `releasedVersion`, because `templateHash` caches by object identity. */
 const releasedJobs = new WeakMap<Job, Job>();
 
-/** Returns the job with the template from which its tasks are created now. */
+/** Returns the job with its released template, from which its tasks are created. */
 export function releasedVersion(job: Job): Job {
   const { spec, status } = job;
   if (!spec.after?.length || !status.released) return job;
@@ -76,7 +76,7 @@ export function decideRelease(job: Job, unmet: readonly UnmetDependency[], nowMs
   };
 }
 
-/** A restart or a changed ConfigMap or Secret changes the template, but is not a new version. */
+/** Hashes a template for `status.released.versions`. Ignores restarts and changed ConfigMaps or Secrets. */
 function versionOf(job: Job, { metadata, spec }: Template): string {
   const {
     [restartedAtAnnotation]: _restart,

@@ -1,8 +1,8 @@
 /**
  * Stores the decisions of release.ts, and enqueues a waiting job when one of its dependencies changes.
  *
- * Invariant: the cache only shows that something may have changed. The stored decision rests on dependencies
- * that were read from the API server after the job, so it never counts a run that had already been replaced.
+ * Invariant: the cache is used only to detect a possible change. The stored decision uses dependencies that were
+ * read from the API server after the job, so it never counts a run of a dependency that was already replaced.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {

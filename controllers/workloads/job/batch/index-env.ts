@@ -1,8 +1,8 @@
 /**
  * Gives each task of a job with `spec.indexEnv` the variables of its index.
  *
- * The values go into annotations, which the containers read through the downward API. All tasks of the job then
- * have the same spec, whose analysis the API server and the scheduler cache, and `$(NAME)` in a value stays text.
+ * The values go into annotations, which the containers read through the downward API. All tasks then have the same
+ * spec, so the API server and the scheduler can cache their work on it. `$(NAME)` in a value is not expanded.
  */
 import { ConfigMap, type Job, type Task } from '../../../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
@@ -64,14 +64,17 @@ function parseVariables(text: string): Variables | undefined {
  */
 const indexEnvPrefix = 'gantry.dev/index-env-';
 
-/** The variables come first, so that the template's variables can refer to them. They replace any of the same name. */
+/**
+ * Adds the variables to each container, where they replace variables of the same name. They come first, so that the
+ * template's variables can refer to them.
+ */
 export function withIndexEnv(draft: Draft<Task>, variables: Variables | undefined): Draft<Task> {
   if (!variables) return draft;
   const { metadata, spec } = draft;
   const { containers, initContainers } = spec as Task['spec'];
   const annotations = { ...metadata.annotations };
   const env = Object.entries(variables).map(([name, value], position) => {
-    // The name of a variable need not be a valid annotation key.
+    // Use the position in the key, because a variable's name may not be a valid annotation key.
     const key = `${indexEnvPrefix}${position}`;
     annotations[key] = value;
     return { name, valueFrom: { fieldRef: { fieldPath: `metadata.annotations['${key}']` } } };

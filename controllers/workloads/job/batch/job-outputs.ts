@@ -27,7 +27,7 @@ const maxJobOutputBytes = 32 * 1024 ** 2;
 /** Small enough that rewriting a ConfigMap for each new result is cheap. */
 const chunkBytes = 64 * 1024;
 
-/** Returns the fields that make a task report its outputs. Of a distributed job, only the leader does. */
+/** Returns the fields that make a task report its outputs. In a distributed job, only the leader reports them. */
 export function outputFieldsOf(
   { spec }: Job,
   index: number,

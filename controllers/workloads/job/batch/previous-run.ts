@@ -1,4 +1,4 @@
-/** Keeps two runs of a job with the `gantry.dev/rerun` annotation from overlapping, however it was replaced. */
+/** Keeps a job with the `gantry.dev/rerun` annotation from running at the same time as the job that it replaced. */
 import { rerunAnnotation } from '../../../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
@@ -6,7 +6,7 @@ import { ApiError } from '../../../../api/meta/api-error.ts';
 import { controllerOf } from '../../../../api/meta/object-meta.ts';
 import type { Action } from '../plan.ts';
 
-/** Throws ApiError Conflict if the actions create a task while one of an earlier job with this name may run. */
+/** Throws ApiError Conflict if the actions create a task while a task of an earlier job with this name may run. */
 export function requirePreviousRunEnded(
   { job: { metadata }, tasks }: { job: Job; tasks: readonly Task[] },
   actions: readonly Action[],

@@ -45,7 +45,7 @@ export function planDistributed(job: Job, facts: readonly TaskFacts[], nowMs: nu
   const stored = { distributed, failures, completed: parseRanges(completedIndexes, desiredTaskCount(job)) };
   const own = facts.filter((fact) => fact.own);
   const members = own.filter(({ attempt }) => attempt === distributed.restarts);
-  // The scheduler binds no member before all of them exist.
+  // One bound member shows that the group is complete, because the scheduler binds none before all of them exist.
   const isScheduled =
     distributed.scheduledTime !== undefined || members.some(({ task }) => task.spec.nodeName !== undefined);
   const { group, ...plan } = isScheduled
@@ -148,8 +148,8 @@ function planStart(
 }
 
 /**
- * Members notice the loss of a node before the cluster does, and fail. If an old member then turns out to be
- * unreachable, this function takes back the failure that was counted for the restart.
+ * Takes back the failure that was counted for a restart, if a member of the previous attempt turns out to be
+ * unreachable. Members notice the loss of a node before the cluster does, so they fail first.
  */
 function withoutFalseBlame(group: Group, old: readonly TaskFacts[]): Group {
   const { restarts, lastRestart } = group.distributed;

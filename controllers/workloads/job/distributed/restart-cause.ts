@@ -17,7 +17,7 @@ export type RestartCause = Omit<GroupRestart, 'time'>;
 /** The longest text that is copied from a task's status. A container can write that text itself. */
 const maxDetailLength = 300;
 
-/** Returns why the job may have no members at present, or undefined if it may have them. */
+/** Returns why the job must run no members at present (it is suspended or preempted), or undefined. */
 export function pauseOf(job: Job): RestartCause | undefined {
   if (job.spec.suspend) return { reason: 'Suspended', message: 'the job was suspended' };
   if (admittedTasks(job) >= desiredTaskCount(job)) return undefined;
@@ -25,8 +25,8 @@ export function pauseOf(job: Job): RestartCause | undefined {
 }
 
 /**
- * Returns a cause that is not the job's fault, if there is one. `members` are the tasks of the current
- * attempt, and `completed` are the indexes that have succeeded in it.
+ * Returns a cause for a restart that is not the job's fault, such as an eviction. `members` are the tasks of the
+ * current attempt, and `completed` are the indexes that have succeeded in that attempt.
  */
 export function disruptionOf(
   job: Job,
@@ -60,7 +60,7 @@ function eviction(member: TaskFacts): RestartCause {
   return causedBy(member, 'Evicted', message ? `was evicted${detail(message)}` : 'was evicted or deleted');
 }
 
-/** Reports a member whose task was deleted. One that had succeeded counts only while another member is Pending. */
+/** Reports a member whose task was deleted. A member that had succeeded counts only while another is Pending. */
 function removal(
   job: Job,
   members: readonly TaskFacts[],
@@ -84,7 +84,7 @@ export function failureOf(job: Job, members: readonly TaskFacts[]): RestartCause
   return causedBy(first, isIgnored ? 'FailureIgnored' : 'Failed', what);
 }
 
-/** Times have a resolution of one second. Within it, a member that was killed is the likelier cause. */
+/** Orders failed members by end time. Within the same second, a killed member comes first, as the likelier cause. */
 function byFailureOrder(left: TaskFacts, right: TaskFacts): number {
   return (
     (left.runPeriodMs?.to ?? 0) - (right.runPeriodMs?.to ?? 0) ||

@@ -15,8 +15,8 @@ export interface Traffic {
 const defaultMinRequests = 20;
 
 /**
- * Returns the traffic of the named tasks. A counter that is new is skipped, because it may include requests to an
- * earlier task of the same name.
+ * Returns the traffic of the named tasks between two readings. A counter that is missing from `before` is skipped,
+ * because it may include requests to an earlier task of the same name.
  */
 export function trafficBetween(before: Counters, after: Counters, tasks: ReadonlySet<string>): Traffic {
   const traffic = { requests: 0, errors: 0 };
@@ -37,7 +37,7 @@ export interface RecentTraffic extends Traffic {
 }
 
 interface Tally extends Traffic {
-  /** The errors to expect at the stable version's error rate. Counted only while that rate also exceeds the limit. */
+  /** The errors to expect at the stable version's error rate. Counted only while that rate exceeds the gate's limit. */
   expectedErrors: number;
 }
 

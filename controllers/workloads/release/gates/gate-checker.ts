@@ -16,7 +16,7 @@ export type GateOptions = Pick<OutgoingOptions, 'allowed' | 'useClusterIps'>;
 
 export class GateChecker {
   readonly #options: GateOptions;
-  /** The last reading for each job. After a restart, the first check only takes a new reading. */
+  /** The last proxy counters of each job. After a controller restart, the first check only records a baseline. */
   readonly #readings = new RecentMap<string | undefined, { generation: number; counters: Counters }>(1000);
 
   constructor(options: GateOptions) {
@@ -38,7 +38,7 @@ export class GateChecker {
       at: number,
     ): Promise<GateStatus> => {
       if (prometheus) {
-        // Only some stable tasks are queried, and those that are not ready may have no samples.
+        // Put ready tasks first, because only the first stable tasks are queried and unready ones may have no samples.
         const readyFirst = observed.stable.toSorted(
           (left, right) => Number(right.ready) - Number(left.ready),
         );

@@ -1,4 +1,4 @@
-/** Checks a gate with an instant query to a Prometheus server. A user wrote the URL, so the request is guarded. */
+/** Checks a gate with an instant query to Prometheus. A user wrote the URL, so the request is guarded against SSRF. */
 import { lookbackSeconds } from '../../../../api/kinds/jobs/query-window.ts';
 import type { GateStatus, PrometheusGate } from '../../../../api/kinds/jobs/staged-release.ts';
 import { readBody } from '../../../../api/meta/bounded-body.ts';
@@ -33,8 +33,8 @@ interface Judgement extends GateStatus {
 }
 
 /**
- * If a query for `$(TASKS)` fails, it is repeated for the stable tasks. The new version is to blame only if it
- * misses a bound by more than twice as much as they do.
+ * Runs the query for the new version's tasks. If a query with `$(TASKS)` is out of bounds, it is repeated for the
+ * stable tasks. The gate then fails only if the new version misses a bound by over twice as much as they do.
  */
 export async function checkQuery(
   gate: PrometheusGate,
@@ -64,7 +64,7 @@ async function judgeTasks(
     return judge(gate, samplesOf(await send(gate.url, query, { ...context, signal })));
   } catch (error) {
     context.signal.throwIfAborted();
-    // Prometheus states the cause first, and may then list many series.
+    // Keep the start of the error, because Prometheus states the cause first and may then list many series.
     const cause = signal.aborted
       ? `no response within ${timeoutSeconds} s`
       : sanitizeOutput(messageOf(error).slice(0, maxCauseLength));
@@ -87,7 +87,7 @@ async function send(base: string, query: string, { outgoing, signal }: CheckCont
   const url = new URL(`${base.replace(/\/$/, '')}/api/v1/query`);
   url.search = new URLSearchParams({ query, lookback_delta: `${lookbackSeconds}s` }).toString();
   const response = await sendGuarded(outgoing, url, { headers: { accept: 'application/json' }, signal });
-  // Hide syntax errors, which would quote the response of a server that the user may not be allowed to read.
+  // Hide JSON syntax errors, which would quote the response of a server that the user may not be allowed to read.
   const body = tryParseJson<QueryResponse>(await readBody(response, maxBytes)) ?? {};
   if (response.statusCode === 200 && body.status === 'success') return body;
   throw new Error(

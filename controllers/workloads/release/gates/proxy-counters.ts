@@ -25,7 +25,7 @@ interface TaskNames {
 const timeoutMs = 10_000;
 const maxBytes = 64 << 20;
 const concurrency = 8;
-/** A failed attempt that HAProxy repeats on another server appears only as a redispatch of the first server. */
+/** Includes redispatches, because no other counter shows a failed attempt that HAProxy retries on another server. */
 const counterLines =
   /^haproxy_server_(?:http_responses|connection_errors|response_errors|redispatch_warnings)_total\{.*$/gm;
 
@@ -52,7 +52,7 @@ export async function readProxyCounters(
           counters.set(`${proxy.metadata.uid} ${key}`, counter);
       } catch (error) {
         context.signal.throwIfAborted();
-        // The full message may name the Gateway of another namespace.
+        // Report only the reason, because the full message may name the Gateway of another namespace.
         problem = `cannot read the statistics of ${subject} (${asApiError(error).reason})`;
       }
     }

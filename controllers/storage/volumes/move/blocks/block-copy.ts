@@ -30,13 +30,13 @@ import { framesFrom, readExactly, readFully, writeFrame, writeFully } from './fr
 const [input, output] = [0, 1];
 const blockBytes = 32 * 1024;
 const digestBytes = 32;
-/** One frame has the digests of this much data. */
+/** The read buffer. One frame carries the digests of one such chunk. */
 const chunk = Buffer.alloc(32 * blockBytes);
 const zeros = Buffer.alloc(blockBytes);
 
 /**
- * Reads NUL-terminated paths, and writes the digests of those files that can be patched. The directory `cache`
- * keeps the digests of each version of a file, which its inode and ctime identify.
+ * Reads NUL-terminated paths, and writes the digests of the files that can be patched. The directory `cache` keeps
+ * the digests for reuse, under each file's inode and ctime.
  */
 export function digest(cache: string): void {
   mkdirSync(cache, { recursive: true });
@@ -86,7 +86,7 @@ function writeChanges(fd: number, digests: Iterator<Buffer, undefined>): void {
   writeFully(output, Buffer.concat([encoded(offset), encoded(microseconds / 1e6)]));
 }
 
-/** A running task can delete the file at any time, or replace a part of its path with a link or a pipe. */
+/** Opens a source file with care: a running task can delete it, or replace part of its path with a link or a pipe. */
 function openIfRegular(path: Buffer): number | undefined {
   let fd: number;
   try {
@@ -106,7 +106,7 @@ const absolute = (path: Buffer): Buffer => Buffer.concat([Buffer.from(`${process
 export function patch(cache: string): void {
   for (const path of framesFrom(input)) {
     if (!isPlainFile(path)) throw new Error(`${path} is not a regular file of the volume`);
-    // With coarse timestamps, the writes may not change the ctime.
+    // Delete the cached digests, because with coarse timestamps the writes may not change the ctime.
     rmSync(join(cache, cacheName(path)), { force: true });
     withFile(path, 'r+', (fd) => {
       for (const frame of framesFrom(input)) writeFully(fd, frame.subarray(8), frame.readDoubleBE());
@@ -160,7 +160,7 @@ function* chunksOf(fd: number): Generator<Buffer> {
   for (;;) {
     const data = readFully(fd, chunk);
     if (data.length > 0) yield data;
-    // If the file grew now, further chunks would not be aligned.
+    // Stop after a short chunk. If the file has grown since, further chunks would not be aligned.
     if (data.length < chunk.length) return;
   }
 }
