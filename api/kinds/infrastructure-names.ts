@@ -65,5 +65,9 @@ export const infrastructureNames = {
     { ...clusterWide, group: 'certificates.k8s.io', shortNames: ['csr'] },
     { ...basic, health: 'signingRequest' },
   ),
-  RuntimeClass: declareKind('RuntimeClass', { ...clusterWide, group: 'node.k8s.io' }, basic),
+  RuntimeClass: declareKind(
+    'RuntimeClass',
+    { ...clusterWide, group: 'node.k8s.io' },
+    { ...basic, affectsScheduling: true },
+  ),
 } as const;

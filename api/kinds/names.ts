@@ -36,7 +36,7 @@ const viewable = { ...basic, roles: readOnly() } as const;
 const managed = { ...basic, roles: editable('status') } as const;
 const hiddenFromViewers = { read: 'edit', write: 'edit' } as const;
 const accessControl = { ...appConfig, roles: { read: 'admin', write: 'admin' } } as const;
-const autoscaling = { ...managed, restorable: true, health: 'autoscaler' } as const;
+const autoscaling = { ...managed, restorable: true, health: 'autoscaler', affectsScheduling: true } as const;
 const withoutRollout = { type: 'Replicated', rollout: false } as const;
 const cron = { ...managed, restorable: true, health: 'cron' } as const;
 const task = { ...basic, template: { type: 'Task', path: 'spec' } } as const;
@@ -86,9 +86,9 @@ export const names = {
     'Job',
     { ...gantry, shortNames: ['gj'] },
     {
+      ...basic,
       template: { type: 'Job', path: 'spec' },
       workload: { type: 'Job', rollout: true },
-      schedule: undefined,
       restorable: true,
       health: 'job',
       roles: editable('demand', 'scale', 'status'),
@@ -140,19 +140,19 @@ export const names = {
     { ...gantry, shortNames: ['wft'], categories: [] },
     { ...appConfig, template: { type: 'Workflow', path: 'spec' } },
   ),
-  Backfill: declareKind('Backfill', gantryOnly, { ...managed, health: 'backfill' }),
+  Backfill: declareKind('Backfill', gantryOnly, { ...managed, health: 'backfill', affectsScheduling: true }),
   Queue: declareKind('Queue', { ...gantryCluster, shortNames: ['gq'] }, { ...viewable, health: 'queue' }),
   NodePool: declareKind(
     'NodePool',
     { ...gantryCluster, shortNames: ['np'] },
-    { ...viewable, health: 'nodePool' },
+    { ...viewable, health: 'nodePool', affectsScheduling: true },
   ),
   NodeMaintenance: declareKind('NodeMaintenance', gantryCluster, { ...basic, health: 'maintenance' }),
   NodeHealthCheck: declareKind('NodeHealthCheck', gantryCluster, { ...basic, health: 'nodeCheck' }),
   Reservation: declareKind(
     'Reservation',
     { ...gantry, shortNames: ['rsv'] },
-    { ...managed, health: 'reservation' },
+    { ...managed, health: 'reservation', affectsScheduling: true },
   ),
   Probe: declareKind('Probe', gantryOnly, { ...managed, restorable: true, health: 'probe' }),
   MemberCluster: declareKind('MemberCluster', { ...gantryCluster, shortNames: ['member', 'members'] }, basic),
@@ -179,7 +179,11 @@ export const names = {
   // Nothing runs the template of a PodTemplate, so admission does not check it.
   PodTemplate: declareKind('PodTemplate', core, { ...basic, restorable: true }),
   Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, viewable),
-  Node: declareKind('Node', { ...coreCluster, shortNames: ['no'] }, { ...basic, health: 'node' }),
+  Node: declareKind(
+    'Node',
+    { ...coreCluster, shortNames: ['no'] },
+    { ...basic, health: 'node', affectsScheduling: true },
+  ),
   Event: declareKind('Event', { ...core, shortNames: ['ev'] }, viewable),
   NewerEvent: declareKind(
     'Event',
@@ -189,12 +193,12 @@ export const names = {
   ResourceQuota: declareKind(
     'ResourceQuota',
     { ...core, shortNames: ['quota'] },
-    { ...basic, roles: readOnly('status') },
+    { ...basic, roles: readOnly('status'), affectsScheduling: true },
   ),
   LimitRange: declareKind(
     'LimitRange',
     { ...core, shortNames: ['limits'] },
-    { ...viewable, restorable: true },
+    { ...viewable, restorable: true, affectsScheduling: true },
   ),
   ConfigMap: declareKind('ConfigMap', { ...core, shortNames: ['cm'] }, appConfig),
   // Editors may read Secrets and request tokens, because the tasks that they run can obtain both anyway.

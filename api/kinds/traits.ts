@@ -35,6 +35,11 @@ export interface Traits {
    * delete data, as a volume's reclaim policy can, or affect other namespaces.
    */
   restorable: boolean;
+  /**
+   * Whether an object that is not a workload can add tasks, or change what they request or where they fit.
+   * `gantry plan` warns that it does not simulate such an object.
+   */
+  affectsScheduling: boolean;
   /** The name of a rule in health/health.ts. `conditions` reads the standard status conditions. */
   health: string;
   roles: RolesTrait;
@@ -92,6 +97,7 @@ export const basic = {
   workload: undefined,
   schedule: undefined,
   restorable: false,
+  affectsScheduling: false,
   health: 'conditions',
   roles: { read: 'cluster-admin', write: 'cluster-admin' },
 } as const satisfies Traits;
@@ -101,9 +107,9 @@ export const appConfig = { ...basic, restorable: true, roles: editable() } as co
 
 /** The traits of a workload that runs `spec.replicas` pods from `spec.template`, as a Deployment does. */
 export const replicated = {
+  ...basic,
   template: { type: 'Kubernetes', path: 'spec' },
   workload: { type: 'Replicated', rollout: true },
-  schedule: undefined,
   restorable: true,
   health: 'replicated',
   roles: editable('scale', 'status'),

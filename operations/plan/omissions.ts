@@ -7,17 +7,6 @@ import { someNames } from '../../lib/name-list.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { shownName } from '../objects/resource-names.ts';
 
-/** The kinds that add tasks, change what tasks request, or change where they fit, and that the plan ignores. */
-const unplannedKinds = [
-  names.Backfill,
-  names.Reservation,
-  names.HorizontalPodAutoscaler,
-  names.LimitRange,
-  names.ResourceQuota,
-  names.RuntimeClass,
-  names.NodePool,
-  names.Node,
-];
 const maxListed = 10;
 
 /** Returns warnings on what the plan omits. `workflows` are those simulated, including each schedule's next run. */
@@ -37,10 +26,8 @@ export function omissionWarnings(wanted: readonly DesiredObject[], workflows: re
 }
 
 function isUnplanned(resource: DesiredObject['resource']): boolean {
-  return (
-    traitsOf(resource).workload?.type === 'Fleet' ||
-    unplannedKinds.some(({ group, kind }) => group === resource.group && kind === resource.kind)
-  );
+  const { workload, affectsScheduling } = traitsOf(resource);
+  return workload?.type === 'Fleet' || affectsScheduling;
 }
 
 /** Returns the steps that run tasks, but only later or in a sub-workflow. */
