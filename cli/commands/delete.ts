@@ -3,6 +3,7 @@
  */
 
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -62,7 +63,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   const deadlineMs = context.clock.monotonicMs() + timeoutMs;
   const waited = await withProgress(
     context,
-    () => `waiting for ${countedNames([...left])} to be deleted`,
+    () => `waiting for ${someNames([...left], 1)} to be deleted`,
     () =>
       severalReported(
         context,
@@ -118,10 +119,6 @@ function deletedLine({ resource, key }: Located, { output, force, dryRun }: Dele
   if (parseOutputFormat(output).type === 'name') return `${fullName(resource, key.name)}\n`;
   const verb = force ? 'force deleted' : 'deleted';
   return `${shownName(resource, key.name)} ${verb}${dryRunSuffix(parseDryRun(dryRun))}\n`;
-}
-
-function countedNames([first = '', ...others]: readonly string[]): string {
-  return others.length === 0 ? first : `${first} and ${others.length} more`;
 }
 
 interface PendingDeletion {

@@ -1,5 +1,7 @@
 /** Formats a diagnosis and the list of problems. A diagnosis starts with the cause and ends with the best command. */
+
 import { isProblem } from '../../api/meta/health.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { counted } from '../../lib/plural.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
@@ -75,14 +77,11 @@ export function problemsText({ problems, namespace }: ProblemList, nowMs: number
 
 function problemText(problem: Problem, namespace: string | undefined, nowMs: number): string {
   const { object, cause, affected, remedies } = problem;
-  const names = affected
-    .slice(0, maxAffected)
-    .map((link) => nameOf(link.object, object.namespace ?? namespace));
-  const more = affected.length > maxAffected ? ` and ${affected.length - maxAffected} more` : '';
+  const names = affected.map((link) => nameOf(link.object, object.namespace ?? namespace));
   return [
     `${nameOf(object, namespace)} ${stateText(problem, nowMs)}`,
     `Cause: ${cause}`,
-    ...(names.length > 0 ? [`Affects: ${names.join(', ')}${more}`] : []),
+    ...(names.length > 0 ? [`Affects: ${someNames(names, maxAffected)}`] : []),
     ...remedies.slice(-1).map(({ command }) => `Details: ${command}`),
   ].join('\n  ');
 }

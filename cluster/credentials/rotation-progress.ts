@@ -2,6 +2,7 @@
  * Helpers that CA rotation and token key rotation share. They list the cluster's machines, and wait until
  * every machine reports that it has completed a phase of the rotation.
  */
+
 import { entryIn, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import {
   type Rotation,
@@ -17,6 +18,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { readCredentialsRecord } from '../../client/access/credentials-record.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { poll } from '../../lib/poll.ts';
 import { storeDirectory } from '../install/store-directory.ts';
 import type { Output } from '../output.ts';
@@ -182,10 +184,9 @@ export async function awaitReports(
 }
 
 function describe(machines: readonly Machine[]): string {
-  const named = machines.slice(0, mostNamed).map(({ name, isServer, isServing, node }) => {
+  const named = machines.map(({ name, isServer, isServing, node }) => {
     if (isServer) return `server ${name}${isServing ? '' : ' (down)'}`;
     return `node ${name}${isConditionTrue(node?.status.conditions, 'Ready') ? '' : ' (not ready)'}`;
   });
-  const more = machines.length - named.length;
-  return named.join(', ') + (more > 0 ? ` and ${more} more` : '');
+  return someNames(named, mostNamed);
 }

@@ -1,4 +1,5 @@
 /** Checks a cluster through its API, with the user's own permissions. */
+
 import { defaultNamespace, nodeLeaseNamespace, taskNetworksCondition } from '../../api/kinds/names.ts';
 import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Lease, Node, Service } from '../../api/kinds/resources.ts';
@@ -11,6 +12,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { isInRange, networkOf } from '../../lib/ip-address.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { controlPlaneHealth, quarantinePart } from '../control-plane-status.ts';
 import { skewText, synchronizeAdvice, toleratedSkewMs } from './clock.ts';
 import { type Finding, findingsOf, problemsOr } from './finding.ts';
@@ -222,8 +224,8 @@ function grouped(nodes: readonly Node[], problemOf: (node: Node) => string | und
     if (!groups.has(problem)) groups.set(problem, []);
     groups.get(problem)?.push(node.metadata.name);
   }
-  return [...groups].map(([problem, names]) => {
-    const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
-    return [problem, `${names.length > 1 ? 'nodes' : 'node'} ${names.slice(0, 5).join(', ')}${more}`];
-  });
+  return [...groups].map(([problem, names]) => [
+    problem,
+    `${names.length > 1 ? 'nodes' : 'node'} ${someNames(names)}`,
+  ]);
 }

@@ -2,6 +2,7 @@
  * Checks a Queue's place in the hierarchy. The checks read the cache, so concurrent writes can pass them. The
  * queue controller then reports the problem in a condition, and the affected queues admit no tasks.
  */
+import { someNames } from '../../../lib/name-list.ts';
 import { names } from '../../kinds/names.ts';
 import type { Queue } from '../../kinds/resources.ts';
 import { excessOfChildren } from '../../kinds/scheduling/queue-guarantees.ts';
@@ -48,10 +49,9 @@ export function admitQueueDeletion(call: Call, { metadata: { name } }: AnyObject
     .map(({ metadata }) => metadata.name);
   if (children.length === 0) return;
   const { group, plural } = names.Queue;
-  const shown = children.length > 5 ? [...children.slice(0, 5), `and ${children.length - 5} more`] : children;
   throw new ApiError(
     'Forbidden',
-    `${plural}.${group} ${JSON.stringify(name)} is forbidden: the queue is the parent of ${shown.join(', ')}; first delete its children or change their spec.parent`,
+    `${plural}.${group} ${JSON.stringify(name)} is forbidden: the queue is the parent of ${someNames(children)}; first delete its children or change their spec.parent`,
     { group, kind: plural, name },
   );
 }

@@ -3,6 +3,7 @@
  * (docs/design/0037). They are decrypted before the restore changes anything. The store then re-encrypts them
  * with its own key.
  */
+import { someNames } from '../../../lib/name-list.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
 import { encryptionKeyIdOf } from '../../meta/encryption-header.ts';
@@ -64,11 +65,10 @@ function openedBy(secretKeys: Backend['secretKeys'], entry: BackupEntry): Buffer
 
 function missingKeys(undecryptable: readonly BackupEntry[]): ApiError {
   const ids = [...new Set(undecryptable.map(({ value }) => encryptionKeyIdOf(value)))].join(', ');
-  const [first = ''] = undecryptable.map(({ key }) => key.split('/').slice(-2).join('/'));
-  const more = undecryptable.length > 1 ? ` and ${undecryptable.length - 1} more` : '';
+  const secrets = undecryptable.map(({ key }) => key.split('/').slice(-2).join('/'));
   return new ApiError(
     'Conflict',
-    `nothing was changed: the backup's Secrets (${first}${more}) are encrypted with the key ${ids}, which this cluster does not have. ` +
+    `nothing was changed: the backup's Secrets (${someNames(secrets, 1)}) are encrypted with the key ${ids}, which this cluster does not have. ` +
       "Add the key with 'gantry key add <file>', or skip the Secrets with --without-secrets",
   );
 }

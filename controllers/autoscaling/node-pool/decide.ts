@@ -11,6 +11,7 @@ import { volumeWithClaim } from '../../../api/kinds/storage/volume-names.ts';
 import { keyOf, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Happening } from '../../../client/event-recorder.ts';
 import { durationMs } from '../../../lib/duration.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { isMarkedUnreachable } from '../../nodes/node-lifecycle/heartbeats.ts';
 import { poolConditions } from './conditions.ts';
 import {
@@ -138,12 +139,11 @@ function withoutTally(status: NodePool['status']): NodePool['status'] {
 }
 
 function keptFor(volumes: readonly PersistentVolume[], { moveVolumes }: NodePool['spec']): string {
-  const named = volumes.map(volumeWithClaim).sort().slice(0, namedAtMost).join(', ');
-  const more = volumes.length > namedAtMost ? ` and ${volumes.length - namedAtMost} more` : '';
+  const named = someNames(volumes.map(volumeWithClaim).sort(), namedAtMost);
   const other = moveVolumes
     ? "delete a failed move to try it again (see 'gantry get volumemoves -A')"
     : 'set spec.moveVolumes';
-  return `is not deprovisioned because it holds the data of volume ${named}${more}; to allow deprovisioning, delete the PersistentVolumeClaims and any retained volumes, or ${other}`;
+  return `is not deprovisioned because it holds the data of volume ${named}; to allow deprovisioning, delete the PersistentVolumeClaims and any retained volumes, or ${other}`;
 }
 
 function unreachableMessage({ machine, node }: Match, { lostAfter }: MachineTimeouts): string | undefined {
@@ -155,12 +155,11 @@ function statusMessageOf(machine: Machine, prefix: string, view: PoolView): stri
   if (machine.phase === 'Leaving' && machine.node !== undefined) {
     const tasks = view.tasksOn(machine.node);
     if (tasks.length === 0) return undefined;
-    const words = tasks.slice(0, namedAtMost).map((task) => {
+    const words = tasks.map((task) => {
       const refusal = view.refusalOf(task);
       return refusal === undefined ? keyOf(task) : `${keyOf(task)} (${refusal})`;
     });
-    const more = tasks.length > namedAtMost ? ` and ${tasks.length - namedAtMost} more` : '';
-    return `is still running ${words.join(', ')}${more}`;
+    return `is still running ${someNames(words, namedAtMost)}`;
   }
   return machine.phase === 'Joined' && lacksMachineId(machine, prefix)
     ? 'has no machine ID label; start its agent with --labels gantry.dev/machine=<id>, using the ID that the pool passes to the provider (GANTRY_MACHINE)'

@@ -4,6 +4,7 @@
  * Invariant: a command's task is created in one transaction with the status entry that names it, and only a retry
  * removes that name before the step is over. So no command runs twice unless the operator asks for it.
  */
+
 import type { ActiveNode } from '../../../api/kinds/maintenance/node-maintenance.ts';
 import { selectedNodes } from '../../../api/kinds/maintenance/round.ts';
 import { systemNamespace } from '../../../api/kinds/names.ts';
@@ -14,6 +15,7 @@ import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { keyOf, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
 import { durationMs } from '../../../lib/duration.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { deletionOf } from '../../toolkit/writes.ts';
 import { cordon, disownCordon, isCordonedBy, uncordon } from './cordons.ts';
 import { type CommandStep, rebootNotRequired, stepLabel, stepTask } from './host-tasks.ts';
@@ -138,9 +140,8 @@ function untilSafe(entry: ActiveNode, input: StepInput): StepResult | undefined 
   if (!node.spec.unschedulable)
     return failed(entry, 'Uncordoned', 'the node was uncordoned during its maintenance');
   if (workload.length > 0) {
-    const more = workload.length > 1 ? ` and ${workload.length - 1} more` : '';
     const message =
-      entry.evictionProblem ?? `waiting for task ${workload.map(keyOf).sort()[0]}${more} to leave`;
+      entry.evictionProblem ?? `waiting for task ${someNames(workload.map(keyOf).sort(), 1)} to leave`;
     return { ...wait({ ...entry, message }, input, 'drain'), evict: workload };
   }
   const message = isReady(input) ? quorumProblem : 'the node is not ready';

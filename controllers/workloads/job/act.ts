@@ -14,6 +14,7 @@ import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts'
 import type { Client, DeleteParameters, Draft, Write } from '../../../client/client.ts';
 import { allDone } from '../../../lib/all-done.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { someNames } from '../../../lib/name-list.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
 import { type Events, taskEvents } from '../kubernetes/owner-events.ts';
@@ -371,8 +372,6 @@ function report(
   events: Events,
 ): void {
   if (names.length === 0) return;
-  const shown = names.slice(0, namesShown).join(', ');
-  const more = names.length > namesShown ? ` and ${names.length - namesShown} more` : '';
   const what = names.length === 1 ? 'task' : `${names.length} tasks:`;
-  events.record(job, { type: 'Normal', reason, message: `${verb} ${what} ${shown}${more}` });
+  events.record(job, { type: 'Normal', reason, message: `${verb} ${what} ${someNames(names, namesShown)}` });
 }

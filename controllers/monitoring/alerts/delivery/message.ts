@@ -1,9 +1,11 @@
 /**
  * Builds the message that a receiver gets. One message covers all of the receiver's pending notifications.
  */
+
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
 import { type Receiver, shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../../api/kinds/names.ts';
+import { someNames } from '../../../../lib/name-list.ts';
 import type { AlertingObject } from '../decide.ts';
 
 export interface ObjectNotification {
@@ -90,8 +92,7 @@ function describeMany(all: readonly ObjectNotification[]): MessageText {
   }
   const summaries = [...groups.values()].map(({ kind, on, names }) => {
     const count = `${names.size} ${humanizeKind(kind)}${names.size === 1 ? '' : 's'} ${verbs[on]}`;
-    const rest = names.size > maxNamed ? ` and ${names.size - maxNamed} more` : '';
-    return { count, line: `${count}: ${[...names].slice(0, maxNamed).join(', ')}${rest}` };
+    return { count, line: `${count}: ${someNames([...names], maxNamed)}` };
   });
   const { namespace = '' } = all[0]?.object.metadata ?? {};
   const kinds = [...new Set(all.map(({ object }) => `${object.kind.toLowerCase()}s`))].join(',');
