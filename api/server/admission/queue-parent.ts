@@ -13,6 +13,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
 import { invalidError } from '../schema/field-errors.ts';
+import { parseSelection, selects } from '../watch/selection.ts';
 
 /**
  * Throws ApiError Invalid if a new parent would form a cycle, make the hierarchy too deep, or put an ancestor
@@ -39,13 +40,17 @@ export function admitQueueParent(call: Call, object: AnyObject, old?: AnyObject)
   }
 }
 
-/** Throws ApiError Forbidden if the queue has children that are not being deleted. They would admit no more tasks. */
+/**
+ * Throws ApiError Forbidden if the queue has children that are not being deleted, either already or by the same
+ * request. They would admit no more tasks.
+ */
 export function admitQueueDeletion(call: Call, { metadata: { name } }: AnyObject): void {
-  if (call.verb === 'deletecollection') return;
   const tree = new QueueTree(storedQueues(call));
   const queue = tree.get(name);
   const children = (queue ? tree.childrenOf(queue) : [])
-    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .filter(
+      ({ metadata }) => metadata.deletionTimestamp === undefined && !isInCollection(call, metadata.name),
+    )
     .map(({ metadata }) => metadata.name);
   if (children.length === 0) return;
   const { group, plural } = names.Queue;
@@ -53,6 +58,13 @@ export function admitQueueDeletion(call: Call, { metadata: { name } }: AnyObject
     'Forbidden',
     `${plural}.${group} ${JSON.stringify(name)} is forbidden: the queue is the parent of ${someNames(children)}; first delete its children or change their spec.parent`,
     { group, kind: plural, name },
+  );
+}
+
+function isInCollection({ backend, served, verb, query }: Call, name: string): boolean {
+  const queue = backend.cache.kind(names.Queue).get(name);
+  return (
+    verb === 'deletecollection' && !!queue && selects(parseSelection(served.kind, undefined, query), queue)
   );
 }
 

@@ -426,6 +426,21 @@ describe('deletecollection', () => {
     expect((await phases()).filter((phase: string) => phase === 'Terminating')).toHaveLength(1);
   });
 
+  it.each([
+    ['fieldSelector=metadata.name%3Dtop', 403, 'leaf middle top'],
+    ['labelSelector=level+in+(top,middle)', 403, 'leaf middle top'],
+    ['labelSelector=level+in+(middle,leaf)', 200, 'top'],
+    ['', 200, ''],
+  ])('deletes a queue only together with its children: %j', async (query, status, left) => {
+    const queues = '/apis/gantry.dev/v1/queues';
+    for (const [name, parent] of [['top'], ['middle', 'top'], ['leaf', 'middle']])
+      await server.post(queues, { metadata: { name, labels: { level: name } }, spec: { parent } });
+    expect((await server.delete(`${queues}?${query}`)).status).toBe(status);
+    const { items }: { items: Shown[] } = (await server.get(`${queues}?labelSelector=level`)).body;
+    const kept = items.filter(({ metadata }) => !metadata['deletionTimestamp']);
+    expect(kept.map(({ metadata }) => metadata['name']).join(' ')).toBe(left);
+  });
+
   it('says how many objects it deleted before a policy refused one', async () => {
     const policies = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic';
     const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['DELETE'], resources: ['configmaps'] };
