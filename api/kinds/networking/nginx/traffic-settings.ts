@@ -115,17 +115,17 @@ const usualHeaders =
 
 function readCors(reader: AnnotationReader): Cors | undefined {
   const isEnabled = reader.read('enable-cors', boolean);
-  const names = (name: string): string | undefined =>
-    reader.read(name, listOf(/^(?:\*|[\w-]+)$/, 'names'))?.join(', ');
+  // An invalid value allows nothing. It must not fall back to the default, which may allow more than was meant.
+  const names = (name: string, usual = ''): string =>
+    reader.read(name, listOf(/^(?:\*|[\w-]+)$/, 'names'))?.join(', ') ?? (reader.has(name) ? '' : usual);
   const origins = reader.read('cors-allow-origin', listOf(origin, 'origins such as https://example.com'));
   const hasCredentials = reader.read('cors-allow-credentials', boolean);
   const cors = {
-    // An invalid origin or credentials value must not fall back to the default, which is the most permissive.
     origins: origins?.map((each) => each.toLowerCase()) ?? (reader.has('cors-allow-origin') ? [] : ['*']),
     hasCredentials: hasCredentials ?? !reader.has('cors-allow-credentials'),
-    methods: names('cors-allow-methods') ?? usualMethods,
-    headers: names('cors-allow-headers') ?? usualHeaders,
-    exposed: names('cors-expose-headers') ?? '',
+    methods: names('cors-allow-methods', usualMethods),
+    headers: names('cors-allow-headers', usualHeaders),
+    exposed: names('cors-expose-headers'),
     maxAgeSeconds: reader.read('cors-max-age', integer(0, 2 ** 31 - 1)) ?? 1_728_000,
   };
   if (!reader.has('enable-cors')) reader.rejectWithout('enable-cors', /^cors-/);

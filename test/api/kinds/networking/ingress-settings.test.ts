@@ -93,8 +93,14 @@ it.each<[Values, string]>([
 });
 
 it('invalid CORS values do not fall back to the permissive defaults', () => {
-  const values = { 'enable-cors': 'true', 'cors-allow-origin': 'a.example', 'cors-allow-credentials': 'no' };
-  expect(interpret(values).settings.cors).toMatchObject({ origins: [], hasCredentials: false });
+  const { cors } = interpret({
+    'enable-cors': 'true',
+    'cors-allow-origin': 'a.example',
+    'cors-allow-credentials': 'no',
+    'cors-allow-methods': 'GET POST',
+    'cors-allow-headers': 'X-A; X-B',
+  }).settings;
+  expect(cors).toMatchObject({ origins: [], hasCredentials: false, methods: '', headers: '' });
 });
 
 it('an ignored annotation has no effect', () => {

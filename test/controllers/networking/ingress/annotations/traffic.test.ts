@@ -326,6 +326,18 @@ describe('CORS', () => {
     });
   });
 
+  it('allows no methods and no headers if their lists are invalid', async () => {
+    await proxy.apply([
+      shop({ 'enable-cors': 'true', 'cors-allow-methods': 'GET POST', 'cors-allow-headers': 'X-A; X-B' }),
+    ]);
+    expect(await from('https://a.example', 'OPTIONS')).toEqual({
+      status: 204,
+      'allow-origin': '*',
+      'allow-credentials': 'true',
+      'max-age': '1728000',
+    });
+  });
+
   it('allows the listed origins, where a wildcard stands for one label', async () => {
     await proxy.apply([
       shop({
