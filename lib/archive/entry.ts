@@ -1,6 +1,9 @@
 /** The entry type shared by the tar and zip readers. */
 import type { Header } from 'tar-stream';
 
+/** The limit for names and link targets, which the readers hold in memory. */
+export const maxNameBytes = 64 * 1024;
+
 export interface ArchiveEntry {
   path: string;
   /**

@@ -9,10 +9,9 @@ import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { type Extract, extract, type Header } from 'tar-stream';
 import { messageOf } from '../errors.ts';
-import { type ArchiveEntry, ArchiveError } from './entry.ts';
+import { type ArchiveEntry, ArchiveError, maxNameBytes } from './entry.ts';
 import { blockBytes, withSizesChecked } from './tar-size-check.ts';
 
-const maxNameBytes = 64 * 1024;
 const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-device', 'block-device', 'fifo'];
 
 /** Throws ArchiveError for a malformed or truncated archive. Errors of `source` are passed on unchanged. */

@@ -1,7 +1,7 @@
 /** Reads a zip archive into the same entries as a tar archive, so that both are unpacked with the same checks. */
 import { openPromise } from 'yauzl';
-import { readAll } from '../read-all.ts';
-import { type ArchiveEntry, ArchiveError } from './entry.ts';
+import { readBounded } from '../read-all.ts';
+import { type ArchiveEntry, ArchiveError, maxNameBytes } from './entry.ts';
 
 const madeByUnix = 3;
 const linkType = 0o12;
@@ -24,12 +24,13 @@ export async function* readZip(file: string): AsyncGenerator<ArchiveEntry> {
       if (entry.isEncrypted()) throw new ArchiveError(`${path} is encrypted`);
       yield* await zip.openReadStreamPromise(entry);
     };
+    const tooLong = (): Error => new ArchiveError(`the link target of ${path} exceeds ${maxNameBytes} bytes`);
     yield {
       path,
       type: isLink ? 'symlink' : isDirectory ? 'directory' : 'file',
       mode: mode & 0o777 || 0o644,
       size: entry.uncompressedSize,
-      linkPath: isLink ? (await readAll(body())).toString() : '',
+      linkPath: isLink ? (await readBounded(body(), maxNameBytes, tooLong)).toString() : '',
       body,
     };
   }

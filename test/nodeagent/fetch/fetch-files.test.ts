@@ -110,6 +110,13 @@ describe('files for a task', () => {
     expect(readFileSync(join(sandbox, 'words'), 'utf8')).toBe('words');
   });
 
+  it('are not extracted from a zip archive with a link target that is too long', async () => {
+    files.set('/long.zip', zipOf([{ path: 'link', mode: 0o120777, text: 'a'.repeat(2 ** 20) }]));
+    await expect(run('--extract', `http://${address}/long.zip`)).rejects.toThrow(
+      'cannot unpack long.zip: the link target of link exceeds 65536 bytes',
+    );
+  });
+
   it('are never extracted outside the working directory', async () => {
     const source = join(directory, 'bad');
     mkdirSync(source);
