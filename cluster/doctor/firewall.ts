@@ -4,7 +4,12 @@
  */
 
 import { familyOf } from '../../lib/ip-address.ts';
-import { droppingTables, firewalldTable, parseChains } from '../../nodeagent/network/firewall/nft-chains.ts';
+import {
+  droppingTables,
+  firewalldTable,
+  meansNoRules,
+  parseChains,
+} from '../../nodeagent/network/firewall/nft-chains.ts';
 import { tunnelPort } from '../../nodeagent/network/routes/inter-node-table.ts';
 import { taskBridge } from '../../nodeagent/network/service-table.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
@@ -20,6 +25,8 @@ export interface FirewallFacts {
   nftTables: Readonly<Record<string, string>>;
   /** The open ports of firewalld's default zone, and whether a zone has the tasks' bridge. Unset unless it runs. */
   firewalld?: { ports: string; hasBridge: boolean } | undefined;
+  /** The error output of each command that failed to list rules, by its command line. */
+  errors: Readonly<Record<string, string>>;
 }
 
 export interface Traffic {
@@ -28,33 +35,39 @@ export interface Traffic {
   hasTasks: boolean;
 }
 
+/** Runs a command that lists rules. Returns its output, or '' if it fails. */
+type ListRules = (program: string, ...args: string[]) => Promise<string>;
+
 const manual = 'see "Firewalls" in the manual';
 
 export async function checkFirewall(host: Host): Promise<Finding[]> {
   if (process.platform !== 'linux' || !host.runsAsRoot) return [];
   if (process.getuid?.() !== 0)
     return [warning('only root can read the firewall rules', 'run this command as root')];
+  const errors: Record<string, string> = {};
+  const list: ListRules = async (program, ...args) => {
+    const { exitCode, stdout, stderr } = await query(program, ...args);
+    if (exitCode !== 0) errors[[program, ...args].join(' ')] = stderr;
+    return exitCode === 0 ? stdout : '';
+  };
   const [iptables, nftTables, firewalld] = await Promise.all([
-    query(familyOf(host.machine.address) === 6 ? 'ip6tables' : 'iptables', '-w', '-S'),
-    nftFacts(),
+    list(familyOf(host.machine.address) === 6 ? 'ip6tables' : 'iptables', '-w', '-S'),
+    nftFacts(list),
     firewalldFacts(),
   ]);
   const { server } = host.machine;
   const agent = agentOf(host);
   const ports = [server?.port, ...(server?.member ? [etcdClientPort, etcdPeerPort] : []), agent?.port];
   return judgeFirewall(
-    { iptables: iptables.stdout, nftTables, firewalld },
+    { iptables, nftTables, firewalld, errors },
     { ports: ports.filter((port) => port !== undefined), hasTasks: agent !== undefined },
   );
 }
 
-async function nftFacts(): Promise<FirewallFacts['nftTables']> {
-  const { exitCode, stdout } = await query('nft', '-json', 'list', 'chains');
-  const names = exitCode === 0 ? droppingTables(parseChains(stdout)) : [];
-  const textOf = async (name: string) => [
-    name,
-    (await query('nft', 'list', 'table', ...name.split(' '))).stdout,
-  ];
+async function nftFacts(list: ListRules): Promise<FirewallFacts['nftTables']> {
+  const chains = await list('nft', '-json', 'list', 'chains');
+  const names = chains ? droppingTables(parseChains(chains)) : [];
+  const textOf = async (name: string) => [name, await list('nft', 'list', 'table', ...name.split(' '))];
   return Object.fromEntries(await Promise.all(names.map(textOf)));
 }
 
@@ -72,12 +85,19 @@ export function judgeFirewall(facts: FirewallFacts, traffic: Traffic): Finding[]
   );
   return problemsOr(
     [
+      ...Object.entries(facts.errors).flatMap(([command, error]) => judgeError(command, error)),
       ...judgeIptables(facts.iptables, traffic),
       ...judgeFirewalld(facts.firewalld, traffic),
       ...tables.flatMap(([name, text]) => judgeNftTable(name, text, traffic)),
     ],
     ok("no firewall on this machine blocks the cluster's ports"),
   );
+}
+
+function judgeError(command: string, error: string): Finding[] {
+  if (meansNoRules(error)) return [];
+  const message = `cannot read the firewall rules, because '${command}' failed: ${error.trim().split('\n')[0]}`;
+  return [warning(message, `check by hand that no firewall blocks the cluster's ports; ${manual}`)];
 }
 
 function judgeIptables(text: string, { ports, hasTasks }: Traffic): Finding[] {

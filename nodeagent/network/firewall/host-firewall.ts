@@ -16,7 +16,14 @@ import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { syntaxByFamily } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
 import { type OpenPorts, ruleChanges, ruleRemoval } from './iptables-rules.ts';
-import { droppingTables, gantryTables, isIptablesChain, type NftChain, parseChains } from './nft-chains.ts';
+import {
+  droppingTables,
+  gantryTables,
+  isIptablesChain,
+  meansNoRules,
+  type NftChain,
+  parseChains,
+} from './nft-chains.ts';
 
 export interface HostFirewallOptions {
   families: readonly Family[];
@@ -129,8 +136,7 @@ async function commandsInUse(
 
 async function edit(command: string, changesFor: (listing: string) => string | undefined): Promise<void> {
   const { exitCode, stdout, stderr } = await tryStartCommand(command, ['--wait', '-S']);
-  // Without the command or without a `filter` table in the kernel, iptables drops nothing.
-  if (exitCode !== 0 && /ENOENT|does not exist|not supported/.test(stderr)) return;
+  if (exitCode !== 0 && meansNoRules(stderr)) return;
   if (exitCode !== 0) throw new Error(stderr.trim());
   const input = changesFor(stdout);
   if (input !== undefined) await runStartCommand(`${command}-restore`, ['--wait', '--noflush'], { input });

@@ -15,6 +15,11 @@ export function parseChains(json: string): NftChain[] {
   return nftables.flatMap(({ chain }) => chain ?? []);
 }
 
+/** Returns whether iptables or nft failed because the program or its part of the kernel is missing. */
+export function meansNoRules(stderr: string): boolean {
+  return /ENOENT|does not exist|not supported/.test(stderr);
+}
+
 /** Returns whether the chain belongs to the `filter` table of iptables-nft. */
 export function isIptablesChain({ family, table, name }: NftChain): boolean {
   return family !== 'inet' && table === 'filter' && (name === 'INPUT' || name === 'FORWARD');

@@ -100,7 +100,7 @@ describe('ranges', () => {
 describe('the firewall', () => {
   const traffic = { ports: [6443, 2379, 2380, 10250], hasTasks: true };
   const judge = (facts: Partial<FirewallFacts>) =>
-    judgeFirewall({ iptables: '', nftTables: {}, ...facts }, traffic);
+    judgeFirewall({ iptables: '', nftTables: {}, errors: {}, ...facts }, traffic);
   const ufw = '-P INPUT DROP\n-P FORWARD DROP\n-N ufw-user-input\n-A ufw-before-input -i lo -j ACCEPT\n';
 
   it('of ufw is reported with the ports that no rule allows', () => {
@@ -116,6 +116,15 @@ describe('the firewall', () => {
   it('that ends in a rule that rejects everything is reported', () => {
     const iptables = '-P INPUT ACCEPT\n-A INPUT -j REJECT --reject-with icmp-host-prohibited';
     expect(problems(judge({ iptables }))).toContain('iptables blocks TCP 6443');
+  });
+
+  it.each([
+    ['iptables -w -S', 'timed out after 10000 ms', 'warning'],
+    ['nft -json list chains', 'Error: cache initialization failed: Operation not permitted\n', 'warning'],
+    ['iptables -w -S', 'spawn iptables ENOENT', 'ok'],
+    ['nft -json list chains', 'Unable to initialize Netlink socket: Protocol not supported\n', 'ok'],
+  ])('for which %s fails with %j has the status %s', (command, error, status) => {
+    expect(judge({ errors: { [command]: error } })).toMatchObject([{ status }]);
   });
 
   it('of Docker needs no action', () => {
