@@ -37,6 +37,17 @@ export function outcomeOf(
     : { state: 'active' };
 }
 
+/**
+ * Like `outcomeOf`, but a task that succeeded without reporting the string `field` counts as failed. A termination
+ * message can be lost, for example if the node loses power, and that must not look like an empty result.
+ */
+export function outcomeWithField(task: Task, field: string, nowMs: number): TaskOutcome {
+  const outcome = outcomeOf(task, nowMs);
+  if (outcome.state !== 'succeeded' || typeof outcome.output[field] === 'string') return outcome;
+  const message = `the data task on node ${task.spec.nodeName} reported no result`;
+  return { state: 'failed', reason: 'TaskFailed', message };
+}
+
 function parsed(message = ''): Record<string, unknown> {
   const value = tryParseJson(message);
   return isJsonObject(value) ? value : {};

@@ -15,7 +15,7 @@ import { targetNotFound } from '../claim-facts.ts';
 import { nodesForTarget } from '../data-nodes.ts';
 import { claimKeyOf, confirmationTask, directoryOf, tagOf, worksOn } from '../restic-tasks.ts';
 import type { BackupStep } from '../step.ts';
-import { outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
+import { outcomeWithField, pendingTaskPollMs } from '../task-outcome.ts';
 
 export interface ConfirmationFacts {
   taskName: string;
@@ -77,7 +77,7 @@ export function afterRefusal({ changes = [] }: BackupStep, cause: string, nowMs:
 
 function resultOf(task: Task, { backups, nodes, nowMs }: ConfirmationFacts): BackupStep {
   const batch = backups.filter((one) => worksOn(task, one)).slice(0, maxAtOnce);
-  const outcome = outcomeOf(task, nowMs);
+  const outcome = outcomeWithField(task, 'found', nowMs);
   if (outcome.state === 'active') {
     const isStale = batch.length === 0 || !nodes.includes(task.spec.nodeName ?? '');
     return isStale ? { remove: task } : { requeueAfterMs: pendingTaskPollMs };

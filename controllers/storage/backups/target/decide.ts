@@ -15,7 +15,7 @@ import {
   withCondition,
 } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
-import { outcomeOf, pendingTaskPollMs } from '../task-outcome.ts';
+import { outcomeWithField, pendingTaskPollMs } from '../task-outcome.ts';
 
 type Status = BackupTarget['status'];
 
@@ -62,14 +62,14 @@ export function decideTarget(target: BackupTarget, facts: TargetFacts): TargetSt
 }
 
 function checkResult(status: Status, task: Task, nowMs: number): TargetStep {
-  const outcome = outcomeOf(task, nowMs);
+  const outcome = outcomeWithField(task, 'id', nowMs);
   if (outcome.state === 'active') return { requeueAfterMs: pendingTaskPollMs };
   if (outcome.state === 'failed') {
     const { reason, message } = outcome;
     const failed = { status: 'False', reason, message, lastHeartbeatTime: timestamp(nowMs) } as const;
     return { status: withReady(status, failed, nowMs), deletesTask: true };
   }
-  const repositoryId = String(outcome.output['id'] ?? '');
+  const repositoryId = String(outcome.output['id']);
   const checkedNodes = [...(status.checkedNodes ?? []), task.spec.nodeName ?? ''];
   return { status: withReady({ ...status, repositoryId, checkedNodes }, checking, nowMs), deletesTask: true };
 }

@@ -45,6 +45,15 @@ describe('a target', () => {
     expect((await world.gantry('volume backup-target /mnt/backups')).code).toBe(0);
   });
 
+  it('keeps its mark, and is not ready, if the result of a check is lost', async () => {
+    world.faults.set('backup-target', 'silent');
+    expect(await world.gantry('volume backup-target /mnt/backups')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('reported no result'),
+    });
+    expect((await world.client.get(BackupTarget, { name: 'default' })).status.repositoryId).toBe('marker-id');
+  });
+
   it('shows a generated password once, and only after that password has opened it', async () => {
     const add = () => world.gantry('volume backup-target /mnt/more --target more');
     world.faults.set(
@@ -160,6 +169,12 @@ describe('a backup', () => {
   ])('of %j fails with %s', async (spec, reason) => {
     await world.createBackup('one', spec);
     expect(await world.resultOf('one')).toMatchObject({ status: 'False', reason });
+  });
+
+  it('fails if the result of its data task is lost', async () => {
+    world.faults.set('backup', 'silent');
+    await world.createBackup('one');
+    expect(await world.resultOf('one')).toMatchObject({ status: 'False', reason: 'BackupFailed' });
   });
 
   it('waits while the task of an earlier one may still run on an unreachable node', async () => {

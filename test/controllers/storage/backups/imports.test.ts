@@ -60,11 +60,18 @@ describe('a backup that a restore has brought back', () => {
     expect([await lastBackup(), one?.status.verifiedPercent]).toEqual([one?.status.startTime, undefined]);
   });
 
-  it('stays Unknown, with the cause, while its target cannot be read', async () => {
-    world.faults.set('backup-confirmation', 'TargetUnreachable: node n1 cannot access the backup target');
+  it.each([
+    [
+      'its target cannot be read',
+      'TargetUnreachable: node n1 cannot access the backup target',
+      'node n1 cannot',
+    ],
+    ['the result of its data task is lost', 'silent', 'the data task on node n. reported no result'],
+  ])('stays Unknown, with the cause, while %s', async (_what, fault, cause) => {
+    world.faults.set('backup-confirmation', fault);
     await markAll();
-    expect((await world.gantry('volume restore data')).err).toContain(
-      'backup two is Unknown: node n1 cannot',
+    expect((await world.gantry('volume restore data')).err).toMatch(
+      new RegExp(`backup two is Unknown: ${cause}`),
     );
     expect([await phases(), await lastBackup()]).toEqual([['Unknown', 'Unknown'], undefined]);
     world.faults.clear();

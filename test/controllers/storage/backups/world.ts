@@ -54,7 +54,10 @@ export class BackupWorld {
   readonly started: Task[] = [];
   /** The hooks that have run and the purposes of the data tasks that have started, in order. */
   readonly steps: string[] = [];
-  /** By purpose or program: `hang`, or the message with which it fails. The others succeed. */
+  /**
+   * By purpose or program: `hang`, or the message with which it fails. The others succeed. With `silent`, a data task
+   * succeeds without a termination message.
+   */
   readonly faults = new Map<string, string>();
   /** What the target holds, by `DIRECTORY/CLAIM`. Each snapshot takes 1Mi. */
   readonly repositories = new Map<string, Snapshot[]>();
@@ -228,6 +231,7 @@ export class BackupWorld {
     }
     const fault = this.faults.get(purpose ?? '');
     if (purpose === undefined || isTerminal(status.phase) || fault === 'hang') return;
+    if (fault === 'silent') return report('Succeeded', { terminated: { exitCode: 0 } }, { finishTime: now });
     const terminated = { exitCode: fault ? 1 : 0, message: fault ?? JSON.stringify(this.#runScript(task)) };
     await report(fault ? 'Failed' : 'Succeeded', { terminated }, { finishTime: now });
   }
