@@ -11,13 +11,13 @@
  */
 
 import { mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, keptVolumeAnnotation, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { hasCode, messageOf } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../../nodeagent/command.ts';
 import {
   type StoredVolume,
@@ -33,6 +33,8 @@ import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.t
 const convertHint = `The claims then use these directories, so they have no size limit and cannot be expanded. To make one an ordinary volume again:
   gantry volume convert CLAIM
 `;
+
+const noTimeout = { timeoutMs: 0 };
 
 export interface NodeVolume extends StoredVolume {
   node: string;
@@ -57,6 +59,7 @@ export async function clusterVolumes(home: ClusterHome, volumesOf = storedVolume
 export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
   const volumes = (await clusterVolumes(home, volumesOfStoppedNode)).filter((volume) => !holdsImages(volume));
   if (volumes.length === 0) return '';
+  refuseEqualNames(volumes);
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
   // With mode 0711, only the directory's owner can list the volume names. This matches the directory in which
@@ -72,8 +75,7 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
     const moved = { ...volume, node, path: join(directory, volume.name) };
     const manifest = manifestOf(moved);
     if (manifest) await writeFile(`${moved.path}.json`, `${JSON.stringify(manifest, null, 2)}\n`);
-    // Use mv because, unlike rename(2), it works across file systems and preserves owners and modes.
-    if (image === undefined) await runCommand('mv', ['-T', volume.path, moved.path]);
+    if (image === undefined) await moveDirectory(volume.path, moved.path);
     else await copyOutOfImage(volume.path, moved.path);
     kept.push(moved);
   }
@@ -93,11 +95,39 @@ function holdsImages({ spec }: NodeVolume): boolean {
 }
 
 /**
+ * Throws if two nodes have a volume of the same name, because one would overwrite the other. This happens if a claim
+ * is provisioned again on another node, for example after a restore.
+ */
+function refuseEqualNames(volumes: readonly NodeVolume[]): void {
+  const equal = volumes.filter((one) => volumes.some((other) => other !== one && other.name === one.name));
+  if (equal.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `these volumes have the same name on different nodes:\n${volumeLines(equal)}move all but one of each name out of the cluster's directory and run the command again, or pass --keep-data or --delete-volumes`,
+  );
+}
+
+/**
+ * Moves a directory, also to another file system. After an interruption, either the source or the target can be the
+ * incomplete one, so the next attempt copies over the target and never empties it.
+ */
+async function moveDirectory(path: string, target: string): Promise<void> {
+  try {
+    await rename(path, target);
+  } catch (error) {
+    if (!hasCode(error, 'EXDEV')) throw error;
+    await runCommand('cp', ['--archive', '--remove-destination', '-T', path, target], noTimeout);
+    await runCommand('sync', ['--file-system', dirname(target)], noTimeout);
+    await removeFiles(path);
+  }
+}
+
+/**
  * Copies a volume's files out of its disk image. The copy is renamed to `target` only when it is complete and
  * synced to disk, because the image is deleted afterwards.
  */
 async function copyOutOfImage(path: string, target: string): Promise<void> {
-  const [unfinished, noTimeout] = [`${target}.unfinished`, { timeoutMs: 0 }];
+  const unfinished = `${target}.unfinished`;
   try {
     await withImage(path, async (data) => {
       for (const interrupted of [unfinished, target]) await removeFiles(interrupted);

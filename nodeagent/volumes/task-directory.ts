@@ -74,7 +74,7 @@ export async function removeTaskDirectory(directory: string): Promise<void> {
 export async function removeFiles(directory: string): Promise<void> {
   await rm(directory, { recursive: true, force: true }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENAMETOOLONG') throw error;
-    return runCommand('rm', ['-rf', directory]);
+    return runCommand('rm', ['-rf', directory], { timeoutMs: 0 });
   });
 }
 

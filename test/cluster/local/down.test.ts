@@ -1,9 +1,20 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { PersistentVolume, type PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { whyNotMovable } from '../../../api/kinds/storage/move-rules.ts';
+import { compactTimestamp } from '../../../api/meta/object-meta.ts';
 import { mergeContext } from '../../../client/access/kubeconfig-file.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
 import { type ClusterHome, clusterHome, createHome } from '../../../cluster/local/cluster-home.ts';
@@ -12,12 +23,13 @@ import { withMachineLock } from '../../../cluster/local/machine-lock.ts';
 import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { commandLine } from '../../cli/command-line.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { linux, needs } from '../../kit/prerequisites.ts';
 import { storeVolume } from '../../kit/stored-volume.ts';
 
 const output = { out: () => {}, err: () => {} };
 
-function scratchDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'gantry-down-'));
+function scratchDirectory(parent = tmpdir()): string {
+  const directory = mkdtempSync(join(parent, 'gantry-down-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
@@ -89,4 +101,33 @@ it('deletes the data of volumes with --delete-volumes, and leaves it in place wi
   expect(existsSync(join(path, 'rows'))).toBe(true);
   await down({ name: 'dev', deleteVolumes: true }, context);
   expect(readdirSync(dirname(home.directory))).toEqual([]);
+});
+
+it('completes an interrupted move of a volume to another file system', needs(linux), async () => {
+  const home = await newHome();
+  mkdirSync(home.path('nodes'), { recursive: true });
+  symlinkSync(scratchDirectory('/dev/shm'), home.path('nodes', 'n2'));
+  const path = await storeVolume(home.path('nodes', 'n2'));
+  const time = compactTimestamp(statSync(home.recordFile).mtime.getTime());
+  const target = join(`${home.directory}.volumes`, time, 'pvc-1');
+  mkdirSync(target, { recursive: true });
+  writeFileSync(join(target, 'rows'), 'prec');
+  writeFileSync(join(target, 'moved'), 'no longer in the source');
+  writeFileSync(join(path, 'key'), 'not copied yet', { mode: 0o600 });
+  await down({ name: 'dev' }, { home, clock: systemClock, output });
+  expect(['rows', 'moved', 'key'].map((name) => readFileSync(join(target, name), 'utf8'))).toEqual([
+    'precious',
+    'no longer in the source',
+    'not copied yet',
+  ]);
+  expect(statSync(join(target, 'key')).mode & 0o777).toBe(0o600);
+});
+
+it('moves no data while two nodes have a volume of the same name', async () => {
+  const home = await newHome();
+  const paths = await Promise.all(['n1', 'n2'].map((node) => storeVolume(home.path('nodes', node))));
+  await expect(down({ name: 'dev' }, { home, clock: systemClock, output })).rejects.toThrow(
+    paths.map((path) => `  claim shop/data: ${path}\n`).join(''),
+  );
+  expect(paths.map((path) => readdirSync(path))).toEqual([['rows'], ['rows']]);
 });
