@@ -238,12 +238,13 @@ function decideStarting(move: VolumeMove, facts: MoveFacts): MoveStep {
     return wait(
       isDown ? `waiting for the tasks to be ready on node ${targetNode}` : 'deleting the old volume',
     );
-  const retained = old.filter(({ spec }) => spec.persistentVolumeReclaimPolicy !== 'Delete');
+  const fateOf = ({ spec }: PersistentVolume): string =>
+    spec.persistentVolumeReclaimPolicy === 'Delete' ? 'has not been deleted yet' : 'is retained';
   const message = [
     `moved to node ${targetNode}`,
     ...(isDown ? ['its tasks are not ready yet'] : []),
     ...(downtimeMilliseconds === undefined ? [] : [`downtime ${(downtimeMilliseconds / 1000).toFixed(1)}s`]),
-    ...retained.map(({ metadata }) => `the old volume ${metadata.name} is retained`),
+    ...old.map((volume) => `the old volume ${volume.metadata.name} ${fateOf(volume)}`),
   ].join('; ');
   return { do: 'report', status: { phase: 'Succeeded', message } };
 }

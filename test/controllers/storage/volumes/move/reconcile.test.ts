@@ -63,6 +63,21 @@ it('an old volume with reclaim policy Retain is kept, and the new one has that p
   ]);
 });
 
+it('a move that succeeds before its old volume is deleted names that volume', async () => {
+  await world.run('db', ['data']);
+  const { name, finalizers = [] } = (await world.volumes())[0]!.metadata;
+  const blocked = merge({ metadata: { finalizers: [...finalizers, 'example.com/keep'] } });
+  await world.client.patch(PersistentVolume, { name }, blocked);
+  await world.startMove('n2');
+  await says('deleting the old volume');
+  const overdue = merge({ status: { switchTime: '2000-01-01T00:00:00.000000Z' } });
+  await world.client.patch(VolumeMove, moveKey, overdue, { subresource: 'status' });
+  expect(await world.ended()).toMatchObject({
+    phase: 'Succeeded',
+    message: expect.stringContaining(`the old volume ${name} has not been deleted yet`),
+  });
+});
+
 describe('the target node', () => {
   const apart = { labelSelector: { matchLabels: { app: 'peer' } }, topologyKey: 'kubernetes.io/hostname' };
   beforeEach(async () => {
