@@ -128,8 +128,8 @@ export class DevicePool {
   }
 
   /**
-   * Returns every name of the devices that containers other than `own` hold, whether from this pool or from
-   * a device plugin. An init container may use the devices of the main containers that wait for it.
+   * Returns the names, including aliases, of the devices that other containers hold, from this pool or from a device
+   * plugin. If `own` is an init container, the devices of its task's main containers count as free.
    */
   taken(own: ContainerRecord): Set<string> {
     const others = this.#records().flatMap(({ containers }) =>

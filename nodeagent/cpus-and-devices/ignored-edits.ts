@@ -10,7 +10,7 @@ const hookNames: readonly string[] = [
   'poststart',
   'poststop',
 ];
-/** The fields that CRI cannot pass. It names a device by its path, and the engine copies them from the node's file. */
+/** Device fields that CRI cannot pass. The container engine takes their values from the device file on the node. */
 const fieldsFromNode = ['fileMode', 'uid', 'gid'] as const;
 
 /** Returns the sorted paths of the ignored fields, such as `intelRdt` or `deviceNodes.gid`. */

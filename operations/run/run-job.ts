@@ -16,7 +16,7 @@ export interface ClaimMount {
 }
 
 export interface TaskArray {
-  /** In ascending order. */
+  /** The index of each task to run, in ascending order. */
   indexes: readonly number[];
   parallelism?: number | undefined;
 }

@@ -24,7 +24,7 @@ export function timeoutExtensionMs(spreadMs = 0): number {
   return Math.min(spreadMs, maxExtensionMs);
 }
 
-/** Returns 0 for a missing or invalid header. */
+/** Parses the value of `spreadHeader` into milliseconds. Returns 0 if the value is missing or invalid. */
 export function parseSpread(value: unknown): number {
   const ms = Number(value);
   return ms > 0 ? Math.min(ms, maxSpreadMs) : 0;

@@ -1,8 +1,8 @@
 /**
  * Runs the slow checks of a Workflow, WorkflowTemplate or CronWorkflow, such as those of its expressions. They follow
- * validation and the other admission steps, and take turns with other requests.
+ * validation and the other admission steps, and pause regularly so that the server can handle other requests.
  *
- * Invariant: a definition is checked only when a user writes it, so a stricter rule never stops a stored schedule.
+ * Invariant: a definition is checked only when a user writes it, so new rules never stop an existing CronWorkflow.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';

@@ -29,7 +29,7 @@ export interface Placed<T extends KubeObject = AnyObject> {
 export interface PlannedWrite extends Placed {
   /** Whether the key is deleted. `object` is then the deleted object. */
   isRemoval?: boolean | undefined;
-  /** The effect to report. Unset for a write that only follows from a reported write, or that changes no content. */
+  /** What the restore reports for this write. Unset if the write is a side effect of another, or changes no content. */
   effect?: RestoreEffect | undefined;
   detail?: string | undefined;
   isProtection?: boolean | undefined;

@@ -6,7 +6,7 @@ export interface Holder {
   weight: number;
   /** The replicas that the cluster's Deployment asks for now. */
   current: number;
-  /** The available replicas that can be relied on. At most `current`. */
+  /** The available replicas, or 0 during an outage of the cluster. At most `current`. */
   available: number;
 }
 

@@ -56,7 +56,7 @@ export class Run {
   /** Steps that are to start. Only those in `limited` count against `parallelism`. */
   readonly startable = { limited: new Set<RunStep>(), unlimited: new Set<RunStep>() };
   readonly running = new Set<RunStep>();
-  /** The cost of each group of expressions that has proved expensive. */
+  /** The computation that expensive evaluations of expressions have used. The sum is limited by `maxRunCost`. */
   readonly expressionCosts = new Map<string, number>();
   /** For each service step, the steps that need it and have not ended. */
   readonly #serviceUsers: Map<string, Set<string>>;

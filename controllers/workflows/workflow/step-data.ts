@@ -23,7 +23,7 @@ import { StepError } from './step-error.ts';
 
 export interface JobDraft {
   metadata: ObjectMeta;
-  /** Shared with the definition, so it must not be modified. */
+  /** The spec of the step's job. This object is part of the workflow's definition, so it must not be modified. */
   spec: StepJobSpec;
 }
 

@@ -127,7 +127,7 @@ function withOwner(job: Job, owner: KubeObject): Job {
   return { ...job, metadata: { ...job.metadata, ownerReferences } };
 }
 
-/** Counts the pods of a Deployment's ReplicaSets that do not run in the Deployment's job. */
+/** A Deployment runs its pods through one Gantry Job. Counts the pods of its ReplicaSets that are outside that Job. */
 function podsOutside(job: Job | undefined, sets: readonly ReplicaSet[], context: ReconcileContext): number {
   const outside = (set: ReplicaSet): number =>
     jobOf(set, context) === job

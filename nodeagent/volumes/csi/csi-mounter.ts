@@ -48,7 +48,7 @@ export interface CsiMounterOptions {
   client: Client;
   drivers: Pick<DriverRegistry, 'plugin' | 'volumeTypes'>;
   paths: KubeletPaths;
-  /** Returns the uses of all of the node's volumes. */
+  /** Returns one record for each volume of each task on this node. */
   uses: () => readonly VolumeUse[];
   onPublished: () => void;
   clock: Clock;

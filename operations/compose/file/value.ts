@@ -106,7 +106,7 @@ export class Value {
     return ms;
   }
 
-  /** Returns the absolute path. */
+  /** Reads the value as a file path, and resolves it against the directory of its Compose file. */
   path(): string {
     return resolve(this.origin.directory, this.text().replace(/^~(?=\/|$)/, homedir));
   }

@@ -1,6 +1,6 @@
 /**
  * Serializes request policies (see ../policies.ts) as entries of the HAProxy maps that policy-script.ts reads.
- * The text has the format of plan-text.ts, except that a field starts with a word. Pure functions.
+ * Fields are separated by `|`, and each is a word followed by `:`-separated values. Pure functions.
  */
 import { type AddressRange, rangeBits, rangeFamily } from '../../../../lib/ip-address.ts';
 import { headerBytesOf, type RequestPolicy } from '../policies.ts';

@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { hasCode } from '../../../../lib/errors.ts';
 import { type EvaluationRequest, type EvaluationResult, evaluateRequest, tooCostly } from './evaluation.ts';
 
-/** Stops an evaluation that takes far longer than its counted cost suggests, even if the controllers have exited. */
+/** The limit of one evaluation. This child process enforces it itself, because its parent may have exited. */
 const timeoutMs = 30_000;
 
 function evaluateInTime(request: EvaluationRequest): EvaluationResult {

@@ -37,7 +37,10 @@ export interface RecentTraffic extends Traffic {
 }
 
 interface Tally extends Traffic {
-  /** The errors to expect at the stable version's error rate. Counted only while that rate exceeds the gate's limit. */
+  /**
+   * How many of these requests would have failed at the stable version's error rate. It grows only while the stable
+   * version exceeds the gate's limit too, so that an outage of both versions is not blamed on the new one.
+   */
   expectedErrors: number;
 }
 
