@@ -10,6 +10,7 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { undefinedIfCode } from '../../lib/errors.ts';
 import { writeStoreFile } from './atomic-file.ts';
 import { imageAt } from './image-store.ts';
 
@@ -17,7 +18,7 @@ import { imageAt } from './image-store.ts';
 export type ImageAccess = 'everybody' | ReadonlySet<string>;
 
 export async function readAccess(directory: string, digest: string): Promise<ImageAccess> {
-  const text = await readFile(accessPath(directory, digest), 'utf8').catch(() => undefined);
+  const text = await readFile(accessPath(directory, digest), 'utf8').catch(undefinedIfCode('ENOENT'));
   return text === undefined ? 'everybody' : new Set(JSON.parse(text) as string[]);
 }
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
+import { readAccess } from '../../../nodeagent/images/image-access.ts';
 import { writeName } from '../../../nodeagent/images/image-names.ts';
 import { ImagePuller } from '../../../nodeagent/images/image-puller.ts';
 import { imageDirectory } from '../../../nodeagent/images/image-store.ts';
@@ -49,4 +50,13 @@ test.each([
     onEvent: () => {},
   });
   expect(result.state).toBe(state);
+});
+
+test('an image is public if it has no access list, but not if its list cannot be read', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-puller-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const hex = '1'.repeat(64);
+  expect(await readAccess(directory, `sha256:${hex}`)).toBe('everybody');
+  mkdirSync(join(directory, 'access', `${hex}.json`), { recursive: true });
+  await expect(readAccess(directory, `sha256:${hex}`)).rejects.toMatchObject({ code: 'EISDIR' });
 });
