@@ -81,7 +81,8 @@ export function claimReader(
   return (claims) => {
     for (const { message, holds } of claimRules)
       if (resultOf(message, () => holds(claims)) !== true) throw tokenRejected(message);
-    if (claimMappings.username.claim === 'email' && claims['email_verified'] === false)
+    // Some identity providers send email_verified as a string.
+    if (claimMappings.username.claim === 'email' && String(claims['email_verified']) === 'false')
       throw tokenRejected(
         'the email address is not verified by the identity provider (the email_verified claim is false)',
       );
@@ -141,7 +142,7 @@ function resultOf(what: string, read: () => unknown): unknown {
 }
 
 function prefixed(value: unknown, prefix: string): unknown {
-  if (typeof value === 'string') return prefix + value;
+  if (isText(value)) return prefix + value;
   return Array.isArray(value) ? value.filter(isText).map((each) => prefix + each) : undefined;
 }
 

@@ -1,15 +1,19 @@
 // @module-tag ci
 /** Authentication with tokens from a real OpenID Connect provider. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ServerResponse } from 'node:http';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type IssuerConfig,
   issuerOfFlags,
   readIssuers,
 } from '../../../../../api/server/access/issuers/issuer-config.ts';
 import { TokenIssuers } from '../../../../../api/server/access/issuers/token-issuers.ts';
-import { systemClock } from '../../../../../lib/clock.ts';
+import { systemClock, VirtualClock } from '../../../../../lib/clock.ts';
 import { silentLogger } from '../../../../../lib/logger.ts';
+import { providerFetch } from '../../../../../lib/provider-fetch.ts';
+import { patience } from '../../../../kit/eventually.ts';
 import { clientId, startTokenProvider, type TokenProvider } from '../../../../kit/token-provider.ts';
+import { startHookServer } from '../../admission/reviews/hook-server.ts';
 import { TestServer } from '../../test-server.ts';
 
 let provider: TokenProvider;
@@ -42,9 +46,23 @@ it('maps a token to a user, with the groups and prefixes that the flags specify'
     name: 'anna@example.com',
     groups: ['sso:team-a', 'sso:team-b', 'system:authenticated'],
   });
-  await expect(userOf(issuersOf(config), { ...claims, email_verified: false })).rejects.toThrow(
-    'the email address is not verified',
+  for (const value of [false, 'false'])
+    await expect(userOf(issuersOf(config), { ...claims, email_verified: value })).rejects.toThrow(
+      'the email address is not verified',
+    );
+});
+
+it('accepts only tokens that have the required claims and a valid user name', async () => {
+  const issuers = issuersOf(
+    issuerOfFlags({ ...flags(), oidcUsernameClaim: 'name', oidcRequiredClaim: ['hd=a=b'] }, provider.ca),
   );
+  expect(await userOf(issuers, { hd: 'a=b', name: 'Anna' })).toMatchObject({ name: `${provider.url}#Anna` });
+  for (const hd of [undefined, 'a', ['a=b']])
+    await expect(userOf(issuers, { hd, name: 'Anna' })).rejects.toThrow('the claim hd must be "a=b"');
+  for (const name of [undefined, '', 7, ['Anna'], 'An\nna'])
+    await expect(userOf(issuers, { hd: 'a=b', name })).rejects.toThrow(
+      'username claim is missing or invalid',
+    );
 });
 
 it('never maps a token to a system user or group', async () => {
@@ -108,15 +126,16 @@ jwt:
   });
   await expect(userOf(issuers, { ...claims, hd: 'b' })).rejects.toThrow('only people of example.com');
   await expect(userOf(issuers, { ...claims, sub: 'root' })).rejects.toThrow('root is nobody');
+  await expect(userOf(issuers, { ...claims, hd: undefined })).rejects.toThrow('only people of example.com: ');
 });
 
 it('reports the invalid fields of a configuration', async () => {
-  const read = (jwt: object) =>
+  const read = (...jwt: object[]) =>
     readIssuers(
       JSON.stringify({
         apiVersion: 'apiserver.config.k8s.io/v1',
         kind: 'AuthenticationConfiguration',
-        jwt: [jwt],
+        jwt,
       }),
       'a.yaml',
     );
@@ -128,6 +147,13 @@ it('reports the invalid fields of a configuration', async () => {
   await expect(
     read({ issuer: { ...issuer, url: 'http://a' }, claimMappings: { username: { expression: 'claims.a' } } }),
   ).rejects.toThrow('jwt[0].issuer.url: must be an https URL');
+  const valid = { issuer, claimMappings: { username: { expression: 'claims.a' } } };
+  for (const source of [{}, { claim: 'a', expression: 'claims.a' }])
+    for (const fields of [{ claimMappings: { username: source } }, { claimValidationRules: [source] }])
+      await expect(read({ ...valid, ...fields })).rejects.toThrow(
+        'must have either a claim or an expression',
+      );
+  await expect(read(valid, valid)).rejects.toThrow('jwt[1].issuer.url: duplicates');
   const [config] = await read({ issuer, claimMappings: { username: { expression: 'claims.' } } });
   expect(() => issuersOf(config)).toThrow(/jwt\[0\]\.claimMappings\.username\.expression/);
   const issuers = issuersOf(issuerOfFlags(flags(), provider.ca));
@@ -136,6 +162,88 @@ it('reports the invalid fields of a configuration', async () => {
   issuers.replace([]);
   expect(await userOf(issuers)).toBeUndefined();
   expect(() => issuerOfFlags({ ...usual, oidcIssuerUrl: 'https://a' })).toThrow('must be specified together');
+  expect(() => issuerOfFlags({ ...flags(), oidcIssuerUrl: 'http://a' })).toThrow('must be an https URL');
+  expect(() => issuerOfFlags({ ...flags(), oidcRequiredClaim: ['hd'] })).toThrow('must be CLAIM=VALUE');
+  expect(issuerOfFlags(usual)).toBeUndefined();
+});
+
+/** Trusts the provider through a second server, whose documents the test can change. Unset ones get a 404. */
+async function withOwnDiscovery() {
+  const documents: Record<string, object | undefined> = {};
+  const serve = (name: string) => (_body: unknown, response: ServerResponse) =>
+    void response.writeHead(documents[name] ? 200 : 404).end(JSON.stringify(documents[name]));
+  const { url, caBundle, close } = await startHookServer({
+    discovery: serve('discovery'),
+    keys: serve('keys'),
+  });
+  onTestFinished(close);
+  documents['discovery'] = { issuer: provider.url, jwks_uri: `${url}/keys` };
+  documents['keys'] = (await (
+    await providerFetch({ ca: provider.ca })(`${provider.url}/jwks`)
+  ).json()) as object;
+  const config = issuerOfFlags(flags(), atob(caBundle))!;
+  config.issuer.discoveryURL = `${url}/discovery`;
+  // The clock starts in the past, so that tokens do not expire when it advances.
+  const clock = new VirtualClock(Date.now() - 86_400_000);
+  const warn = vi.fn();
+  const logger = Object.assign(Object.create(silentLogger), { warn });
+  return { documents, url, clock, warn, issuers: new TokenIssuers([config], { clock, logger }) };
+}
+
+it('takes keys only from a discovery document that names the issuer and an https URL', async () => {
+  const { documents, url, clock, issuers } = await withOwnDiscovery();
+  const valid = documents['discovery'];
+  for (const [document, problem] of [
+    [undefined, 'HTTP status 404'],
+    [{ ...valid, issuer: url }, 'is for a different issuer'],
+    [{ ...valid, jwks_uri: `${url.replace('https', 'http')}/keys` }, 'has no https URL'],
+  ] as const) {
+    documents['discovery'] = document;
+    await expect(userOf(issuers)).rejects.toThrow(problem);
+    await clock.advance(10_000);
+  }
+  documents['discovery'] = valid;
+  expect(await userOf(issuers)).toBeDefined();
+});
+
+it('keeps its keys if the hourly refresh fails, and drops a key that the issuer has withdrawn', async () => {
+  const { documents, clock, warn, issuers } = await withOwnDiscovery();
+  await userOf(issuers);
+  documents['keys'] = undefined;
+  await clock.advance(3_600_000);
+  await userOf(issuers);
+  await vi.waitFor(() => expect(warn).toHaveBeenCalled(), patience);
+  expect(await userOf(issuers)).toBeDefined();
+  documents['keys'] = { keys: [] };
+  await clock.advance(3_600_000);
+  await vi.waitFor(() => expect(userOf(issuers)).rejects.toMatchObject({ reason: 'Unauthorized' }), patience);
+});
+
+it("does not end a watch that has a provider's token when it looks for revoked tokens", async () => {
+  const clock = new VirtualClock();
+  const server = await TestServer.start({ clock, issuers: issuersOf(issuerOfFlags(flags(), provider.ca)) });
+  const abort = new AbortController();
+  onTestFinished(() => {
+    abort.abort();
+    return server.close();
+  });
+  await server.post('/apis/rbac.authorization.k8s.io/v1/clusterrolebindings', {
+    metadata: { name: 'anna' },
+    subjects: [{ kind: 'User', name: `${provider.url}#anna` }],
+    roleRef: { kind: 'ClusterRole', name: 'view' },
+  });
+  const disconnect = vi.fn();
+  const { status } = await server.server.handle({
+    method: 'GET',
+    url: '/api/v1/configmaps?watch=true',
+    headers: { authorization: `Bearer ${await provider.token()}` },
+    body: Buffer.alloc(0),
+    signal: abort.signal,
+    disconnect,
+  });
+  await clock.advance(10_000);
+  expect(status).toBe(200);
+  expect(disconnect).not.toHaveBeenCalled();
 });
 
 it('serves other requests and uses cached keys while the provider hangs', async () => {
@@ -185,5 +293,10 @@ it('accepts provider tokens and lists the login providers', async () => {
   const review = { spec: { token } };
   const { body } = await server.post('/apis/authentication.k8s.io/v1/tokenreviews', review);
   expect(body.status).toMatchObject({ authenticated: true, user: { username: `${provider.url}#anna` } });
+  const reviewFor = async (...audiences: string[]) =>
+    (await server.post('/apis/authentication.k8s.io/v1/tokenreviews', { spec: { token, audiences } })).body
+      .status;
+  expect(await reviewFor('vault', 'gantry')).toMatchObject({ authenticated: true, audiences: ['gantry'] });
+  expect(await reviewFor('vault')).toMatchObject({ authenticated: false });
   await server.close();
 });
