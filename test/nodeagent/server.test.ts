@@ -6,18 +6,22 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { WebSocket } from 'ws';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { createCertificateAuthority, issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { AgentServer } from '../../nodeagent/server.ts';
+import { StreamServer } from '../../nodeagent/streams/stream-server.ts';
 import { record, task, testUid } from '../kit/nodeagent-objects.ts';
 
 interface Answer {
   status: number;
   text: string;
 }
+
+const noContainers = () => Promise.reject(new Error('this agent runs no containers'));
 
 function addRoutes(server: HttpServer): void {
   server.get('/images', async () => ({}));
@@ -53,6 +57,13 @@ describe("the agent's server", () => {
       records: () => [record(task(), {}, { starts: 2, restartCount: 1 })],
       logDirectory: directory,
       parts: [{ serve: addRoutes }],
+      streams: new StreamServer({
+        records: () => [],
+        logDirectory: directory,
+        runtime: { logRotation: 'reopen', exec: noContainers, attach: noContainers },
+        limits: { perTask: 1, perNode: 1 },
+        logger: silentLogger,
+      }),
       stats: {
         summary: async () => ({ node: { nodeName: 'n1' } }),
         resourceMetrics: async () => 'resource_scrape_error 1\n',
@@ -116,6 +127,22 @@ describe("the agent's server", () => {
       text: expect.stringContaining('revoked'),
     });
     expect((await call('/healthz', 'apiserver')).status).toBe(200);
+  });
+
+  it('accepts an exec request from an administrator until the certificate is revoked, and never from a node', async () => {
+    const refusalOf = async (who: string): Promise<string> => {
+      const { certPem: cert, keyPem: key } = identities.get(who)!;
+      const url = `wss://127.0.0.1:${port}/exec/default/gone/main?command=ls`;
+      const [error] = await once(new WebSocket(url, ['v5.channel.k8s.io'], { ca, cert, key }), 'error');
+      return String(error);
+    };
+    expect(await refusalOf('admin')).toContain('404');
+    expect(await refusalOf('node')).toContain('403');
+    const serial = readCertificate(identities.get('admin')?.certPem ?? '').serialNumber;
+    const entry = JSON.stringify({ user: 'gantry-admin', serial, revokedAt: '2030-01-01T00:00:00Z' });
+    server.revoke(new Revocations({ 'revoked.a': entry }));
+    onTestFinished(() => server.revoke(new Revocations()));
+    expect(await refusalOf('admin')).toContain('401');
   });
 
   it('closes a connection that renegotiates, because the client could change its certificate', async () => {

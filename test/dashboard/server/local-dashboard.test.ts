@@ -222,7 +222,8 @@ test("a shell requires the key and the dashboard's own origin", async () => {
       socket.on('error', ({ message }) => resolve(message));
     });
   expect(await end(origin, ['gantry.shell', key])).toBe('no shell in a');
-  expect(await end(origin, ['gantry.shell', 'guessed'])).toContain('401');
+  for (const protocols of [['gantry.shell', 'guessed'], ['gantry.shell'], ['other', key], []])
+    expect(await end(origin, protocols)).toContain('401');
   expect(await end('http://evil.example', ['gantry.shell', key])).toContain('403');
   expect(await end(origin, ['gantry.shell', key], '/shell/default/../a/main')).toContain('404');
 });

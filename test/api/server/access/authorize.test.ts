@@ -420,6 +420,20 @@ describe('a stolen node credential', () => {
     expect(allows('certificatesigningrequests', { verb, ...change })).toBe(allowed);
   });
 
+  test.each<[string, Change]>([
+    ['nodes', { verb: 'delete', old: own }],
+    ['nodes', { verb: 'deletecollection', old: own }],
+    ['tasks', { verb: 'create', object: ownTask }],
+    ['events', { verb: 'delete', old: { ...own, source: { host: 'a' } } }],
+  ])('cannot create or delete its own %s, even if a role allows it (%#)', (plural, change) => {
+    expect(allows(plural, change)).toBe(false);
+  });
+
+  test('can read Services, but cannot change them even if a role allows it', () => {
+    expect(allows('services', { verb: 'get', old: own })).toBe(true);
+    expect(allows('services', { verb: 'patch', object: own, old: own })).toBe(false);
+  });
+
   test('cannot register a node with a role label', () => {
     const object = withLabels({ 'node-role.kubernetes.io/control-plane': '' });
     expect(nodeDenialReason(nodeA, nodeKind, { verb: 'create', object })).toContain('node-role');

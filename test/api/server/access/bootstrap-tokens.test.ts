@@ -84,6 +84,15 @@ it('a bootstrap token stops working when it expires or is deleted', async () => 
   expect((await as(`${deleted.slice(0, 6)}.fedcba9876543210`, 'POST', reviews, {})).status).toBe(401);
 });
 
+it('a bootstrap token stops working as soon as it is deleted, even if a finalizer keeps its Secret', async () => {
+  const token = await store({});
+  const url = `${secrets}/bootstrap-token-${token.slice(0, 6)}`;
+  await server.mergePatch(url, { metadata: { finalizers: ['example.com/hold'] } });
+  expect((await as(token, 'POST', reviews, {})).status).toBe(201);
+  expect((await server.delete(url)).body.metadata).toHaveProperty('deletionTimestamp');
+  expect((await as(token, 'POST', reviews, {})).status).toBe(401);
+});
+
 it('a bootstrap token gives access only to certificate signing requests', async () => {
   const token = await store({});
   const requests = '/apis/certificates.k8s.io/v1/certificatesigningrequests';

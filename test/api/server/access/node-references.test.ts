@@ -89,6 +89,23 @@ describe('node access to ConfigMaps and Secrets', () => {
     expect(answer.status).toBe(status);
   });
 
+  test('extends only to the Uploads that its tasks use, and to their parts', async () => {
+    const uploads = '/apis/gantry.dev/v1/namespaces/default/uploads';
+    for (const name of ['part', 'unused']) await server.post(uploads, { metadata: { name }, data: 'AAAA' });
+    await server.post(uploads, { metadata: { name: 'whole' }, parts: ['part'] });
+    const draft = taskDraft('uploaded') as { spec: object };
+    const volumes = [{ name: 'files', upload: { name: 'whole' } }];
+    await server.post(tasks, { ...draft, spec: { ...draft.spec, volumes, nodeName: 'a' } });
+    const statuses = (node: string) =>
+      Promise.all(
+        ['whole', 'part', 'unused'].map(
+          async (name) => (await server.get(`${uploads}/${name}`, { user: nodeUser(node) })).status,
+        ),
+      );
+    expect(await statuses('a')).toEqual([200, 200, 403]);
+    expect(await statuses('b')).toEqual([403, 403, 403]);
+  });
+
   test('excludes list, watch, patch and delete', async () => {
     const options = { user: nodeUser('a') };
     const url = core('default', 'secrets', 'a-volume');

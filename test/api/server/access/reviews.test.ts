@@ -79,3 +79,13 @@ test('a LocalSubjectAccessReview is namespaced and cannot ask about another name
   expect(ask('a')).toMatchObject({ kind: 'LocalSubjectAccessReview', status: { allowed: true } });
   expect(reasonOf(() => ask('b')).reason).toBe('BadRequest');
 });
+
+test.each([{ user: ['eve'] }, { user: 'eve', groups: 'not-system:masters' }])(
+  'a SubjectAccessReview about %j is rejected',
+  (subject) => {
+    const review = reviewKindOf('authorization.k8s.io', 'v1', 'subjectaccessreviews')!;
+    const spec = { ...subject, resourceAttributes: { verb: 'get', resource: 'pods' } };
+    const evaluate = () => evaluateReview(review, { spec }, { user: admin, authenticator, grants });
+    expect(reasonOf(evaluate).reason).toBe('BadRequest');
+  },
+);

@@ -212,6 +212,36 @@ describe('a token', () => {
     expect(again.body.data).toHaveProperty('token');
   });
 
+  test('is not added to the Secret of a user who may write Secrets but not request tokens', async () => {
+    const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/default';
+    const metadata = { name: 'writer' };
+    const rules = [{ verbs: ['create'], apiGroups: [''], resources: ['secrets'] }];
+    await server.post(`${rbac}/roles`, { metadata, rules });
+    await server.post(`${rbac}/rolebindings`, {
+      metadata,
+      subjects: [{ kind: 'User', ...metadata }],
+      roleRef: { kind: 'Role', ...metadata },
+    });
+    const secret = {
+      metadata: { ...metadata, annotations: { 'kubernetes.io/service-account.name': 'robot' } },
+      type: 'kubernetes.io/service-account-token',
+    };
+    const user = { ...metadata, groups: ['system:authenticated'] };
+    const { status, body } = await server.post('/api/v1/namespaces/default/secrets', secret, { user });
+    expect([status, body.data]).toEqual([201, undefined]);
+  });
+
+  test.each([
+    [undefined, false],
+    [true, true],
+  ])('that its account does not mount, in a task that says %s, is mounted: %s', async (own, isMounted) => {
+    const name = `unmounted-${own}`;
+    await server.post(accounts, { metadata: { name }, automountServiceAccountToken: false });
+    const draft = taskDraft(name) as { spec: object };
+    Object.assign(draft.spec, { serviceAccountName: name, automountServiceAccountToken: own });
+    expect((await server.post(tasks, draft)).body.spec.automountServiceAccountToken).toBe(isMounted);
+  });
+
   test('cannot be requested for a missing account', async () => {
     expect((await server.post(`${accounts}/nobody/token`, {})).status).toBe(404);
     expect((await server.get(`${accounts}/robot/token`)).status).toBe(405);

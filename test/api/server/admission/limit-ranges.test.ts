@@ -30,6 +30,11 @@ describe('a container', () => {
     );
   });
 
+  it('at the maximum ratio of limit to request is admitted', async () => {
+    await limit({ type: 'Container', maxLimitRequestRatio: { cpu: '2' } });
+    expect((await create({ requests: { cpu: '100m' }, limits: { cpu: '200m' } })).status).toBe(201);
+  });
+
   it.each<[object, object, string]>([
     [{ max: { cpu: '1' } }, { limits: { cpu: '2' } }, 'maximum cpu usage per Container is 1, but limit is 2'],
     [
@@ -41,6 +46,16 @@ describe('a container', () => {
       { maxLimitRequestRatio: { cpu: '2' } },
       { requests: { cpu: '100m' }, limits: { cpu: '500m' } },
       'cpu max limit to request ratio per Container is 2, but provided ratio is 5.000000',
+    ],
+    [
+      { maxLimitRequestRatio: { cpu: '2' } },
+      { requests: { cpu: '100m' } },
+      'cpu max limit to request ratio per Container is 2, but no limit is specified or limit is 0',
+    ],
+    [
+      { maxLimitRequestRatio: { cpu: '2' } },
+      { requests: { cpu: '0' }, limits: { cpu: '1' } },
+      'cpu max limit to request ratio per Container is 2, but no request is specified or request is 0',
     ],
   ])('outside %j is refused', async (range, resources, message) => {
     await limit({ type: 'Container', ...range });

@@ -52,6 +52,11 @@ describe('the security level of a namespace', () => {
     ['restricted', {}, 'runAsNonRoot: must be true'],
     ['restricted', { ...strict, allowPrivilegeEscalation: true }, 'allowPrivilegeEscalation: must be false'],
     ['restricted', { ...strict, capabilities: {} }, 'capabilities.drop: must include ALL'],
+    [
+      'restricted',
+      { ...strict, capabilities: { drop: ['ALL'], add: ['CHOWN'] } },
+      'capabilities.add: may only include NET_BIND_SERVICE',
+    ],
     ['restricted', { ...strict, runAsUser: 0 }, 'runAsUser: must not be 0'],
   ])('%s refuses %j, and names the field', async (namespace, securityContext, problem) => {
     const { status, body } = await create(namespace, securityContext);

@@ -96,6 +96,19 @@ test.each<[object, string]>([
   expect(String((await (await teamWith()).make(pod, spec)).headers['warning'])).toContain(warning);
 });
 
+test.each(bareTasks)('a $kind under gVisor gets only debug containers that gVisor can run', async (maker) => {
+  const { url } = await (await teamWith({ 'pod-security.kubernetes.io/enforce': 'privileged' })).make(
+    maker,
+    sandboxed,
+  );
+  const debug = (securityContext: object) =>
+    server.mergePatch(`${url}/ephemeralcontainers`, {
+      spec: { ephemeralContainers: [{ ...main, name: 'debug', securityContext }] },
+    });
+  expect((await debug({ privileged: true })).body.message).toContain('not supported under gVisor');
+  expect((await debug({})).status).toBe(200);
+});
+
 describe('a namespace that requires a class', () => {
   test.each(bareTasks)('gives it to a $kind, and refuses another one', async (maker) => {
     const team = await teamWith({ [label]: 'gvisor' });

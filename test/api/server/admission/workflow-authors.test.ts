@@ -112,6 +112,16 @@ describe.each([
   });
 });
 
+test('a run does not start once the schedule or backfill whose author it depends on is gone', async () => {
+  await addTemplate(wf.client, 'nightly', ordinary);
+  const cron = await schedule(as('alice'), 'nightly');
+  await expect(startScheduled(cron, { 'gantry.dev/backfill': 'gone' })).rejects.toThrow(
+    'Backfill "gone" no longer exists',
+  );
+  await wf.client.delete(CronWorkflow, key('cron'));
+  await expect(startScheduled(cron)).rejects.toThrow('CronWorkflow "cron" no longer exists');
+});
+
 describe('an approval with preventSelfApproval', () => {
   const gated = (more: object = {}) => ({
     steps: [{ name: 'gate', approval: { preventSelfApproval: true, ...more } }],

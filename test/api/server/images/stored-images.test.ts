@@ -4,6 +4,7 @@ import { imagePinsAnnotation, imagePinsOf } from '../../../../api/kinds/images/i
 import { Job, Namespace, Node, RoleBinding, StoredImage, Task } from '../../../../api/kinds/resources.ts';
 import type { ApiError } from '../../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
+import { anonymousUser } from '../../../../api/server/user.ts';
 import type { Client } from '../../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import { pruneStoredImages } from '../../../../operations/build/stored-images.ts';
@@ -127,6 +128,30 @@ it.each([
       ({ reason }: ApiError) => reason,
     ),
   ).toBe(expected);
+});
+
+it('an anonymous client is asked to log in, even at the root', async () => {
+  await expect(cluster.clientAs(anonymousUser).raw('/v2/')).rejects.toMatchObject({ reason: 'Unauthorized' });
+});
+
+it('a node can read an image only while a task that is bound to it needs the image', async () => {
+  const { client } = cluster;
+  const metadata = { namespace, name: 'brief' };
+  await client.create(StoredImage, { metadata, repository: 'brief', versions: [version('4', '1')] });
+  const annotations = { mentioned: 'n2' };
+  await client.create(Task, {
+    metadata: { ...metadata, annotations },
+    spec: { ...specWith('brief:1'), nodeName: 'n1' },
+  });
+  const read = (node: string) =>
+    cluster
+      .clientAs({ name: `system:node:${node}`, groups: ['system:nodes', 'system:authenticated'] })
+      .raw('/v2/default/brief/tags/list');
+  await read('n1');
+  await expect(read('n2')).rejects.toMatchObject({ reason: 'Forbidden' });
+  const body = { status: { phase: 'Succeeded' } };
+  await client.patch(Task, metadata, { type: 'merge', body }, { subresource: 'status' });
+  await expect(read('n1')).rejects.toMatchObject({ reason: 'Forbidden' });
 });
 
 it("a prune keeps a version in a job's history, and one that is tagged while it runs", async () => {

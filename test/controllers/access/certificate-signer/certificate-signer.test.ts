@@ -159,6 +159,20 @@ describe('the built-in Kubernetes signers', () => {
       '',
       'missing required usage for client certificate: client auth',
     ],
+    [
+      client,
+      '/CN=jane',
+      forClients,
+      'RID:1.2.3',
+      'only DNS, IP, Email and URI subjectAltNames can be signed',
+    ],
+    [
+      'gantry.dev/service',
+      '/CN=gone',
+      forClients,
+      'DNS:gone.default.task',
+      'the task that the certificate was requested for no longer exists',
+    ],
     [nodeClient, '/O=devs/CN=system:node:n1', forClients, '', 'subject organization is not system:nodes'],
     [
       nodeClient,
@@ -188,6 +202,22 @@ describe('the built-in Kubernetes signers', () => {
     expect(status.conditions).toContainEqual(
       expect.objectContaining({ type: 'Failed', status: 'True', reason: 'SignerValidationFailure', message }),
     );
+  });
+
+  it.each([
+    ['whose subject was changed after signing', 'jane', 'john', 'does not match its public key'],
+    ['that is malformed', '0', '1', 'unable to parse the request'],
+  ])('sign no request %s', async (_what, from, to, message) => {
+    const spec = { signerName: client, usages: forClients };
+    const [begin, ...lines] = atob((await createRequest('/CN=jane', spec, '', 'ec')).spec.request)
+      .trim()
+      .split('\n');
+    const end = lines.pop();
+    const request = btoa([begin, btoa(atob(lines.join('')).replace(from, to)), end, ''].join('\n'));
+    const draft = { metadata: { name: `request-${count++}` }, spec: { ...spec, request } };
+    const { status } = await approve(await cluster.client.create(CertificateSigningRequest, draft));
+    expect(status.certificate).toBeUndefined();
+    expect(status.conditions?.at(-1)?.message).toContain(message);
   });
 
   it.each(['system:masters', 'system:gantry'])('reject a request for membership of %s', async (group) => {

@@ -13,6 +13,7 @@ import {
   Job,
   Namespace,
   Queue,
+  ReferenceGrant,
   ResourceQuota,
   Secret,
   Service,
@@ -240,4 +241,14 @@ test('the proxies can read only the Secrets that a Gantry Gateway references and
     'Forbidden',
     'Forbidden',
   ]);
+  const { metadata } = await plane.client.create(ReferenceGrant, {
+    metadata: { namespace: 'kube-system', name: 'cert' },
+    spec: {
+      from: [{ group: 'gateway.networking.k8s.io', kind: 'Gateway', namespace: 'default' }],
+      to: [{ group: '', kind: 'Secret' }],
+    },
+  });
+  await vi.waitFor(async () => expect(await read('kube-system', 'cert')).toBe('read'), patience);
+  await plane.client.delete(ReferenceGrant, metadata);
+  await vi.waitFor(async () => expect(await read('kube-system', 'cert')).toBe('Forbidden'), patience);
 });

@@ -59,6 +59,17 @@ test('a cycle, a ninth level and the deletion of a parent are refused', async ()
   await plane.client.delete(Queue, { name: 'q7' });
 });
 
+test('a queue cannot move to a parent whose limit its usage exceeds', async () => {
+  await createQueue('top', { limit: { cpu: '1' } });
+  await createQueue('small', { parent: 'top', limit: { cpu: '1' } });
+  await createQueue('large', { parent: 'top', limit: { cpu: '2' } });
+  await createQueue('busy', { parent: 'top' });
+  const body = { status: { used: { cpu: '2', pods: '2' } } };
+  await plane.client.patch(Queue, { name: 'busy' }, { type: 'merge', body }, { subresource: 'status' });
+  await expect(changeQueue('busy', { parent: 'small' })).rejects.toThrow('queue small would use cpu 2');
+  await changeQueue('busy', { parent: 'large' });
+});
+
 test('a queue admits nothing until its parent exists, and a parent reports too large guarantees', async () => {
   await createQueue('child', { parent: 'late', guaranteed: { cpu: '4' } });
   plane.startControllers();

@@ -59,6 +59,9 @@ const ref = (more: object) => ({ paramRef: { parameterNotFoundAction: 'Deny', ..
 const rights =
   'authorizer.group("").resource("pods").namespace("default").check("create").allowed() && authorizer.requestResource.check("delete").allowed()';
 
+const mayReadMetrics = 'authorizer.path("/metrics").check("get").allowed()';
+const unclear = { matchConditions: [{ name: 'c', expression: 'object.spec.x == 1' }] };
+
 it("a policy can check a service account's permissions, and match with the global function", async () => {
   const check =
     'group("").resource("pods").labelSelector("a=b").fieldSelector("a=b").check("list").allowed()';
@@ -109,6 +112,34 @@ describe('a failed validation', () => {
       params,
       ref({ selector: { matchLabels: { p: 'p' } } }),
       'failed expression: object.data.x == params.data.want',
+      422,
+    ],
+    [
+      'may read a cluster-scoped object',
+      { paramKind: { apiVersion: 'v1', kind: 'Namespace' }, ...rule('params.metadata.name != "default"') },
+      ref({ name: 'default' }),
+      'failed expression: params.metadata.name != "default"',
+      422,
+    ],
+    [
+      'has null parameters if its binding names none',
+      { ...params, ...rule('params != null') },
+      {},
+      'failed expression: params != null',
+      422,
+    ],
+    [
+      'may check permissions for paths',
+      rule(`!${mayReadMetrics}`),
+      {},
+      `failed expression: !${mayReadMetrics}`,
+      422,
+    ],
+    [
+      'needs the kind of its parameters',
+      { ...params, paramKind: { apiVersion: 'example.com/v1', kind: 'None' } },
+      ref({ name: 'par' }),
+      "failed to configure policy: failed to find resource referenced by paramKind: 'example.com/v1, Kind=None'",
       422,
     ],
     [
@@ -164,6 +195,12 @@ describe('a request is admitted', () => {
       params,
       { paramRef: { name: 'none', parameterNotFoundAction: 'Allow' } },
     ],
+    [
+      'when no parameters have the selected labels',
+      params,
+      ref({ selector: { matchLabels: { p: 'other' } }, parameterNotFoundAction: 'Allow' }),
+    ],
+    ['when a condition has no value, and that is to be ignored', { failurePolicy: 'Ignore', ...unclear }, {}],
     ['when a condition does not hold', { matchConditions: [{ name: 'c', expression: 'false' }] }, {}],
     [
       'when the binding is for others',
@@ -180,6 +217,39 @@ describe('a request is admitted', () => {
 it('an expression that fails to evaluate denies the request', async () => {
   await enforce(rule('object.spec.x == 1'));
   expect((await create()).body.message).toContain("expression 'object.spec.x == 1' resulted in error: ");
+});
+
+it('a match condition that fails to evaluate denies the request', async () => {
+  await enforce({ ...unclear, ...rule('true') });
+  expect((await create()).body.message).toContain("expression 'object.spec.x == 1' resulted in error: ");
+});
+
+it('a rule with resourceNames applies only to those objects', async () => {
+  await enforce({ matchConstraints: { resourceRules: [{ ...resourceRules[0], resourceNames: ['named'] }] } });
+  expect((await create()).status).toBe(201);
+  expect((await server.post(configMaps, configMapDraft('named', { x: 'y' }))).status).toBe(422);
+});
+
+it('a namespaceSelector matches a Namespace by its own labels', async () => {
+  const namespaces = '/api/v1/namespaces';
+  const rules = [{ ...resourceRules[0], operations: ['CREATE', 'DELETE'], resources: ['namespaces'] }];
+  const labels = { tier: 'guarded' };
+  await server.post(namespaces, { metadata: { name: 'older', labels } });
+  const matchConstraints = { resourceRules: rules, namespaceSelector: { matchLabels: labels } };
+  await enforce({ matchConstraints, ...rule('false') });
+  const responses = [
+    await server.post(namespaces, { metadata: { name: 'newer', labels } }),
+    await server.delete(`${namespaces}/older`),
+    await server.post(namespaces, { metadata: { name: 'plain' } }),
+  ];
+  expect(responses.map(({ status }) => status)).toEqual([422, 422, 201]);
+});
+
+it('a policy for cluster-scoped objects denies requests if its parameters have no namespace', async () => {
+  const matchConstraints = { resourceRules: [{ ...resourceRules[0], resources: ['nodes'] }] };
+  await enforce({ ...params, matchConstraints }, ref({ name: 'par', parameterNotFoundAction: 'Allow' }));
+  const { body } = await server.post('/api/v1/nodes', { metadata: { name: 'n1' } });
+  expect(body.message).toContain('cannot use namespaced paramRef');
 });
 
 it('variables that build on each other cannot grow without limit', async () => {

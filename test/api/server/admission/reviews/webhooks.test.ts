@@ -36,6 +36,7 @@ beforeAll(async () => {
     'no-type': respondsWith({ allowed: true, patch: patch([]) }),
     'no-patch': respondsWith({ allowed: true, patchType: 'JSONPatch' }),
     'no-list': respondsWith({ allowed: true, patchType: 'JSONPatch', patch: patch({ a: 1 }) }),
+    'other-type': respondsWith({ allowed: true, patchType: 'MergePatch', patch: patch({}) }),
     misfit: patches({ op: 'remove', path: '/data/none' }),
     text: (_review, answer) => void answer.end('<html>'),
     deep: (_review, answer) => void answer.end('['.repeat(100_000)),
@@ -154,6 +155,7 @@ describe('a webhook', () => {
     ['no-type', `${received}webhook returned response.patch but not response.patchType`],
     ['no-patch', `${received}webhook returned response.patchType but not response.patch`],
     ['no-list', 'received undecodable patch in webhook response: a JSON patch must be a list'],
+    ['other-type', 'unsupported patch type "MergePatch"'],
     ['text', `${called}cannot decode the response`],
     ['deep', `${called}cannot decode the response`],
     ['broken', `${called}an error on the server ("broken") has prevented the request from succeeding`],
@@ -310,6 +312,24 @@ describe('a webhook is called', () => {
     const matchConditions = [{ name: 'a', expression: 'object.spec.x == 1' }];
     await setUp('Validating', 'v', webhook('allow', { matchConditions }));
     expect(await create()).toMatchObject({ status: 403, body: { reason: 'Forbidden' } });
+  });
+
+  it('unless a match condition fails to evaluate, which admits the request if failurePolicy is Ignore', async () => {
+    const matchConditions = [{ name: 'a', expression: 'object.spec.x == 1' }];
+    await setUp('Validating', 'v', webhook('deny', { matchConditions, failurePolicy: 'Ignore' }));
+    expect((await create()).status).toBe(201);
+  });
+
+  it.each([
+    ['attach?stdin=true&container=main', { kind: 'PodAttachOptions', stdin: true, container: 'main' }],
+    ['portforward?ports=80,443', { kind: 'PodPortForwardOptions', ports: [80, 443] }],
+    ['portforward', { kind: 'PodPortForwardOptions' }],
+    ['proxy/admin', { kind: 'PodProxyOptions', path: expect.stringContaining('admin') }],
+  ])('for the connection %s, and can deny it', async (path, object) => {
+    await setUp('Validating', 'v', webhook('deny-message', { rules: [rule(['pods/*'])] }));
+    const { body } = await server.get(`/api/v1/namespaces/default/pods/any/${path}`);
+    expect(body.message).toContain('denied the request: no way');
+    expect(hooks.seen).toMatchObject([{ operation: 'CONNECT', object }]);
   });
 
   it('for exec and eviction requests, which store no object', async () => {
