@@ -146,11 +146,14 @@ describe('shared storage', needs(program('ceph-osd')), () => {
       );
       await ready('old');
       await eventually('it writes', () => run('old', 'cat /data/log'));
-      // Without its agent, the node keeps the task running.
-      const agent = cluster.parts.parts['node-n4'];
-      if (!agent) throw new Error('n4 has no agent');
-      signal(agent, 'SIGSTOP');
-      onTestFinished(() => void signal(agent, 'SIGCONT'));
+      // Without its agent, the node keeps the task running. The supervisor would replace the agent after a minute.
+      const { supervisor, parts } = cluster.parts;
+      const agent = parts['node-n4'];
+      if (!agent || !supervisor) throw new Error('n4 has no agent, or the cluster has no supervisor');
+      for (const suspended of [supervisor, agent]) signal(suspended, 'SIGSTOP');
+      onTestFinished(() => {
+        for (const suspended of [agent, supervisor]) signal(suspended, 'SIGCONT');
+      });
       const first = 'echo new >> /data/log; exec sleep 100000';
       await apply(podWithClaim('new', { node: 'n1', claim: 'single', script: first }));
       await cluster.kubectl('delete', 'node', 'n4');
