@@ -12,6 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { imageRegistry } from '../../../api/kinds/images/registry-names.ts';
 import { PersistentVolume, type PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { whyNotMovable } from '../../../api/kinds/storage/move-rules.ts';
 import { compactTimestamp } from '../../../api/meta/object-meta.ts';
@@ -21,6 +22,7 @@ import { type ClusterHome, clusterHome, createHome } from '../../../cluster/loca
 import { down } from '../../../cluster/local/down.ts';
 import { withMachineLock } from '../../../cluster/local/machine-lock.ts';
 import { systemClock, VirtualClock } from '../../../lib/clock.ts';
+import { recordVolume } from '../../../nodeagent/volumes/stored-volumes.ts';
 import { commandLine } from '../../cli/command-line.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { linux, needs } from '../../kit/prerequisites.ts';
@@ -130,4 +132,46 @@ it('moves no data while two nodes have a volume of the same name', async () => {
     paths.map((path) => `  claim shop/data: ${path}\n`).join(''),
   );
   expect(paths.map((path) => readdirSync(path))).toEqual([['rows'], ['rows']]);
+});
+
+/** Writes a file below the directory of node n1's persistent volumes, and returns its path. */
+function storeFile(home: ClusterHome, name: string): string {
+  const file = home.path('nodes', 'n1', 'persistent', name);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, 'precious');
+  return file;
+}
+
+it("keeps a volume without a record and a user's link, but not the registry's volume or an empty one", async () => {
+  const home = await newHome();
+  const volumes = dirname(dirname(storeFile(home, 'unrecorded/rows')));
+  storeFile(home, 'images/blob');
+  const claimRef = { namespace: imageRegistry.namespace, name: imageRegistry.name };
+  await recordVolume(dirname(volumes), {
+    metadata: { name: 'images' },
+    spec: { claimRef },
+  } as PersistentVolume);
+  mkdirSync(join(volumes, 'empty'));
+  symlinkSync(join(scratchDirectory(), 'unmounted-disk'), join(volumes, 'linked'));
+  symlinkSync('lost.image/mount/data', join(volumes, 'lost'));
+  await down({ name: 'dev' }, { home, clock: systemClock, output });
+  const [time = ''] = readdirSync(`${home.directory}.volumes`);
+  expect(readdirSync(join(`${home.directory}.volumes`, time)).sort()).toEqual(['linked', 'unrecorded']);
+});
+
+it.each([
+  ['a node holds a part of shared storage', ['shared-storage-n1/block'], 'shared volumes cannot be read'],
+  // A file in place of the mount point makes the mount fail before any program runs.
+  ['an image cannot be mounted', ['pvc-1.image/disk.xfs', 'pvc-1.image/mount'], 'the image is unchanged'],
+  ["a node's volumes cannot be listed", ['.'], 'ENOTDIR'],
+  ['the nodes cannot be listed', ['../..'], 'ENOTDIR'],
+])('deletes no data without --delete-volumes if %s', async (_what, names, message) => {
+  const home = await newHome();
+  rmSync(home.path('nodes'), { recursive: true, force: true });
+  const files = names.map((name) => storeFile(home, name));
+  const context = { home, clock: systemClock, output };
+  await expect(down({ name: 'dev' }, context)).rejects.toThrow(message);
+  expect(files.filter((file) => !existsSync(file))).toEqual([]);
+  await down({ name: 'dev', deleteVolumes: true }, context);
+  expect(existsSync(home.directory)).toBe(false);
 });

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -65,6 +65,17 @@ describe('the directory of a claim', () => {
     expect(await open()).toBe(path);
     rmSync(path, { recursive: true });
     await expect(open()).rejects.toThrow('is missing from node n1');
+  });
+
+  it('replaces the link to a lost image only after the has-data annotation is removed', async () => {
+    await open();
+    rmSync(path, { recursive: true });
+    symlinkSync('pvc-1.image/mount/data', path);
+    await expect(open()).rejects.toThrow('is missing from node n1');
+    const body = { metadata: { annotations: { [hasDataAnnotation]: null } } };
+    await client.patch(PersistentVolume, { name: 'pvc-1' }, { type: 'merge', body });
+    await open();
+    expect(statSync(path).isDirectory()).toBe(true);
   });
 
   it('is mounted without the API server if it exists, but is not created without it', async () => {

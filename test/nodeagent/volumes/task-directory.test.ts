@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { removeStrayDirectories, removeTaskDirectory } from '../../../nodeagent/volumes/task-directory.ts';
+import { needs, root } from '../../kit/prerequisites.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -30,3 +32,17 @@ it('a stray directory that cannot be removed does not block the others', async (
   await expect(removeStrayDirectories(volumes, new Set())).rejects.toThrow('too long');
   expect(readdirSync(volumes)).toEqual([tooLong]);
 });
+
+it(
+  'the removal of a task directory spares the files of a volume whose mount is busy',
+  needs(root),
+  async () => {
+    const [volume, task] = [join(directory, 'volume'), join(directory, 'task')];
+    for (const path of [volume, join(task, 'mount')]) mkdirSync(path, { recursive: true });
+    writeFileSync(join(volume, 'rows'), 'precious');
+    execFileSync('mount', ['--bind', volume, join(task, 'mount')]);
+    const file = await open(join(task, 'mount', 'rows'));
+    await removeTaskDirectory(task).finally(() => file.close());
+    expect([existsSync(task), readdirSync(volume)]).toEqual([false, ['rows']]);
+  },
+);

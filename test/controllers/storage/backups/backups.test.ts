@@ -9,6 +9,7 @@ import {
   BackupTarget,
   Namespace,
   Node,
+  PersistentVolumeClaim,
   ResourceQuota,
   RoleBinding,
   Secret,
@@ -16,6 +17,7 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../../client/testing/faulty-client.ts';
+import { expireSeries, seriesLabel } from '../../../../operations/volumes/back-up.ts';
 import { BackupWorld, hooks, namespace, variableOf } from './world.ts';
 
 let world: BackupWorld;
@@ -177,6 +179,28 @@ describe('a backup', () => {
     expect(await world.resultOf('one')).toMatchObject({ status: 'False', reason: 'BackupFailed' });
   });
 
+  it('fails if its claim is deleted while restic runs, because it may lack files', async () => {
+    world.faults.set('backup', 'hang');
+    await world.createBackup('one');
+    await world.pass();
+    await world.client.delete(PersistentVolumeClaim, { namespace, name: 'data' });
+    await world.pass();
+    world.faults.clear();
+    // A change of the task makes the simulated agent look at it again.
+    await world.setTaskStatus(world.started.at(-1)!, { message: 'continuing' });
+    expect(await world.resultOf('one')).toMatchObject({ status: 'False', reason: 'VolumeChanged' });
+  });
+
+  it('waits while its claim is held, and fails if the claim is Lost', async () => {
+    await world.setHolder('VolumeMove/other');
+    await world.createBackup('one');
+    await world.client.delete(Node, { name: 'n1' });
+    await world.pass();
+    expect((await world.backups())[0]?.status.phase).toBe('Pending');
+    await world.setHolder(null);
+    expect([(await world.resultOf('one'))?.reason, world.steps]).toEqual(['ClaimLost', []]);
+  });
+
   it('waits while the task of an earlier one may still run on an unreachable node', async () => {
     world.faults.set('backup', 'hang');
     await world.createBackup('one');
@@ -299,6 +323,39 @@ describe('gantry backup --volumes', () => {
       await world.pass(60_000);
     }
     expect(await names()).toEqual([expect.any(String), expect.any(String), 'manual']);
+  });
+
+  it('keeps the backups of a deleted claim, the last failed backup and a running one', async () => {
+    const labels = { [seriesLabel]: 'daily' };
+    const backUp = async (...names: string[]): Promise<void> => {
+      for (const name of names) {
+        await world.client.create(VolumeBackup, {
+          metadata: { namespace, name, labels },
+          spec: { claimName: 'data' },
+        });
+        await world.pass();
+        await world.pass(2000);
+      }
+    };
+    await backUp('former-1', 'former-2');
+    await world.client.delete(PersistentVolumeClaim, { namespace, name: 'data' });
+    await world.pass();
+    await expireSeries(world.client, 'daily', 1);
+    await world.addClaim('data');
+    await backUp('good-1', 'good-2');
+    world.faults.set('backup', 'TargetFull: the backup target is full');
+    await backUp('failed-1', 'failed-2');
+    world.faults.set('backup', 'hang');
+    await backUp('running');
+    await expireSeries(world.client, 'daily', 1);
+    const kept = (await world.backups()).filter(({ metadata }) => !metadata.deletionTimestamp);
+    expect(kept.map(({ metadata }) => metadata.name)).toEqual([
+      'failed-2',
+      'former-1',
+      'former-2',
+      'good-2',
+      'running',
+    ]);
   });
 
   it('writes the file but fails if a claim is not backed up, and a restore keeps newer backups', async () => {

@@ -1,6 +1,7 @@
 // @module-tag ci
 /** Restores in place and into new claims. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { unconfirmedBackup } from '../../../../api/kinds/backups/unconfirmed-backup.ts';
 import {
   Node,
   PersistentVolume,
@@ -78,6 +79,87 @@ describe('a restore in place', () => {
     await world.until(async () => (await reason()) === 'NodeUnreachable');
     expect(holderOf(await world.claim())).toBe('VolumeRestore/undo');
     await world.client.delete(VolumeRestore, metadata);
+    expect(await settledVolume()).toBe(original);
+  });
+
+  it('does not start without a completed backup, or for a claim that cannot take a new volume', async () => {
+    world.faults.set('backup', 'TargetFull: the backup target is full');
+    await world.createBackup('failed');
+    await world.resultOf('failed');
+    const { accessModes, resources } = (await world.claim()).spec;
+    const dataSourceRef = { apiGroup: 'gantry.dev', kind: 'VolumeBackup', name: 'one' };
+    for (const [name, spec] of Object.entries({
+      static: { storageClassName: '' },
+      filling: { dataSourceRef },
+    }))
+      await world.client.create(PersistentVolumeClaim, {
+        metadata: { namespace, name },
+        spec: { accessModes, resources, ...spec },
+      });
+    const cases = [
+      ['data', 'absent', 'BackupNotFound'],
+      ['data', 'failed', 'BackupNotFound'],
+      ['absent', 'one', 'ClaimNotFound'],
+      ['static', 'one', 'UnsupportedClass'],
+      ['filling', 'one', 'ClaimNotBound'],
+    ] as const;
+    for (const [claimName, backupName, expected] of cases) {
+      await world.client.create(VolumeRestore, { metadata, spec: { claimName, backupName } });
+      expect(await world.until(reason)).toBe(expected);
+      await world.client.delete(VolumeRestore, metadata);
+    }
+    expect((await world.claim()).spec.volumeName).toBe(original);
+    expect(world.steps).not.toContain('populate');
+  });
+
+  it('waits for the confirmation of its backup, and for another operation that holds the claim', async () => {
+    world.faults.set('backup-confirmation', 'TargetUnreachable: the disk is not mounted');
+    const [stored] = await world.backups();
+    await world.client.updateStatus(VolumeBackup, unconfirmedBackup(stored!, world.line.cluster.clock.now()));
+    await world.setHolder('VolumeMove/other');
+    await createRestore();
+    const waitsIn = (phase: string) =>
+      world.until(async () => {
+        const { status } = await world.client.get(VolumeRestore, metadata);
+        return status.phase === phase && conditionOf(status.conditions, 'Complete')?.reason === 'Waiting';
+      });
+    await waitsIn('Pending');
+    world.faults.clear();
+    await world.pass(30_000);
+    await waitsIn('Switching');
+    expect((await world.claim()).spec.volumeName).toBe(original);
+    await world.setHolder(null);
+    expect(await settledVolume()).not.toBe(original);
+  });
+
+  it.each<[string, string, (staging: PersistentVolumeClaim) => Promise<unknown>]>([
+    [
+      'the claim is deleted',
+      'ClaimNotFound',
+      () => world.client.delete(PersistentVolumeClaim, { namespace, name: 'data' }),
+    ],
+    [
+      'the staging claim is deleted',
+      'RestoreFailed',
+      (staging) => world.client.delete(PersistentVolumeClaim, staging.metadata),
+    ],
+    [
+      'the new volume loses its data',
+      'RestoreFailed',
+      ({ spec: { volumeName: name = '' } }) => {
+        const body = {
+          metadata: { annotations: { [hasDataAnnotation]: 'true', [dataMissingAnnotation]: 'true' } },
+        };
+        return world.client.patch(PersistentVolume, { name }, { type: 'merge', body });
+      },
+    ],
+  ])('keeps the old volume if %s after the copy', async (_what, expected, happen) => {
+    await world.addTask();
+    await world.setTaskStatus((await tasks())[0]!, { phase: 'Unknown' });
+    const { uid } = (await createRestore()).metadata;
+    await world.until(async () => (await reason()) === 'NodeUnreachable');
+    await happen(await world.claim(`restore-${uid}`));
+    await world.until(async () => (await reason()) === expected);
     expect(await settledVolume()).toBe(original);
   });
 

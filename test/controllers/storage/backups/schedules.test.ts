@@ -59,6 +59,21 @@ describe('a schedule', () => {
     ]);
   });
 
+  it('that is being deleted neither creates nor expires backups', async () => {
+    await create({ retention: { last: 2 } });
+    await passPeriods(2);
+    const patch = (body: Record<string, unknown>) =>
+      world.client.patch(VolumeBackupSchedule, metadata, { type: 'merge', body });
+    await patch({ metadata: { finalizers: ['example.com/keep'] } });
+    await world.client.delete(VolumeBackupSchedule, metadata);
+    await patch({ spec: { retention: { last: 1 } } });
+    await passPeriods(1);
+    expect([await phases(), world.steps]).toEqual([
+      ['Completed', 'Completed'],
+      ['backup', 'backup'],
+    ]);
+  });
+
   const sizes = async () => (await world.backups()).map(({ status }) => status.sizeBytes! >> 20).sort();
 
   it('keeps the backups of a deleted claim, and a restore does not choose the new, empty claim', async () => {

@@ -11,6 +11,7 @@ import {
   Task,
   VolumeBackup,
 } from '../../../../api/kinds/resources.ts';
+import { heldByAnnotation } from '../../../../api/kinds/storage/claim-hold.ts';
 import { localVolume } from '../../../../api/kinds/storage/local-volume.ts';
 import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
 import { type Condition, conditionOf } from '../../../../api/meta/conditions.ts';
@@ -163,6 +164,17 @@ export class BackupWorld {
   endTask({ metadata }: Task): Promise<void> {
     const options = { gracePeriodSeconds: 0, preconditions: { uid: metadata.uid } };
     return this.line.cluster.clientAs(controllers).delete(Task, metadata, options);
+  }
+
+  /** Holds the claim `data` as another operation does, or ends the hold. */
+  async setHolder(holder: string | null): Promise<void> {
+    const patch = {
+      type: 'merge',
+      body: { metadata: { annotations: { [heldByAnnotation]: holder } } },
+    } as const;
+    await this.line.cluster
+      .clientAs(controllers)
+      .patch(PersistentVolumeClaim, { namespace, name: 'data' }, patch);
   }
 
   createBackup(name: string, spec: object = {}, within = namespace): Promise<VolumeBackup> {

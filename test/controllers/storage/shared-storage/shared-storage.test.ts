@@ -12,8 +12,13 @@ import {
   RoleBinding,
   Secret,
   StorageClass,
+  VolumeAttachment,
 } from '../../../../api/kinds/resources.ts';
-import { sharedStorage, statusLease } from '../../../../api/kinds/storage/shared-storage.ts';
+import {
+  sharedProvisioner,
+  sharedStorage,
+  statusLease,
+} from '../../../../api/kinds/storage/shared-storage.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
@@ -36,6 +41,8 @@ const patchNode = (name: string, body: Record<string, unknown>): Promise<unknown
   cluster.client.patch(Node, { name }, { type: 'merge', body });
 const untilCommand = (command: string): Promise<unknown> =>
   cluster.api.until(() => cluster.ceph.commands.includes(command));
+const untilRetried = (start: string): Promise<unknown> =>
+  cluster.api.until(() => cluster.ceph.commands.filter((command) => command.startsWith(start)).length > 1);
 const health = async () => (await readSharedHealth(cluster.client, cluster.api.clock))!;
 
 async function start(): Promise<void> {
@@ -117,6 +124,15 @@ describe('disabling shared storage', () => {
     await api.until(async () => (await client.list(PersistentVolumeClaim)).items.length === 0);
     await expect(disable()).rejects.toThrow(`PersistentVolume ${name}`);
     expect((await client.get(StorageClass, { name: 'shared' })).provisioner).toBe('gantry.dev/shared');
+  });
+
+  it('is refused while a deleted volume is still attached to a node', async () => {
+    await cluster.client.create(VolumeAttachment, {
+      metadata: { name: 'data', finalizers: ['example.com/keep'] },
+      spec: { attacher: sharedProvisioner, nodeName: 'n1', source: { persistentVolumeName: 'deleted' } },
+    });
+    await expect(disable()).rejects.toThrow('still attached to a node');
+    expect((await cluster.client.get(StorageClass, { name: 'shared' })).provisioner).toBe(sharedProvisioner);
   });
 
   it('finishes when it is repeated after an interruption, and allows a new start', async () => {
@@ -202,6 +218,23 @@ describe('the nodes of shared storage', () => {
     await cluster.untilJobs('data', 'n2,n3,n4');
   });
 
+  it('keep an excluded node that is down, and its OSD, while data lacks copies', async () => {
+    const { api, ceph, client } = cluster;
+    await cluster.addNode('n4');
+    ceph.osds.set('n1', { status: 'down', reweight: 0, pgs: 0 });
+    ceph.groupState = 'active+undersized+degraded';
+    ceph.failing = 'osd safe-to-destroy';
+    await api.until(async () => (await health()).status?.nodes[0]?.state === 'Down');
+    await patchNode('n1', { metadata: { labels: { 'gantry.dev/shared-storage': 'false' } } });
+    await cluster.untilJobs('monitor', 'n2,n3,n4');
+    await untilRetried(ceph.failing);
+    expect(ceph.commands.filter((command) => command.includes('purge'))).toEqual([]);
+    const job = { namespace: 'kube-system', name: 'shared-data-n1' };
+    expect(await client.get(Job, job).catch(undefinedIfNotFound)).toBeDefined();
+    ceph.groupState = 'active+clean';
+    await cluster.untilJobs('data', 'n2,n3,n4');
+  });
+
   it('may be stopped one at a time, while all data has three copies', async () => {
     expect(reasonToKeep('n1', await health())).toBeUndefined();
     await patchNode('n2', { spec: { unschedulable: true } });
@@ -281,6 +314,39 @@ describe('a shared claim', () => {
       async () => !(await cluster.client.get(PersistentVolume, { name }).catch(undefinedIfNotFound)),
     );
     expect(cluster.ceph.subvolumes.has(name)).toBe(true);
+  });
+
+  it('gets a retained volume that is reserved for its name, and no new one', async () => {
+    const { api, ceph, client } = cluster;
+    await cluster.createClaim('data', '1Gi');
+    const name = (await cluster.untilBound('data')).spec.volumeName ?? '';
+    const change = (spec: object) =>
+      client.patch(PersistentVolume, { name }, { type: 'merge', body: { spec } });
+    const untilPhase = (phase: string) =>
+      api.until(async () => (await client.get(PersistentVolume, { name })).status.phase === phase);
+    await change({ persistentVolumeReclaimPolicy: 'Retain' });
+    await client.delete(PersistentVolumeClaim, data);
+    await untilPhase('Released');
+    await change({ claimRef: { uid: null } });
+    await untilPhase('Available');
+    await cluster.createClaim('data', '1Gi');
+    expect((await cluster.untilBound('data')).spec.volumeName).toBe(name);
+    expect([...ceph.subvolumes.keys()]).toEqual([name]);
+  });
+
+  it('leaves its volume until Ceph has deleted the data, and a subvolume without a volume stays', async () => {
+    const { api, ceph, client } = cluster;
+    ceph.subvolumes.set('pvc-newer-than-the-backup', 2 ** 30);
+    await cluster.createClaim('data', '1Gi');
+    const name = (await cluster.untilBound('data')).spec.volumeName ?? '';
+    const volume = () => client.get(PersistentVolume, { name }).catch(undefinedIfNotFound);
+    ceph.failing = 'fs subvolume rm';
+    await client.delete(PersistentVolumeClaim, data);
+    await untilRetried(ceph.failing);
+    expect(await volume()).toBeDefined();
+    ceph.failing = undefined;
+    await api.until(async () => !(await volume()));
+    expect([...ceph.subvolumes.keys()]).toEqual(['pvc-newer-than-the-backup']);
   });
 
   it.each(['crashBefore', 'crashAfter'] as const)(

@@ -25,6 +25,8 @@ export class CephStandIn {
   readonly subvolumes = new Map<string, number>();
   serverState = 'up:active';
   sessions: Session[] = [];
+  /** The start of the commands that fail. */
+  failing: string | undefined;
   readonly commands: string[] = [];
 
   readonly run = async (...args: string[]): Promise<string> => {
@@ -32,6 +34,7 @@ export class CephStandIn {
     const command = args.join(' ');
     const [, , verb, , name = '', ...options] = args;
     this.commands.push(command);
+    if (this.failing && command.startsWith(this.failing)) throw new Error('refused');
     if (command.startsWith('status')) return JSON.stringify(this.#status());
     if (command.startsWith('osd df')) return JSON.stringify({ nodes: this.#tree() });
     if (command.includes('client ls')) return JSON.stringify(this.sessions);

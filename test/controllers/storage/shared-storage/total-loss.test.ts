@@ -76,6 +76,26 @@ it('remove stops at once if the storage nodes are gone, and its advice leads to 
   await cluster.untilJobs('monitor', nodes.join());
 });
 
+it('storage that is down is disabled only after a retained volume is deleted, and other attachments stay', async () => {
+  const { api, client } = cluster;
+  const key = { name: volumeName! };
+  const body = { spec: { persistentVolumeReclaimPolicy: 'Retain' } };
+  await client.patch(PersistentVolume, key, { type: 'merge', body });
+  await client.delete(PersistentVolumeClaim, { namespace: 'default', name: 'data' });
+  await api.until(async () => (await client.get(PersistentVolume, key)).status.phase === 'Released');
+  expect((await line.gantry('storage disable')).err).toContain(`PersistentVolume ${volumeName}`);
+  await client.delete(PersistentVolume, key);
+  for (const { metadata } of (await client.list(Task)).items)
+    await cluster.plane.controllersClient().delete(Task, metadata, { gracePeriodSeconds: 0 });
+  const metadata = { name: 'disk', finalizers: ['example.com/detach'] };
+  await client.create(VolumeAttachment, {
+    metadata,
+    spec: { attacher: 'disks.example.com', nodeName: 'n1', source: { persistentVolumeName: 'disk' } },
+  });
+  expect(await line.gantry('storage disable')).toMatchObject({ code: 0 });
+  expect((await client.list(VolumeAttachment)).items).toMatchObject([{ metadata }]);
+});
+
 it('an outage that the loss of one node does not explain ends the wait after five minutes', async () => {
   await lose('n1');
   const { client, clock } = line.cluster;

@@ -57,6 +57,8 @@ afterEach(() => plane.stop());
 
 it('no task is bound to a held claim until it is released', async () => {
   await hold();
+  await hold();
+  await releaseClaim(plane.controllersClient(), await claim(), 'Other/x');
   expect((await bind('second', 'n1'))?.message).toContain('is held by VolumeMove/data');
   await expect(holdClaim(plane.controllersClient(), await claim(), 'Other/x')).rejects.toThrow('is held by');
   await releaseClaim(plane.controllersClient(), await claim(), holder);

@@ -1,11 +1,12 @@
 /** The class over a directory that all nodes have mounted. The test reports the outcome of the data tasks. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { PersistentVolume, PersistentVolumeClaim, Task } from '../../../../api/kinds/resources.ts';
-import { directoryProvisioner } from '../../../../api/kinds/storage/directory-volume.ts';
+import { Node, PersistentVolume, PersistentVolumeClaim, Task } from '../../../../api/kinds/resources.ts';
+import { directoryFinalizer, directoryProvisioner } from '../../../../api/kinds/storage/directory-volume.ts';
 import { dataTaskLabel } from '../../../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { FaultyClient } from '../../../../client/testing/faulty-client.ts';
+import { decideDirectory } from '../../../../controllers/storage/volumes/shared-directory/decide.ts';
 import { VolumeCluster } from './volume-cluster.ts';
 
 let cluster: VolumeCluster;
@@ -84,6 +85,26 @@ it('keeps the data with the Retain policy, even when the volume is deleted', asy
   await cluster.client.delete(PersistentVolume, { name });
   await untilNoVolume();
   expect((await dataTasks()).filter(({ metadata }) => metadata.name.startsWith('delete'))).toEqual([]);
+});
+
+it('deletes the data only while the volume has its finalizer, which stays while no node is ready', async () => {
+  await createClaim();
+  await finish('create-directory');
+  const volume = await cluster.client.get(PersistentVolume, { name: await cluster.untilBound('data') });
+  const actions = (finalizer: string, nodes: readonly Node[]): string[] => {
+    const metadata = {
+      ...volume.metadata,
+      deletionTimestamp: '2030-01-01T00:00:00Z',
+      finalizers: [finalizer],
+    };
+    return decideDirectory({ ...volume, metadata }, { tasks: [], nodes, nowMs: 0 }).map(
+      (action) => action.do,
+    );
+  };
+  const { items: nodes } = await cluster.client.list(Node);
+  expect(actions(directoryFinalizer, nodes)).toEqual(['run']);
+  expect(actions(directoryFinalizer, [])).toEqual(['report']);
+  expect(actions('example.com/keep', nodes)).toEqual([]);
 });
 
 it('removes the volume of a claim that is deleted before it is bound', async () => {

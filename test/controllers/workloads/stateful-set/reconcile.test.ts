@@ -235,6 +235,22 @@ test("with retention policy Delete, a claim is owned by the scaled-down pod or b
   expect(await owners()).toEqual({ 'data-db-0': 'Job', 'data-db-1': 'Job', 'data-db-2': 'Task' });
 });
 
+test('with retention policy Delete, a pod whose claim is already gone is scaled down', async () => {
+  await create({ replicas: 2, persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } });
+  await settled();
+  const gone = { namespace, name: 'data-db-1' };
+  await cluster.client.delete(PersistentVolumeClaim, gone);
+  await cluster.client.patch(PersistentVolumeClaim, gone, {
+    type: 'merge',
+    body: { metadata: { finalizers: null } },
+  });
+  await patch({ replicas: 1 });
+  await until(({ status }) => status.replicas === 1);
+  expect((await claims()).map(({ metadata }) => [metadata.name, metadata.ownerReferences?.[0]])).toEqual([
+    ['data-db-0', undefined],
+  ]);
+});
+
 test('a recreated pod waits for its terminating claim, and the StatefulSet reports it', async () => {
   await create({ replicas: 2, persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } });
   await settled();

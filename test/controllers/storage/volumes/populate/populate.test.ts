@@ -7,13 +7,19 @@ import {
   StorageClass,
   Task,
 } from '../../../../../api/kinds/resources.ts';
-import { isUnpopulated, populateNowAnnotation } from '../../../../../api/kinds/storage/data-source.ts';
+import {
+  isUnpopulated,
+  populateNowAnnotation,
+  unpopulatedAnnotation,
+} from '../../../../../api/kinds/storage/data-source.ts';
 import {
   dataTaskVolumes,
   localVolumeFinalizer,
   nodeOfVolume,
   volumeProtection,
 } from '../../../../../api/kinds/storage/volume-names.ts';
+import { ApiError } from '../../../../../api/meta/api-error.ts';
+import { interceptClient } from '../../../../../client/client-interceptor.ts';
 import { FaultyClient } from '../../../../../client/testing/index.ts';
 import { FillCluster } from './fill-cluster.ts';
 
@@ -106,6 +112,44 @@ describe('a clone', () => {
     await cluster.until(async () => !(await source()).finalizers?.includes(volumeProtection));
   });
 
+  it("is not bound if the deletion of the source's data began before the copy", async () => {
+    const name = await cluster.boundClaim('data');
+    await cluster.createClaim('copy', clone);
+    const task = await cluster.untilDataTask();
+    await cluster.client.delete(PersistentVolumeClaim, { namespace: 'default', name: 'data' });
+    await cluster.until(
+      async () => (await cluster.client.get(PersistentVolume, { name })).metadata.deletionTimestamp,
+    );
+    const body = { metadata: { finalizers: [localVolumeFinalizer] } };
+    await cluster.client.patch(PersistentVolume, { name }, { type: 'merge', body });
+    await cluster.finish(task, 'Succeeded');
+    await cluster.untilReason('copy', 'SourceNotFound');
+    expect((await cluster.claim('copy')).status.phase).toBe('Pending');
+  });
+
+  it('is not emptied by another copy if only a stale cache shows it as unfilled', async () => {
+    await cluster.boundClaim('data');
+    await cluster.plane.stopControllers();
+    const faulty = new FaultyClient(cluster.plane.controllersClient());
+    const client = interceptClient(faulty.client, {
+      call: async ({ verb, resource }, proceed) => {
+        const isNewTask = verb === 'create' && resource?.kind === Task.kind;
+        const unfilled = isNewTask && (await cluster.volumes()).find(isUnpopulated);
+        if (!unfilled) return proceed();
+        faulty.holdStreams();
+        const body = { metadata: { annotations: { [unpopulatedAnnotation]: null } } };
+        await cluster.client.patch(PersistentVolume, unfilled.metadata, { type: 'merge', body });
+        throw new ApiError('ServiceUnavailable', 'try again');
+      },
+    });
+    cluster.startControllers(() => client);
+    await cluster.createClaim('copy', clone);
+    await cluster.untilReason('copy', 'Copying');
+    expect(await cluster.dataTasks()).toEqual([]);
+    faulty.releaseStreams();
+    await cluster.untilBound('copy');
+  });
+
   it('stops its copy when it is deleted', async () => {
     await cluster.boundClaim('data');
     await cluster.createClaim('copy', clone);
@@ -161,6 +205,13 @@ describe('a claim explains', () => {
     await cluster.boundClaim('data', { storage: '4Gi' });
     await cluster.createClaim('copy', { ...clone, storage: '4Gi' });
     expect((await cluster.untilReason('copy', 'ProvisioningFailed')).message).toContain('n2');
+  });
+
+  it('that it does not overwrite the volume that it names', async () => {
+    const volumeName = await cluster.boundClaim('data');
+    await cluster.createClaim('copy', { spec: { dataSource, volumeName } });
+    await cluster.untilReason('copy', 'ExistingVolume');
+    expect(await cluster.dataTasks()).toEqual([]);
   });
 
   it('a kind of source that Gantry does not know', async () => {

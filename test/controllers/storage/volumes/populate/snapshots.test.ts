@@ -150,6 +150,52 @@ describe('a local snapshot', () => {
     expect((await copies())[0]?.metadata.deletionTimestamp).toBeUndefined();
   });
 
+  it('with the policy Retain does not keep an unfinished copy', async () => {
+    const retain = { driver: 'gantry.dev/local', deletionPolicy: 'Retain' } as const;
+    await cluster.client.create(VolumeSnapshotClass, { metadata: { name: 'kept' }, ...retain });
+    await take('snap', { ...ofData, volumeSnapshotClassName: 'kept' });
+    await cluster.untilDataTask();
+    await tenant.delete(VolumeSnapshot, key());
+    await untilNoSnapshot();
+    await cluster.client.delete(VolumeSnapshotContent, (await contents())[0]!.metadata);
+    await cluster.until(async () => (await copies())[0]?.metadata.deletionTimestamp);
+    expect((await copies())[0]?.spec.persistentVolumeReclaimPolicy).toBe('Delete');
+  });
+
+  it('does not copy a volume that was given to another namespace between two attempts', async () => {
+    await take();
+    await cluster.finish(await cluster.untilDataTask(), 'Failed', 'Input/output error');
+    await untilError();
+    const body = { spec: { claimRef: { namespace: 'other', uid: null } } };
+    await cluster.client.patch(PersistentVolume, { name: source }, { type: 'merge', body });
+    await cluster.cell.cluster.clock.advance(30_000);
+    await cluster.until(async () => (await statusOf())?.error?.message?.includes('was deleted or replaced'));
+    expect(await cluster.dataTasks()).toEqual([]);
+  });
+
+  it.each([
+    ['snapshotHandle', 'is not a retained snapshot'],
+    ['volumeHandle', 'is not an existing snapshot'],
+  ])(
+    "neither copies nor deletes a claim's volume that an imported content has as its %s",
+    async (field, message) => {
+      const spec = {
+        driver: 'gantry.dev/local',
+        deletionPolicy: 'Delete',
+        volumeSnapshotRef: key(),
+        source: { [field]: source },
+      } as const;
+      await cluster.client.create(VolumeSnapshotContent, { metadata: { name: 'imported' }, spec });
+      await take('snap', { source: { volumeSnapshotContentName: 'imported' } });
+      expect(await untilError()).toContain(message);
+      await tenant.delete(VolumeSnapshot, key());
+      await untilNoSnapshot();
+      expect(
+        (await cluster.volumes()).map(({ metadata, status }) => [metadata.deletionTimestamp, status.phase]),
+      ).toEqual([[undefined, 'Bound']]);
+    },
+  );
+
   it('is out of reach of another namespace', async () => {
     await take();
     await complete();
