@@ -14,6 +14,7 @@ import {
   Namespace,
   Pod,
   Secret,
+  ServiceAccount,
   Task,
 } from '../../../../api/kinds/resources.ts';
 import { sha256 } from '../../../../api/registry/digests.ts';
@@ -236,6 +237,29 @@ describe('an image policy', needs(program('cosign'), program('docker-registry'))
       deployment({ ...specOf(image('bundle')), imagePullSecrets: [{ name: 'later' }] }),
     );
     expect(warnings.join()).toContain('Secret "later" does not exist');
+  });
+
+  it("uses the pull secrets of a template's ServiceAccount, and warns of those that are unusable", async () => {
+    const create = (serviceAccountName: string) =>
+      client.create(
+        Deployment,
+        deployment({ ...specOf(image('unsigned')), imagePullSecrets: [], serviceAccountName }),
+        { dryRun: true },
+      );
+    await client.create(Secret, { metadata: { ...key, name: 'empty' } });
+    for (const name of ['login', 'empty'])
+      await client.create(ServiceAccount, { metadata: { ...key, name }, imagePullSecrets: [{ name }] });
+    await expect(create('login')).rejects.toThrow('has no signature');
+    await create('empty');
+    await create('missing');
+    expect(warnings.join()).toMatch(/Secret "empty" has no key.*ServiceAccount "missing" does not exist/);
+  });
+
+  it('refuses a task whose image reference cannot be parsed', async () => {
+    const spec = specOf(`${registry.host}/App`);
+    await expect(client.create(Task, { metadata: key, spec })).rejects.toThrow(
+      'it is not a valid image reference',
+    );
   });
 
   it('shares no credentials or results between namespaces, and skips those it does not select', async () => {
