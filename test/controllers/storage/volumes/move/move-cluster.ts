@@ -104,6 +104,10 @@ export class MoveCluster {
     };
   }
 
+  controllersClient(): Client {
+    return this.line.cluster.clientAs(component('controllers'));
+  }
+
   until(condition: () => Promise<boolean>): Promise<unknown> {
     return this.line.cluster.until(condition, { limitMs: 60_000, stepMs: 100 });
   }
@@ -193,9 +197,7 @@ export class MoveCluster {
   async #playTask(task: Task): Promise<void> {
     const { metadata, status } = task;
     if (metadata.deletionTimestamp)
-      return this.line.cluster
-        .clientAs(component('controllers'))
-        .delete(Task, metadata, { gracePeriodSeconds: 0 });
+      return this.controllersClient().delete(Task, metadata, { gracePeriodSeconds: 0 });
     if (isTerminal(status.phase)) return;
     const isReady = this.isCopied || !metadata.name.startsWith('move-sender');
     await this.setTask(task, {

@@ -15,6 +15,13 @@ import { nodeOfVolume } from '../../../../../api/kinds/storage/volume-names.ts';
 import { isServing } from '../../../../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../../../../api/meta/api-error.ts';
 import { interceptClient } from '../../../../../client/client-interceptor.ts';
+import {
+  holdWrite,
+  isReplacement,
+  replacementVolume,
+  switchClaims,
+} from '../../../../../controllers/storage/volumes/claim-switch.ts';
+import { dataTask as newDataTask } from '../../../../../controllers/storage/volumes/data-task.ts';
 import { MoveCluster, moveKey } from './move-cluster.ts';
 
 let world: MoveCluster;
@@ -175,6 +182,12 @@ describe.each(['Copying', 'Stopping'])('during %s, the workload stays on its vol
     ],
     ['the target node is deleted', 'n2 is not ready', () => world.client.delete(Node, { name: 'n2' })],
     [
+      'the new volume is deleted',
+      'the new volume of PersistentVolumeClaim "data" was deleted',
+      async () =>
+        world.client.delete(PersistentVolume, (await world.volumes()).find(isReplacement)!.metadata),
+    ],
+    [
       'the volume is expanded',
       'was expanded',
       async () => {
@@ -200,6 +213,71 @@ describe.each(['Copying', 'Stopping'])('during %s, the workload stays on its vol
     await world.client.delete(VolumeMove, moveKey);
     await world.expectSettledOn('n1');
   });
+});
+
+it.each<[string, string, (claim: PersistentVolumeClaim) => Promise<unknown>]>([
+  [
+    'the source node is unreachable',
+    'the source node n1 is not ready',
+    () => world.setNode('n1', { conditions: [{ type: 'Ready', status: 'Unknown' }] }),
+  ],
+  [
+    'the hold is ended',
+    'ended the hold',
+    (claim) => world.controllersClient().transact([holdWrite(claim, null)]),
+  ],
+  [
+    'the claim gets another volume',
+    'got another volume',
+    async (claim) => {
+      const client = world.controllersClient();
+      await client.create(
+        PersistentVolume,
+        replacementVolume(claim, { name: 'other', node: 'n1', directory: '/v' }),
+      );
+      await world.until(
+        async () => (await client.get(PersistentVolume, { name: 'other' })).status.phase === 'Available',
+      );
+      const from = await client.get(PersistentVolume, { name: claim.spec.volumeName ?? '' });
+      const to = await client.get(PersistentVolume, { name: 'other' });
+      await switchClaims(client, [{ claim, from, to }], { holder: 'VolumeMove/move' });
+    },
+  ],
+])('a move discards its copy if %s during the last pass', async (_what, message, happen) => {
+  await world.run('db', ['data']);
+  world.senderEnd = 'Running';
+  await world.startMove('n2');
+  await says('remaining changes');
+  await happen((await world.claims())[0]!);
+  expect(await world.ended()).toMatchObject({ phase: 'Failed', message: expect.stringContaining(message) });
+  await world.until(async () => (await world.volumes()).map(nodeOfVolume).join() === 'n1');
+});
+
+it('a move waits for other operations on its claim, and a second move of that claim fails', async () => {
+  await world.run('db', ['data']);
+  const client = world.controllersClient();
+  const setHolder = async (holder: string | null) =>
+    client.transact([holdWrite((await world.claims())[0]!, holder)]);
+  const mounts = {
+    '/volume': { persistentVolume: { name: (await world.volumes())[0]!.metadata.name, readOnly: true } },
+  };
+  const backup = await client.create(
+    Task,
+    newDataTask({ name: 'backup', purpose: 'backup', node: 'n1', script: 'true', mounts }),
+  );
+  await world.startMove('n2');
+  await says('waiting for another operation');
+  await setHolder('VolumeRestore/undo');
+  await client.delete(Task, backup.metadata);
+  await says('waiting for VolumeRestore/undo');
+  const second = { ...moveKey, name: 'second' };
+  await world.client.create(VolumeMove, { metadata: second, spec: { claimName: 'data', nodeName: 'n3' } });
+  const secondStatus = async () => (await world.client.get(VolumeMove, second)).status;
+  await world.until(async () => (await secondStatus()).phase === 'Failed');
+  expect((await secondStatus()).message).toContain('VolumeMove move is already moving');
+  expect((await world.tasks()).map(isServing)).toEqual([true]);
+  await setHolder(null);
+  await world.expectSettledOn('n2');
 });
 
 it('a claim that is deleted during its move leaves no volume', async () => {
