@@ -54,10 +54,10 @@ export async function deleteStoredImage(
   const name = requireReference(await withFullDigest(request, image));
   const reference = name.digest ?? name.tag ?? '';
   if (!force) {
-    const { image: stored, version } = await findStored(request, name);
-    const isRemoved =
-      stored && version && !findVersion(withoutReference(stored.versions, reference), version.digest);
-    const user = isRemoved && (await usersByDigest(request)).get(version.digest);
+    const { image: stored } = await findStored(request, name);
+    const broken = digestsBrokenBy(stored?.versions ?? [], reference);
+    const users = broken.length > 0 ? await usersByDigest(request) : undefined;
+    const user = broken.map((digest) => users?.get(digest)).find(Boolean);
     if (user)
       throw new ApiError('Conflict', `${user} uses the image ${image}; pass --force to delete it anyway`);
   }
@@ -65,6 +65,16 @@ export async function deleteStoredImage(
     method: 'DELETE',
     signal,
   });
+}
+
+/** Returns the versions that deleting `reference` removes, and the multi-platform images that lose a platform. */
+function digestsBrokenBy(versions: readonly ImageVersion[], reference: string): string[] {
+  const kept = withoutReference(versions, reference);
+  const isRemoved = (digest: string): boolean =>
+    !!findVersion(versions, digest) && !findVersion(kept, digest);
+  return versions
+    .filter(({ digest, manifests = [] }) => [digest, ...manifests].some(isRemoved))
+    .map(({ digest }) => digest);
 }
 
 /** Completes a digest that is abbreviated as in `gantry image list`. */

@@ -7,7 +7,7 @@ import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { anonymousUser } from '../../../../api/server/user.ts';
 import type { Client } from '../../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
-import { pruneStoredImages } from '../../../../operations/build/stored-images.ts';
+import { deleteStoredImage, pruneStoredImages } from '../../../../operations/build/stored-images.ts';
 
 const namespace = 'default';
 const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
@@ -178,4 +178,51 @@ it("a prune keeps a version in a job's history, and one that is tagged while it 
   const { signal } = new AbortController();
   expect(await pruneStoredImages({ client: racing, namespace, signal })).toEqual([`pruned@${digestOf('8')}`]);
   expect((await client.get(StoredImage, metadata)).versions).toHaveLength(3);
+});
+
+// The image has the index `a`, which lists the platforms `b`, without a tag, and `c`, with the tag `arm`.
+it.each([
+  ['an image whose platform is in use is refused', 'b', 'app:1', false, 'abc'],
+  ['an image that is in use is refused', 'a', 'app:1', false, 'abc'],
+  [
+    'a platform of an image that is in use is refused',
+    'a',
+    `app@${digestOf('b').slice(0, 19)}`,
+    false,
+    'abc',
+  ],
+  ['an image that is in use succeeds with force', 'b', 'app:1', true, 'c'],
+  ['an image succeeds if the platform in use has its own tag', 'c', 'app:1', false, 'c'],
+  ["a platform's tag succeeds, because the version stays", 'c', 'app:arm', false, 'abc'],
+])('the deletion of %s', async (fact, used, image, force, remaining) => {
+  const { client } = cluster;
+  const created = await client.create(Namespace, { metadata: { generateName: 'platforms-' } } as never);
+  const metadata = { namespace: created.metadata.name, name: 'app' };
+  const index = { ...version('a', '1'), manifests: [digestOf('b'), digestOf('c')] };
+  const versions = [index, { ...version('b', ''), tags: [] }, version('c', 'arm')];
+  await client.create(StoredImage, { metadata, repository: 'app', versions });
+  await client.create(Task, { metadata, spec: specWith(`app@${digestOf(used)}`) });
+  const request = { client, namespace: metadata.namespace, signal: new AbortController().signal };
+  const refusal = await deleteStoredImage(request, image, { force }).catch(
+    ({ message }: ApiError) => message,
+  );
+  expect(refusal).toEqual(fact.endsWith('refused') ? expect.stringContaining('task/app uses') : undefined);
+  const stored = await client.get(StoredImage, metadata);
+  expect(stored.versions.map(({ digest }) => digest.at(-1)).join('')).toBe(remaining);
+});
+
+it('an abbreviated digest deletes nothing unless it matches exactly one version', async () => {
+  const { client } = cluster;
+  const metadata = { namespace, name: 'similar' };
+  const versions = [version('d', '1'), { ...version('d', '2'), digest: `${digestOf('d').slice(0, -1)}e` }];
+  await client.create(StoredImage, { metadata, repository: 'similar', versions });
+  const request = { client, namespace, signal: new AbortController().signal };
+  for (const [digit, count] of [
+    ['d', 2],
+    ['f', 0],
+  ] as const)
+    await expect(
+      deleteStoredImage(request, `similar@${digestOf(digit).slice(0, 19)}`, { force: true }),
+    ).rejects.toThrow(`matches ${count} stored images`);
+  expect((await client.get(StoredImage, metadata)).versions).toHaveLength(2);
 });
