@@ -32,6 +32,12 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
   const isStrict = !options.keepVolumes && context.terminal.isInteractive;
   const stopsIf = isStrict ? 'unmoved' : 'failed';
   const drain = await nodeDrainer(context, { ...options, volumes: 'all', stopsIf, avoid: nodeNames(args) });
+  const warned = new Set<string>();
+  const onUnchecked = (message: string): void => {
+    if (!warned.has(message)) context.io.err(`Warning: ${message}\n`);
+    warned.add(message);
+  };
+  const check = { client, onUnchecked };
   return eachReported(context, nodeNames(args), async (name) => {
     const wasServer = await removeDeadServer(client, name);
     if (wasServer === 'removed') context.io.out(`etcd member ${name} removed\n`);
@@ -50,12 +56,12 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     // The agent of a node that is not ready would never report that the tasks have terminated.
     if (isConditionTrue(node.status.conditions, 'Ready'))
       try {
-        if (isStrict) await refuseUnmovableClaims(client, name);
+        if (isStrict) await refuseUnmovableClaims(check, name);
         await drain(name).catch(acceptStorageDown);
-        if (isStrict) await refuseRemainingClaims(client, name);
+        if (isStrict) await refuseRemainingClaims(check, name);
       } catch (error) {
         if (!(error instanceof UnreachableNodeError)) throw error;
-        if (!options.keepVolumes) await refuseStrandedClaims(client, name);
+        if (!options.keepVolumes) await refuseStrandedClaims(check, name);
         context.io.err(
           `Warning: node ${name} has become unreachable, so it is removed without finishing the drain\n`,
         );
@@ -66,7 +72,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     const onWait = (text: string): void => io.err(`${text}\n`);
     if (!isStorageDown)
       await waitUntilSpare(name, { client, clock, signal, timeoutMs, onWait }).catch(acceptStorageDown);
-    const volumes = await volumesWithDataOn(client, name);
+    const volumes = await volumesWithDataOn(check, name);
     await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
     context.io.out(`node/${name} removed; run 'gantry leave' on the machine to clean it up\n`);
     if (isStorageDown)

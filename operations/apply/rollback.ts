@@ -67,12 +67,9 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
   const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   if (!live || live.metadata.uid !== object.metadata.uid || live.metadata.deletionTimestamp)
     return unwritten('skipped: it was deleted after the apply');
-  const need = await whyDataNeeds(client, {
-    resource,
-    key: live.metadata,
-    now: live,
-    wanted: one.before ?? live,
-  });
+  const unchecked: string[] = [];
+  const rewind = { resource, key: live.metadata, now: live, wanted: one.before ?? live };
+  const need = await whyDataNeeds(client, rewind, unchecked);
   if (need) return unwritten(`kept: ${need}`);
   const { patch, keptFields, conflicts } = decideRollback({
     before: verb === 'unchanged' ? object : one.before!,
@@ -97,7 +94,7 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
   return {
     resource,
     object,
-    outcome: [`rolled back${exceptions}`, ...notes].join('; '),
+    outcome: [`rolled back${exceptions}`, ...unchecked, ...notes].join('; '),
     write: { verb: 'patch', resource, key: live.metadata, patch: { type: 'merge', body } },
   };
 }

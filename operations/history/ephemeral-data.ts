@@ -6,7 +6,7 @@ import { loweredRunLimitNote } from '../../api/kinds/jobs/run-retention.ts';
 import { ConfigMap, HorizontalPodAutoscaler, Job, Secret } from '../../api/kinds/resources.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import { claimTemplateOf } from '../../api/kinds/tasks/volume-references.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIf } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -16,6 +16,11 @@ interface Change {
   /** The object as it is, or undefined if it was deleted. */
   now: AnyObject | undefined;
   wanted: AnyObject;
+}
+
+/** Describes a skipped check. It does not stop an undo, because a user may edit one kind without reading another. */
+export function uncheckedNote({ plural }: { plural: string }, question: string): string {
+  return `cannot check ${question}, because you may not list ${plural}`;
 }
 
 function volumeNotes(workload: AnyObject | undefined, tasks: string): string[] {
@@ -45,12 +50,9 @@ export async function dependentVolumeNotes(client: Client, change: Change): Prom
   const isAffected = dependentsOf(change);
   if (!isAffected) return [];
   const { namespace } = change.wanted.metadata;
-  const { items } = await client.list(Job, { namespace }).catch((error: unknown) => {
-    // A user who may edit a ConfigMap need not be allowed to read jobs.
-    if (hasReason(error, 'Forbidden')) return { items: [] };
-    throw error;
-  });
-  return items
+  const jobs = await client.list(Job, { namespace }).catch(undefinedIf('Forbidden'));
+  if (!jobs) return [uncheckedNote(Job, 'whether jobs lose the data of their ephemeral volumes')];
+  return jobs.items
     .filter(isAffected)
     .flatMap((job) => volumeNotes(job as AnyObject, `the present tasks of job/${job.metadata.name}`));
 }

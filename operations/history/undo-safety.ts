@@ -3,7 +3,8 @@
  * cannot count as consent to delete data.
  *
  * Invariant: no undo leads to the deletion of a persistent claim, a snapshot, a workflow's artifacts, a backup or a
- * backup's password. Ephemeral volumes end with their tasks (ephemeral-data.ts).
+ * backup's password. Ephemeral volumes end with their tasks (ephemeral-data.ts). A check for which the user lacks
+ * permission either fails the undo or is named in a note.
  */
 
 import { hasWorkingPassword, scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
@@ -37,14 +38,14 @@ import {
 } from '../../api/kinds/resources.ts';
 import { sharedStorage } from '../../api/kinds/storage/shared-storage.ts';
 import { unconfirmedAnnotation } from '../../api/kinds/storage/volume-names.ts';
-import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import type { AnyObject, KubeObject, ObjectMeta } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
 import { sameJson } from '../../lib/json.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { dependentVolumeNotes, ephemeralVolumeNotes } from './ephemeral-data.ts';
+import { dependentVolumeNotes, ephemeralVolumeNotes, uncheckedNote } from './ephemeral-data.ts';
 
 export interface Rewind extends Located {
   /** The object as it is, or undefined if it was deleted. */
@@ -72,7 +73,8 @@ const isOf = ({ resource }: Located, { kind, group }: Pick<KindNames, 'kind' | '
 export async function planConsequences(client: Client, rewind: Rewind): Promise<Consequences> {
   const refusal = recreationRefusal(rewind) ?? storageRefusal(rewind);
   if (refusal !== undefined) throw new ApiError('Conflict', refusal);
-  const need = (await whyDataNeeds(client, rewind)) ?? (await whyArtifactsNeed(client, rewind));
+  const unchecked: string[] = [];
+  const need = (await whyDataNeeds(client, rewind, unchecked)) ?? (await whyArtifactsNeed(client, rewind));
   if (need !== undefined) throw new ApiError('Conflict', `cannot revert ${nameOf(rewind)}, because ${need}`);
   const parts = [
     await scaledClaims(client, rewind),
@@ -82,6 +84,7 @@ export async function planConsequences(client: Client, rewind: Rewind): Promise<
   return {
     protections: parts.flatMap(({ protections }) => protections),
     notes: [
+      ...unchecked,
       ...parts.flatMap(({ notes }) => notes),
       ...ephemeralVolumeNotes(rewind),
       ...(await dependentVolumeNotes(client, rewind)),
@@ -142,8 +145,15 @@ function storageRefusal(rewind: Rewind): string | undefined {
   return undefined;
 }
 
-/** Returns why reverting a ConfigMap or Secret would make stored data unreadable, or undefined if it would not. */
-export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<string | undefined> {
+/**
+ * Returns why reverting a ConfigMap or Secret would make stored data unreadable, or undefined if it would not.
+ * Appends a note to `unchecked` if the user lacks the permission to find out.
+ */
+export async function whyDataNeeds(
+  client: Client,
+  rewind: Rewind,
+  unchecked: string[],
+): Promise<string | undefined> {
   const { now, wanted, key } = rewind;
   if (!now || key.namespace !== systemNamespace) return undefined;
   if (isOf(rewind, ConfigMap) && key.name === sharedStorage.name)
@@ -151,12 +161,9 @@ export async function whyDataNeeds(client: Client, rewind: Rewind): Promise<stri
   const field = `data.${targetSecretKeys.password}`;
   const password = valueAt(now, field);
   if (!isOf(rewind, Secret) || !password || password === valueAt(wanted, field)) return undefined;
-  const { items } = await client.list(BackupTarget).catch((error: unknown) => {
-    // A user who may edit the Secrets of kube-system need not be allowed to read targets.
-    if (hasReason(error, 'Forbidden')) return { items: [] };
-    throw error;
-  });
-  const target = items.find((one) => one.spec.secretName === key.name && hasWorkingPassword(one));
+  const targets = await client.list(BackupTarget).catch(undefinedIf('Forbidden'));
+  if (!targets) unchecked.push(uncheckedNote(BackupTarget, 'whether backups need the replaced password'));
+  const target = targets?.items.find((one) => one.spec.secretName === key.name && hasWorkingPassword(one));
   return target && `its present password opens the backups in backuptarget/${target.metadata.name}`;
 }
 
@@ -206,14 +213,12 @@ async function operatorClaims(client: Client, rewind: Rewind): Promise<Consequen
   } = rewind;
   const isBuiltIn = Object.values(names).some((kind) => isOf(rewind, kind));
   if (isBuiltIn || !now || !namespace || sameJson(now.spec, wanted.spec)) return none;
-  const { items } = await client
+  const sets = await client
     .list(StatefulSet as Resource<KubeObject> as Resource<AnyObject>, { namespace })
-    .catch((error: unknown) => {
-      // A user who may edit a custom resource need not be allowed to read what its operator creates.
-      if (hasReason(error, 'Forbidden')) return { items: [] };
-      throw error;
-    });
-  const workloads = items.filter(
+    .catch(undefinedIf('Forbidden'));
+  if (!sets)
+    return { ...none, notes: [uncheckedNote(StatefulSet, 'whether its operator will delete claims')] };
+  const workloads = sets.items.filter(
     (one) =>
       deletesClaimsWhenScaled(one) &&
       one.metadata.ownerReferences?.some(({ uid }) => uid === now.metadata.uid),

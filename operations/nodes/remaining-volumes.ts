@@ -2,7 +2,12 @@
 import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
 import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
-import { isDataMissing, isUnconfirmed, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
+import {
+  isDataMissing,
+  isUnconfirmed,
+  nodeWithDataOf,
+  volumeWithClaim,
+} from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -10,16 +15,26 @@ import { claimsText } from '../plan/volume-moves.ts';
 
 const overrideHint = 'To remove the node anyway, which makes its claims Lost, pass --keep-volumes';
 
-export async function volumesWithDataOn(client: Client, node: string): Promise<PersistentVolume[]> {
+export interface VolumeCheck {
+  client: Client;
+  /** Reports a skipped check, because a user may be allowed to remove nodes but not to list storage. */
+  onUnchecked: (message: string) => void;
+}
+
+export async function volumesWithDataOn(check: VolumeCheck, node: string): Promise<PersistentVolume[]> {
   const volumes = await itemsIfAllowed(
-    client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` }),
+    check.client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` }),
+    () =>
+      check.onUnchecked(
+        `cannot check whether node ${node} holds the data of volumes, because you may not list persistentvolumes`,
+      ),
   );
   return volumes.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume));
 }
 
 /** Throws ApiError Conflict if the node has a claim's volume that no drain can move. */
-export async function refuseUnmovableClaims(client: Client, node: string): Promise<void> {
-  const problems = (await claimsOn(client, node)).flatMap(({ claim, volume }) => {
+export async function refuseUnmovableClaims(check: VolumeCheck, node: string): Promise<void> {
+  const problems = (await claimsOn(check, node)).flatMap(({ claim, volume }) => {
     const why = whyNotMovable(claim, volume);
     return why === undefined ? [] : [`claim ${keyOf(claim)} ${why}`];
   });
@@ -31,14 +46,14 @@ export async function refuseUnmovableClaims(client: Client, node: string): Promi
 }
 
 /** Throws ApiError Conflict if the node still has a claim's volume after its drain. */
-export async function refuseRemainingClaims(client: Client, node: string): Promise<void> {
-  const claims = (await claimsOn(client, node)).map(({ claim }) => keyOf(claim));
+export async function refuseRemainingClaims(check: VolumeCheck, node: string): Promise<void> {
+  const claims = (await claimsOn(check, node)).map(({ claim }) => keyOf(claim));
   if (claims.length > 0) throw notMovedError(node, claims);
 }
 
 /** Throws ApiError Conflict if a node that became unreachable during its drain is known to hold a claim's data. */
-export async function refuseStrandedClaims(client: Client, node: string): Promise<void> {
-  const claims = (await claimsOn(client, node))
+export async function refuseStrandedClaims(check: VolumeCheck, node: string): Promise<void> {
+  const claims = (await claimsOn(check, node))
     .filter(({ volume }) => !isUnconfirmed(volume))
     .map(({ claim }) => keyOf(claim));
   if (claims.length === 0) return;
@@ -56,16 +71,22 @@ export function notMovedError(node: string, claims: readonly string[]): ApiError
 }
 
 /** Returns the claims that have their data on the node, except those that are ephemeral or being deleted. */
-async function claimsOn(client: Client, node: string): Promise<ClaimedVolume[]> {
-  const volumes = (await volumesWithDataOn(client, node)).filter((volume) => !isDataMissing(volume));
+async function claimsOn(check: VolumeCheck, node: string): Promise<ClaimedVolume[]> {
+  const volumes = (await volumesWithDataOn(check, node)).filter((volume) => !isDataMissing(volume));
   if (volumes.length === 0) return [];
-  return (await itemsIfAllowed(client.list(PersistentVolumeClaim))).flatMap((claim) => {
+  const claims = await itemsIfAllowed(check.client.list(PersistentVolumeClaim), () =>
+    check.onUnchecked(
+      `cannot check whether claims still need the data of ${volumes.map(volumeWithClaim).join(', ')} on node ${node}, because you may not list persistentvolumeclaims in all namespaces`,
+    ),
+  );
+  return claims.flatMap((claim) => {
     const volume = volumes.find(({ spec }) => spec.claimRef?.uid === claim.metadata.uid);
     return volume && !isEphemeral(claim) && !claim.metadata.deletionTimestamp ? [{ claim, volume }] : [];
   });
 }
 
-/** Treats Forbidden as an empty list, because a user may be allowed to remove nodes but not to list storage. */
-async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>): Promise<T[]> {
-  return (await listing.catch(undefinedIf('Forbidden')))?.items ?? [];
+async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>, onForbidden: () => void): Promise<T[]> {
+  const list = await listing.catch(undefinedIf('Forbidden'));
+  if (!list) onForbidden();
+  return list?.items ?? [];
 }

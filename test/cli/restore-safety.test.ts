@@ -77,6 +77,10 @@ const withEphemeral = (replicas: number): string =>
     `replicas: ${replicas}`,
     `volumes: [{name: tmp, ephemeral: {volumeClaimTemplate: {spec: ${claimSpec}}}}]`,
   );
+const databaseDefinition =
+  '{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: databases.example.com}, spec: {group: example.com, scope: Namespaced, names: {kind: Database, plural: databases}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}';
+const database = (size: number): string =>
+  `{apiVersion: example.com/v1, kind: Database, metadata: {name: w}, spec: {size: ${size}}}`;
 
 const liveClaims = async (): Promise<string[]> =>
   (await plane.client.list(PersistentVolumeClaim)).items
@@ -157,12 +161,7 @@ it.each([
 ])(
   '%s of a custom resource protects the claims of its StatefulSet from its operator',
   async (_command, perform) => {
-    await succeed(
-      'apply -f -',
-      '{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: databases.example.com}, spec: {group: example.com, scope: Namespaced, names: {kind: Database, plural: databases}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}',
-    );
-    const database = (size: number): string =>
-      `{apiVersion: example.com/v1, kind: Database, metadata: {name: w}, spec: {size: ${size}}}`;
+    await succeed('apply -f -', databaseDefinition);
     await succeed('apply -f -', database(1));
     await succeed(`backup ${file}`);
     await succeed('apply -f -', database(2));
@@ -177,6 +176,31 @@ it.each([
     expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
   },
 );
+
+it('an undo succeeds without the permissions for its checks, and names the checks that it skipped', async () => {
+  await succeed(
+    'apply -f -',
+    [
+      databaseDefinition,
+      '{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: narrow}, rules: [{apiGroups: ["*"], resources: [databases, secrets], verbs: ["*"]}]}',
+      '{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: narrow}, roleRef: {kind: ClusterRole, name: narrow}, subjects: [{kind: User, name: narrow}]}',
+    ].join('\n---\n'),
+  );
+  for (const version of [1, 2]) {
+    const secret = `{apiVersion: v1, kind: Secret, metadata: {name: login, namespace: kube-system}, stringData: {password: v${version}}}`;
+    await succeed('apply -f -', `${database(version)}\n---\n${secret}`);
+  }
+  const user = { name: 'narrow', groups: ['system:authenticated'] };
+  for (const [words, kinds] of [
+    ['undo database/w', ['statefulsets']],
+    ['undo secret/login -n kube-system', ['backuptargets', 'jobs']],
+  ] as const) {
+    expect(await succeed(`${words} --dry-run`)).not.toContain('cannot check');
+    const { code, out, err } = await line.gantry(words, { user });
+    expect([code, out], err).toEqual([0, expect.stringContaining(' reverted: ')]);
+    expect(out.match(/(?<=cannot check .* may not list )\w+/g)).toEqual(kinds);
+  }
+});
 
 it('an undo names the ephemeral volumes that go with its tasks', async () => {
   await succeed('apply -f -', withEphemeral(1));

@@ -1,9 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { Node, PersistentVolume } from '../../../api/kinds/resources.ts';
+import { ClusterRole, ClusterRoleBinding, Node, PersistentVolume } from '../../../api/kinds/resources.ts';
 import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
-import { commandLine } from '../command-line.ts';
+import { type CommandLine, commandLine } from '../command-line.ts';
 
-it('remove keeps the volumes of a node, and names their claims', async () => {
+/** Starts a cluster with the node `old`, which holds the volume of the claim shop/data. */
+async function start(): Promise<CommandLine> {
   const line = await commandLine();
   onTestFinished(() => line.stop());
   const { client } = line.cluster;
@@ -16,10 +17,38 @@ it('remove keeps the volumes of a node, and names their claims', async () => {
     claimRef: { namespace: 'shop', name: 'data', uid: 'u1' },
   };
   await client.create(PersistentVolume, { metadata: { name: 'pvc-1' }, spec } as never);
+  return line;
+}
+
+it('remove keeps the volumes of a node, and names their claims', async () => {
+  const line = await start();
+  const { client } = line.cluster;
   const { code, err } = await line.gantry('remove node/old');
   expect([code, err]).toEqual([
     0,
     expect.stringMatching(/pvc-1 \(.*claim shop\/data\) stays on the removed machine/),
   ]);
   expect((await client.get(PersistentVolume, { name: 'pvc-1' })).metadata.deletionTimestamp).toBeUndefined();
+});
+
+it.each([
+  ['volumes', [], /whether node old holds the data of volumes.* may not list persistentvolumes$/],
+  ['claims', ['persistentvolumes'], /pvc-1 \(claim shop\/data\).* may not list persistentvolumeclaims/],
+])('a user who may not list %s can remove a node, and is warned once', async (_what, storage, warning) => {
+  const line = await start();
+  const { client } = line.cluster;
+  const body = { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
+  await client.patch(Node, { name: 'old' }, { type: 'merge', body }, { subresource: 'status' });
+  const metadata = { name: 'remover' };
+  const resources = ['nodes', 'nodes/removal', 'tasks', 'jobs', 'configmaps', ...storage];
+  await client.create(ClusterRole, { metadata, rules: [{ apiGroups: ['*'], resources, verbs: ['*'] }] });
+  await client.create(ClusterRoleBinding, {
+    metadata,
+    subjects: [{ kind: 'User', name: 'remover' }],
+    roleRef: { kind: 'ClusterRole', name: 'remover' },
+  });
+  const user = { name: 'remover', groups: ['system:authenticated'] };
+  const { code, err } = await line.gantry('remove node/old', { user, isInteractive: true });
+  expect([code, (await client.list(Node)).items], err).toEqual([0, []]);
+  expect(err.match(/^Warning: cannot check.*/gm)).toEqual([expect.stringMatching(warning)]);
 });
