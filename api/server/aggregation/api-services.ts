@@ -118,11 +118,13 @@ export class ApiServices {
     if (!spec.service) {
       // This APIService has no `spec.service`, so it stands for an API version that the API server itself
       // should serve. But this server does not serve that version.
-      // - If the APIService was generated for a CRD, it is obsolete, so delete it.
+      // - If the APIService was generated for a CRD, it is obsolete, so delete it, unless it has just got a Service.
       // - Otherwise keep it. An API server that runs a different Gantry release may still serve that built-in
       //   version.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
-        await this.#change(name, () => ({ type: 'remove' }));
+        await this.#change(name, (current) =>
+          current.spec.service ? { type: 'put', object: current as never } : { type: 'remove' },
+        );
       return;
     }
     const { condition, resources } = await checkServer(this.#backend, service, signal);

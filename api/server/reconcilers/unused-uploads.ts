@@ -9,11 +9,13 @@ import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
 import { resourcesWith } from '../../kinds/resources-by-trait.ts';
 import { unusedUploadMs } from '../../kinds/tasks/upload-volume.ts';
-import { undefinedIfNotFound } from '../../meta/api-error.ts';
+import { undefinedIf } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { partsOfUpload } from '../access/node-references.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
+import { checkPreconditions } from '../objects/object-lifecycle.ts';
+import type { Decision } from '../writes/proposal.ts';
 
 const intervalMs = 60_000;
 /** The kinds that hold a task template. Pods are stored as Tasks. */
@@ -76,14 +78,17 @@ export class UnusedUploads {
     return used;
   }
 
-  async #remove({ key }: CachedObject): Promise<void> {
+  /** Keeps an Upload that was rewritten or recreated after it expired, because its unused time starts again. */
+  async #remove({ key, revision }: CachedObject): Promise<void> {
     const { kinds, objects } = this.#backend;
     const { group, version, plural } = names.Upload;
     const kind = kinds.byPlural(group, version, plural)?.kind;
-    if (kind)
-      await objects
-        .change(kind, key, () => ({ type: 'remove' }), { dryRun: false })
-        .catch(undefinedIfNotFound);
+    if (!kind) return;
+    const decide: Decision = (current) => {
+      checkPreconditions(kind, current.read(), { resourceVersion: String(revision) });
+      return { type: 'remove' };
+    };
+    await objects.change(kind, key, decide, { dryRun: false }).catch(undefinedIf('NotFound', 'Conflict'));
   }
 }
 

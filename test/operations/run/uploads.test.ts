@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Job, Namespace, Node, RoleBinding, Task, Upload } from '../../../api/kinds/resources.ts';
 import { maxUploadBytes, unusedUploadMs } from '../../../api/kinds/tasks/upload-volume.ts';
+import { storeKey } from '../../../api/server/objects/keys.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
@@ -136,6 +137,25 @@ describe('Uploads', () => {
     expect(await stored()).toEqual(used.objects.map(({ name }) => name).sort());
     await cluster.client.updateStatus(Job, { ...job, status: { phase: 'Complete' } });
     await cluster.clock.advance(unusedUploadMs + 120_000);
+    expect(await stored()).toEqual([]);
+  });
+
+  it('stay for another full period if they are rewritten just before their deletion', async () => {
+    const { name } = await send(project());
+    const key = storeKey(Upload, `${namespace}/${name}`);
+    const transact = store.transact.bind(store);
+    let isRewritten = false;
+    vi.spyOn(store, 'transact').mockImplementation(async (transaction) => {
+      if (!isRewritten && transaction.operations.some((one) => one.type === 'delete' && one.key === key)) {
+        const { value } = (await store.get(key)).kv!;
+        await transact({ compares: [], operations: [{ type: 'put', key, value }] });
+        isRewritten = true;
+      }
+      return transact(transaction);
+    });
+    await cluster.clock.advance(unusedUploadMs * 1.5);
+    expect([isRewritten, await stored()]).toEqual([true, expect.arrayContaining([name])]);
+    await cluster.clock.advance(unusedUploadMs);
     expect(await stored()).toEqual([]);
   });
 

@@ -4,8 +4,10 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { names } from '../../../../api/kinds/names.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../../api/server/access/pki.ts';
+import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { respondsWith, startHookServer } from '../admission/reviews/hook-server.ts';
 import { type ReachableTask, startReachableTask } from '../reachable-task.ts';
@@ -250,4 +252,26 @@ it('a webhook may be behind a service as well', async () => {
   expect(body.message).toBe('admission webhook "w.example.com" denied the request without explanation');
   await reachable.close();
   await hooks.close();
+});
+
+it('an obsolete APIService stays if it gets a Service just before its deletion', async () => {
+  const name = 'v1.taken.example.com';
+  const key = storeKey(names.APIService, name);
+  const { store } = server;
+  const transact = store.transact.bind(store);
+  const racing = vi.spyOn(store, 'transact').mockImplementation(async (transaction) => {
+    if (transaction.operations.some((one) => one.type === 'delete' && one.key === key)) {
+      const object = JSON.parse((await store.get(key)).kv!.value.toString());
+      object.spec.service = { namespace: 'default', name: 'none', port: 443 };
+      const value = Buffer.from(JSON.stringify(object));
+      await transact({ compares: [], operations: [{ type: 'put', key, value }] });
+      racing.mockRestore();
+    }
+    return transact(transaction);
+  });
+  await server.post(apiServices, {
+    metadata: { name, labels: { 'kube-aggregator.kubernetes.io/automanaged': 'true' } },
+    spec: { group: 'taken.example.com', version: 'v1', groupPriorityMinimum: 100, versionPriority: 10 },
+  });
+  expect(await conditionOf(name)).toMatchObject({ reason: 'ServiceNotFound' });
 });
