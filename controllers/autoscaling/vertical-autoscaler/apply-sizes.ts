@@ -34,11 +34,11 @@ export async function applySizes(
   let refusal: string | undefined;
   let done = 0;
   for (let from = 0; from < batch.length && refusal === undefined; from += resizesAtOnce) {
-    const refusals = await Promise.all(
+    const results = await Promise.all(
       batch.slice(from, from + resizesAtOnce).map((one) => resizeTask(one, context.client)),
     );
-    refusal = refusals.find((problem) => problem !== undefined);
-    done += refusals.filter((problem) => problem === undefined).length;
+    refusal = results.find((result) => result.refusal !== undefined)?.refusal;
+    done += results.filter(({ isResized }) => isResized).length;
   }
   if (done > 0) {
     const message = `Resized the resource requests of ${done === 1 ? '1 task' : `${done} tasks`} to match measured usage`;

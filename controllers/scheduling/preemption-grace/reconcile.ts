@@ -13,7 +13,7 @@ import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
-import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { isWritten } from '../../toolkit/ignoring-changes.ts';
 
 const maxPreemptionGraceSeconds = 600;
 
@@ -42,7 +42,7 @@ async function reconcileTask(
   const reason = whyNeeded(task, { tasks: cache(Task).list(), jobs: cache(Job).list() });
   if (reason === undefined) return { requeueAfterMs: recheckMs };
   const options = { gracePeriodSeconds: maxPreemptionGraceSeconds, preconditions: { uid } };
-  await ignoringChanges(() => client.delete(Task, task.metadata, options));
+  if (!(await isWritten(() => client.delete(Task, task.metadata, options)))) return undefined;
   const message = `Shortened the grace period from ${deletionGracePeriodSeconds} to ${maxPreemptionGraceSeconds} seconds, because ${reason}`;
   events.record(task, { type: 'Warning', reason: 'GracePeriodShortened', message });
   return undefined;

@@ -16,11 +16,10 @@ export async function applyResize(
 ): Promise<void> {
   if ('hash' in change) return setHash(task, change.hash, client);
   const { name } = task.metadata;
-  const refusal = await resizeTask({ task, spec: change.spec }, client);
-  if (refusal === undefined) {
+  const { isResized, refusal } = await resizeTask({ task, spec: change.spec }, client);
+  if (isResized)
     events.record(job, { type: 'Normal', reason: 'Resizing', message: `Resizing task ${name} in place` });
-    return;
-  }
+  if (refusal === undefined) return;
   const message = `Task ${name} will be replaced, because it cannot be resized: ${refusal}`;
   events.record(job, { type: 'Warning', reason: 'ResizeRefused', message });
   await setHash(task, 'outdated', client);
@@ -34,13 +33,13 @@ function setHash({ metadata }: Task, hash: string, client: Client): Promise<void
 }
 
 /**
- * Resizes one task and returns the error message if the API server rejects the resize. A task that was
+ * Resizes one task. `refusal` is the error message if the API server rejects the resize. A task that was
  * changed or deleted in the meantime is left for the next reconcile.
  */
 export async function resizeTask(
   { task, spec }: { task: Task; spec: Task['spec'] },
   client: Client,
-): Promise<string | undefined> {
+): Promise<{ isResized: boolean; refusal?: string }> {
   try {
     const { uid, resourceVersion } = task.metadata;
     const { containers, initContainers } = spec;
@@ -49,10 +48,10 @@ export async function resizeTask(
       spec: { containers, ...(initContainers ? { initContainers } : {}) },
     };
     await client.patch(Task, task.metadata, { type: 'merge', body }, { subresource: 'resize' });
-    return undefined;
+    return { isResized: true };
   } catch (error) {
-    if (hasReason(error, 'Conflict', 'NotFound')) return undefined;
-    if (hasReason(error, 'Invalid', 'Forbidden')) return messageOf(error);
+    if (hasReason(error, 'Conflict', 'NotFound')) return { isResized: false };
+    if (hasReason(error, 'Invalid', 'Forbidden')) return { isResized: false, refusal: messageOf(error) };
     throw error;
   }
 }

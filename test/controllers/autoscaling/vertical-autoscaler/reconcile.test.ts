@@ -16,8 +16,11 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
+import { applySizes } from '../../../../controllers/autoscaling/vertical-autoscaler/apply-sizes.ts';
 import { verticalAutoscalerController } from '../../../../controllers/autoscaling/vertical-autoscaler/reconcile.ts';
 import { deploymentController } from '../../../../controllers/workloads/deployment/reconcile.ts';
+import { applyResize } from '../../../../controllers/workloads/job/resize-tasks.ts';
+import type { Events } from '../../../../controllers/workloads/kubernetes/owner-events.ts';
 import { replicaSetController } from '../../../../controllers/workloads/replica-set/reconcile.ts';
 import { WorkloadCluster } from '../../workloads/kubernetes/workload-cluster.ts';
 
@@ -108,6 +111,25 @@ describe('the vertical autoscaler', () => {
       status: 'False',
       reason: 'OutOfBounds',
     });
+  });
+
+  it('records no resize of a task that was changed or deleted in the meantime', async () => {
+    await start(undefined, { replicas: 3 });
+    const { client } = own.cluster;
+    const resizes = (await own.pods()).map((task) => {
+      const spec = structuredClone(task.spec);
+      spec.containers[0]!.resources.requests = { cpu: '200m', memory: '256Mi' };
+      return { task, spec };
+    });
+    const [changed, deleted] = resizes.map(({ task }) => task.metadata);
+    await client.patch(Task, changed!, { type: 'merge', body: { metadata: { labels: { new: 'label' } } } });
+    await own.cluster.endTasks(deleted!.name);
+    const messages: string[] = [];
+    const events: Events = { record: (_object, { message }) => void messages.push(message) };
+    for (const { task, spec } of resizes.slice(0, 2))
+      await applyResize(await job(), { type: 'resize', task, change: { spec } }, { client, events });
+    await applySizes(await job(), { resizes, waiting: [] }, { client, events });
+    expect(messages).toEqual([expect.stringContaining('requests of 1 task ')]);
   });
 
   it('raises memory immediately after an OOM kill', async () => {

@@ -1,7 +1,8 @@
 // @module-tag ci
 /** Tests that a long grace period is shortened only when other work waits for the task's resources. */
 import { expect, onTestFinished, test } from 'vitest';
-import { type Job, Namespace, Task } from '../../../../api/kinds/resources.ts';
+import { Event, type Job, Namespace, Task } from '../../../../api/kinds/resources.ts';
+import { interceptClient } from '../../../../client/client-interceptor.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import {
@@ -15,12 +16,19 @@ test('a task of higher priority from another namespace ends a long grace period 
   const cluster = await testCluster();
   const { client, clock, random } = cluster;
   const user = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
+  // The task sim-3 ends just before the controller shortens its grace period.
+  const racing = interceptClient(cluster.clientAs(user), {
+    call: async ({ verb, key }, proceed) => {
+      if (verb === 'delete' && key?.name === 'sim-3') await cluster.endTasks('sim-3');
+      return proceed();
+    },
+  });
   let runtime: ControllerRuntime | undefined;
   async function restartController(): Promise<void> {
     await runtime?.stop({ graceMs: 0 });
     const options = {
       logger: silentLogger,
-      client: cluster.clientAs(user),
+      client: racing,
       clock,
       random,
       component: 'test',
@@ -33,21 +41,22 @@ test('a task of higher priority from another namespace ends a long grace period 
     await runtime?.stop({ graceMs: 0 });
     await cluster.stop();
   });
-  await createSimulatedNodes(client, 2);
+  await createSimulatedNodes(client, 3);
   const containers = [{ name: 'main', command: ['true'] }];
-  for (const name of ['sim-1', 'sim-2']) {
+  for (const name of ['sim-1', 'sim-2', 'sim-3']) {
     const key = { namespace: 'default', name };
     await client.create(Task, { metadata: key, spec: { containers } });
     await client.commit({ mode: 'Incremental', binds: [{ ...key, node: name }] });
     await client.delete(Task, key, { gracePeriodSeconds: 86_400 });
   }
   await client.create(Namespace, { metadata: { name: 'other' } });
-  const metadata = { namespace: 'other', name: 'urgent' };
-  const urgent = await client.create(Task, {
-    metadata,
-    spec: { containers, priorityClassName: 'production' },
-  });
-  await client.updateStatus(Task, { ...urgent, status: { ...urgent.status, nominatedNodeName: 'sim-1' } });
+  for (const name of ['sim-1', 'sim-3']) {
+    const urgent = await client.create(Task, {
+      metadata: { namespace: 'other', name },
+      spec: { containers, priorityClassName: 'production' },
+    });
+    await client.updateStatus(Task, { ...urgent, status: { ...urgent.status, nominatedNodeName: name } });
+  }
 
   const graceOf = async (name: string) =>
     (await client.get(Task, { namespace: 'default', name })).metadata.deletionGracePeriodSeconds;
@@ -58,6 +67,11 @@ test('a task of higher priority from another namespace ends a long grace period 
   await cluster.until(async () => (await graceOf('sim-1')) === 600, { limitMs: 400_000 });
   expect(clock.now() - startMs).toBeGreaterThan(590_000);
   expect(await graceOf('sim-2')).toBe(86_400);
+  await clock.advance(60_000);
+  await expect(graceOf('sim-3')).rejects.toMatchObject({ reason: 'NotFound' });
+  expect((await client.list(Event, { namespace: 'default' })).items).toMatchObject([
+    { reason: 'GracePeriodShortened', involvedObject: { name: 'sim-1' } },
+  ]);
 });
 
 const task = {
