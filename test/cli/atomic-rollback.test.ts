@@ -8,16 +8,22 @@ import {
   CronWorkflow,
   Deployment,
   Gateway,
+  HorizontalPodAutoscaler,
   Job,
   LimitRange,
+  PersistentVolumeClaim,
   type Resource,
   Secret,
   StatefulSet,
   TCPRoute,
 } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import { interceptClient } from '../../client/client-interceptor.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { sleep } from '../../lib/clock.ts';
+import { type AppliedObject, whyKept } from '../../operations/apply/decide-rollback.ts';
+import { rollBack } from '../../operations/apply/rollback.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine, type RunOptions } from './command-line.ts';
 
@@ -224,4 +230,50 @@ it('an interrupt, --no-rollback and a paused Deployment revert nothing', async (
   expect((await apply(release('v3', { api: 'broken' }), '--no-rollback')).code).toBe(1);
   expect(await config()).toMatchObject({ version: 'v3' });
   expect((await apply(workload('Deployment', 'web', 'broken', 'paused: true'))).code).toBe(0);
+});
+
+it('a rollback skips batch jobs, claims, and the autoscalers of workloads that can have claims', () => {
+  const isKept = (resource: Resource<KubeObject>, spec: object): boolean => {
+    const object = { apiVersion: resource.apiVersion, kind: resource.kind, metadata: key('one'), spec };
+    return whyKept({ resource, object, verb: 'configured' } as AppliedObject) !== undefined;
+  };
+  expect(isKept(Job, { type: 'Batch' })).toBe(true);
+  expect(isKept(PersistentVolumeClaim, {})).toBe(true);
+  expect(isKept(HorizontalPodAutoscaler, { scaleTargetRef: { kind: 'StatefulSet' } })).toBe(true);
+  expect(isKept(HorizontalPodAutoscaler, { scaleTargetRef: { kind: 'Deployment' } })).toBe(false);
+});
+
+/** Creates an object in kube-system, and changes its data as an apply would. */
+async function configure(kind: Resource<KubeObject>, name: string): Promise<AppliedObject> {
+  const resource = kind as Resource<AnyObject>;
+  const metadata = { namespace: 'kube-system', name };
+  const before = await plane.client.create(resource, { metadata, data: { password: btoa('old') } } as never);
+  const body = { data: { password: btoa('new') } };
+  const object = await plane.client.patch(resource, metadata, { type: 'merge', body });
+  return { resource, verb: 'configured', before, object } as AppliedObject;
+}
+
+it('a rollback writes neither the settings of shared storage nor an object that was recreated', async () => {
+  const applied = [await configure(ConfigMap, 'shared-storage'), await configure(ConfigMap, 'recreated')];
+  await plane.client.delete(ConfigMap, applied[1]!.object.metadata);
+  await configure(ConfigMap, 'recreated');
+  expect((await rollBack(plane.client, applied)).map(({ outcome }) => outcome)).toEqual([
+    expect.stringMatching(/^kept: .*shared storage/),
+    'skipped: it was deleted after the apply',
+  ]);
+  for (const { object } of applied)
+    expect((await plane.client.get(ConfigMap, object.metadata)).data).toEqual({ password: btoa('new') });
+});
+
+it('the rollback of a password says so if it may not look for backups that need it', async () => {
+  const client = interceptClient(plane.client, {
+    call: ({ resource }, proceed) =>
+      resource?.kind === 'BackupTarget' ? Promise.reject(new ApiError('Forbidden', 'denied')) : proceed(),
+  });
+  expect(await rollBack(client, [await configure(Secret, 'login')])).toMatchObject([
+    {
+      outcome: expect.stringMatching(/^rolled back; cannot check .* may not list backuptargets$/),
+      object: { data: { password: btoa('old') } },
+    },
+  ]);
 });

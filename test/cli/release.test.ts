@@ -158,6 +158,19 @@ test('a running migration finishes before the next one starts', async () => {
   expect(started).toEqual(['migrate v1', 'migrate v2', 'serve v2']);
 });
 
+test('a migration that is starting is not replaced, but one that cannot start is', async () => {
+  outcome = 'Pending';
+  await apply(release('v1'), '--wait --timeout 3s');
+  expect((await apply(release('v2'), '--timeout 2s')).err).toContain(
+    'timed out waiting for the previous run',
+  );
+  const state = { waiting: { reason: 'ErrImagePull', message: 'the image does not exist' } };
+  const body = { status: { containerStatuses: [{ name: 'main', ready: false, restartCount: 0, state }] } };
+  const key = { namespace: 'default', name: 'migrate-0-0' };
+  await plane.client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' });
+  expect((await apply(release('v2'), '--timeout 2s')).out).toContain('job/migrate replaced');
+});
+
 test('an apply that was killed after any of its writes can be repeated', async () => {
   await apply(release('v1'));
   await plane.client.delete(Job, { namespace: 'default', name: 'migrate' });

@@ -9,12 +9,18 @@ import {
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
+  type Resource,
   StatefulSet,
   Task,
+  VolumeMove,
+  VolumeRestore,
+  VolumeSnapshot,
+  VolumeSnapshotContent,
 } from '../../api/kinds/resources.ts';
 import { isUnconfirmed } from '../../api/kinds/storage/volume-names.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { type AnyObject, type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
+import { planConsequences, type Rewind, undoneMetadata } from '../../operations/history/undo-safety.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -200,6 +206,67 @@ it('an undo succeeds without the permissions for its checks, and names the check
     expect([code, out], err).toEqual([0, expect.stringContaining(' reverted: ')]);
     expect(out.match(/(?<=cannot check .* may not list )\w+/g)).toEqual(kinds);
   }
+});
+
+/** Describes an undo from the spec `now`, or from a deletion, to the spec `wanted`. */
+function rewind(resource: Resource<KubeObject>, now: object | undefined, wanted: object): Rewind {
+  const place = { namespace: 'kube-system', name: 'shared-storage' };
+  const version = (spec: object, state: string) =>
+    ({
+      apiVersion: resource.apiVersion,
+      kind: resource.kind,
+      metadata: { ...place, annotations: { state } },
+      spec,
+    }) as AnyObject;
+  return {
+    resource,
+    key: place,
+    now: now && version(now, 'live'),
+    wanted: version(wanted, 'earlier'),
+  } as Rewind;
+}
+
+it('an undo is refused if it would repeat work on volumes, or lead to the deletion of their data', async () => {
+  const bound = (policy: string, uid: string) => ({
+    persistentVolumeReclaimPolicy: policy,
+    claimRef: { uid },
+  });
+  const [deleting, retaining] = [{ deletionPolicy: 'Delete' }, { deletionPolicy: 'Retain' }];
+  const cases: [Rewind, string][] = [
+    [rewind(VolumeSnapshot, undefined, { source: { persistentVolumeClaimName: 'data' } }), 'new snapshot'],
+    [rewind(VolumeSnapshot, undefined, { source: { volumeSnapshotContentName: 'old' } }), 'allowed'],
+    [rewind(VolumeSnapshotContent, undefined, { source: { volumeHandle: 'data' } }), 'new snapshot'],
+    [rewind(VolumeSnapshotContent, undefined, { source: { snapshotHandle: 'old' } }), 'allowed'],
+    [rewind(VolumeRestore, undefined, {}), 'replace the present data'],
+    [rewind(VolumeMove, undefined, {}), 'new move'],
+    [rewind(VolumeSnapshotContent, retaining, deleting), 'deletion policy'],
+    [rewind(VolumeSnapshotContent, deleting, retaining), 'allowed'],
+    [rewind(PersistentVolume, bound('Delete', 'new'), bound('Delete', 'old')), 'from its claim'],
+    [rewind(PersistentVolume, bound('Retain', 'new'), bound('Retain', 'old')), 'allowed'],
+    [rewind(PersistentVolume, bound('Delete', 'new'), bound('Delete', 'new')), 'allowed'],
+    [rewind(ConfigMap, {}, {}), 'monitors of shared storage'],
+  ];
+  for (const [undo, expected] of cases) {
+    const outcome = planConsequences(plane.client, undo).then(() => 'allowed', String);
+    expect(await outcome, JSON.stringify(undo.wanted)).toContain(expected);
+  }
+});
+
+it('an undo keeps the live annotations only of claims and volumes, which describe their data', () => {
+  const resources: Resource<KubeObject>[] = [PersistentVolume, PersistentVolumeClaim, ConfigMap];
+  const states = resources.map((one) => undoneMetadata(rewind(one, {}, {})).annotations?.['state']);
+  expect(states).toEqual(['live', 'live', 'earlier']);
+});
+
+it('an undo of an autoscaler protects the claims of a Gantry job', async () => {
+  const job = `{apiVersion: gantry.dev/v1, kind: Job, metadata: {name: w}, spec: {type: Service, replicas: 2, identity: {claimRetention: {whenScaled: Delete}, volumeClaimTemplates: [{metadata: {name: data}, spec: ${claimSpec}}]}, template: {spec: {containers: [{name: main, image: db}]}}}}`;
+  const autoscaler = (max: number): string =>
+    `{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, metadata: {name: w}, spec: {maxReplicas: ${max}, scaleTargetRef: {apiVersion: gantry.dev/v1, kind: Job, name: w}}}`;
+  await succeed('apply -f -', `${job}\n---\n${autoscaler(1)}`);
+  await succeed('apply -f -', autoscaler(2));
+  await succeed('undo hpa/w');
+  await succeed('scale job/w --replicas 1');
+  expect(await liveClaims()).toEqual(['data-w-0', 'data-w-1']);
 });
 
 it('an undo names the ephemeral volumes that go with its tasks', async () => {

@@ -1,6 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { ClusterRole, ClusterRoleBinding, Node, PersistentVolume } from '../../../api/kinds/resources.ts';
+import {
+  ClusterRole,
+  ClusterRoleBinding,
+  ConfigMap,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+} from '../../../api/kinds/resources.ts';
 import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
+import { refuseRemainingClaims } from '../../../operations/nodes/remaining-volumes.ts';
 import { type CommandLine, commandLine } from '../command-line.ts';
 
 /** Starts a cluster with the node `old`, which holds the volume of the claim shop/data. */
@@ -51,4 +59,40 @@ it.each([
   const { code, err } = await line.gantry('remove node/old', { user, isInteractive: true });
   expect([code, (await client.list(Node)).items], err).toEqual([0, []]);
   expect(err.match(/^Warning: cannot check.*/gm)).toEqual([expect.stringMatching(warning)]);
+});
+
+it('a claim keeps its node in the cluster, unless it is ephemeral or being deleted', async () => {
+  const { client } = (await start()).cluster;
+  const task = { apiVersion: 'gantry.dev/v1', kind: 'Task', name: 'user', uid: 'u2', controller: true };
+  const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+  const volume = await client.get(PersistentVolume, { name: 'pvc-1' });
+  for (const name of ['lasting', 'ephemeral', 'deleted']) {
+    const ownerReferences = name === 'ephemeral' ? [task] : [];
+    const draft = { namespace: 'default', name, ownerReferences, finalizers: ['example.com/hold'] };
+    const { metadata } = await client.create(PersistentVolumeClaim, { metadata: draft, spec } as never);
+    const claimRef = { namespace: 'default', name, uid: metadata.uid };
+    await client.create(PersistentVolume, {
+      metadata: { name },
+      spec: { ...volume.spec, claimRef },
+    } as never);
+    if (name === 'deleted') await client.delete(PersistentVolumeClaim, metadata);
+  }
+  await expect(refuseRemainingClaims({ client, onUnchecked: () => {} }, 'old')).rejects.toThrow(
+    'because claim default/lasting did not move',
+  );
+});
+
+it('a removal revokes the certificates of a node that has joined again, but not of one that does not exist', async () => {
+  const { client, clock } = (await start()).cluster;
+  const remove = () => client.raw('/api/v1/nodes/old/removal', { method: 'POST', body: {} });
+  const removedAt = async () =>
+    (await client.get(ConfigMap, { namespace: 'kube-system', name: 'removed-node-old' })).data?.['removedAt'];
+  await remove();
+  const first = await removedAt();
+  await clock.advance(5000);
+  await expect(remove()).rejects.toMatchObject({ reason: 'NotFound' });
+  expect(await removedAt()).toBe(first);
+  await client.create(Node, { metadata: { name: 'old' } });
+  await remove();
+  expect(Date.parse((await removedAt())!)).toBeGreaterThan(Date.parse(first!));
 });

@@ -1,7 +1,18 @@
 /**
  * Tests an image store with two images. One has an empty manifest file, as a power failure can leave behind.
  */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -9,7 +20,7 @@ import { sha256 } from '../../../api/registry/digests.ts';
 import { httpServer } from '../../../client/transport/http-server.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { pinBlobs } from '../../../nodeagent/images/blob-removal.ts';
+import { pinBlobs, removeUnusedBlobs } from '../../../nodeagent/images/blob-removal.ts';
 import { BlobUploads } from '../../../nodeagent/images/blob-uploads.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
 import { ImageCollector } from '../../../nodeagent/images/image-collector.ts';
@@ -97,4 +108,67 @@ test('a download that has lasted for hours keeps its files, and the blobs that i
   });
   await collect();
   expect(readdirSync(join(directory, 'blobs', 'sha256'))).toEqual([]);
+});
+
+test.each([
+  ['stops when it has freed enough', { bytes: 1, minAgeMs: 0 }],
+  ['keeps a recently used image', { minAgeMs: 90_000 }],
+])('a collection starts with the least recently used image, and %s', async (_fact, limits) => {
+  const nowMs = Date.now();
+  await touchImage(directory, images.whole, nowMs - 120_000);
+  await touchImage(directory, images.damaged, nowMs - 60_000);
+  const { removed } = await collectImages(directory, { nowMs, inUse: async () => new Set(), ...limits });
+  expect(removed.flatMap(({ names }) => names)).toEqual(['whole']);
+});
+
+test.each([
+  ['no image below', 101, ['damaged', 'whole']],
+  ['the images that no task needs above', 0, ['whole']],
+])('the agent removes %s the high threshold', async (_what, highPercent, remaining) => {
+  const collector = new ImageCollector({
+    directory,
+    references: () => [images.whole, 'absent:1'],
+    highPercent,
+    // A negative threshold makes the collector free space even on an empty disk.
+    lowPercent: -1,
+    minAgeMs: 0,
+    onEvent: () => {},
+    clock: new VirtualClock(Date.now() + 60_000),
+    logger: silentLogger,
+  });
+  collector.start();
+  await collector.stop();
+  expect(readdirSync(join(directory, 'names')).sort()).toEqual(remaining);
+});
+
+test('a collection deletes the leftovers of interrupted pulls after an hour, and names without an image', async () => {
+  const leftovers = ['tmp/pull/layer', 'downloads/record'].map((path) => join(directory, path));
+  for (const path of leftovers) {
+    mkdirSync(join(path, '..'), { recursive: true });
+    writeFileSync(path, '');
+  }
+  writeFileSync(join(directory, 'names', 'dangling'), `${digestOf('gone')} pulled`);
+  const inUse = async () => new Set(Object.values(images));
+  await collectImages(directory, { nowMs: Date.now(), inUse, minAgeMs: 0 });
+  expect(leftovers.map(existsSync)).toEqual([true, true]);
+  await collectImages(directory, { nowMs: Date.now() + 7_200_000, inUse, minAgeMs: 0 });
+  expect(leftovers.map(existsSync)).toEqual([false, false]);
+  expect(readdirSync(join(directory, 'names')).sort()).toEqual(['damaged', 'whole']);
+});
+
+test('a blob stays if a pull pins it while it is being removed', async () => {
+  const digest = digestOf('layer');
+  writeFileSync(blobPath(directory, digest), 'layer');
+  await inScratch(directory, async (scratch) => {
+    // The pin file is a FIFO at first, which holds up the removal's first read until the real file has replaced it.
+    const pins = join(scratch, 'pinned-blobs');
+    execFileSync('mkfifo', [pins]);
+    const removal = removeUnusedBlobs(directory, [digest]);
+    const fifo = await open(pins, 'w');
+    renameSync(pins, `${pins}.fifo`);
+    await pinBlobs(scratch, [digest]);
+    await fifo.close();
+    await removal;
+  });
+  expect(existsSync(blobPath(directory, digest))).toBe(true);
 });

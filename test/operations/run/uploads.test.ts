@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { Job, Namespace, Node, RoleBinding, Task, Upload } from '../../../api/kinds/resources.ts';
+import { Job, Namespace, Node, RoleBinding, Task, Upload, Workflow } from '../../../api/kinds/resources.ts';
 import { maxUploadBytes, unusedUploadMs } from '../../../api/kinds/tasks/upload-volume.ts';
 import { storeKey } from '../../../api/server/objects/keys.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
@@ -157,6 +157,20 @@ describe('Uploads', () => {
     expect([isRewritten, await stored()]).toEqual([true, expect.arrayContaining([name])]);
     await cluster.clock.advance(unusedUploadMs);
     expect(await stored()).toEqual([]);
+  });
+
+  it('stay for a failed workflow, which can be retried, but not for a failed task', async () => {
+    const { client, clock } = cluster;
+    const [kept, released] = [await send(project({ a: '1' })), await send(project({ b: '2' }))];
+    const metadata = { namespace, name: 'failed' };
+    const steps = [{ name: 'one', job: { template: { spec: specWith(kept.name) } } }];
+    await client.create(Workflow, { metadata, spec: { steps } as never });
+    await client.create(Task, { metadata, spec: specWith(released.name) });
+    const patch = { type: 'merge', body: { status: { phase: 'Failed' } } } as const;
+    await client.patch(Workflow, metadata, patch, { subresource: 'status' });
+    await client.patch(Task, metadata, patch, { subresource: 'status' });
+    await clock.advance(unusedUploadMs * 1.5);
+    expect(await stored()).toEqual(kept.objects.map(({ name }) => name).sort());
   });
 
   it('cannot be changed', async () => {

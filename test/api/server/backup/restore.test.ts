@@ -5,7 +5,9 @@ import { artifactsFinalizer, names } from '../../../../api/kinds/names.ts';
 import { localVolume } from '../../../../api/kinds/storage/local-volume.ts';
 import { isUnconfirmed } from '../../../../api/kinds/storage/volume-names.ts';
 import type { RestoreChange } from '../../../../api/meta/restore-report.ts';
+import { storedNow } from '../../../../api/server/backup/restore.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
+import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
 import { isReplacement, replacementVolume } from '../../../../controllers/storage/volumes/claim-switch.ts';
@@ -593,4 +595,50 @@ it('a restore that is interrupted after any write protects the claims when it is
     await server.post('/restore', backup);
     expect([await isOwned(), await hasOwner()]).toEqual([false, false]);
   }
+});
+
+it('a restore plans again for an object that a request in flight changes, and writes the others', async () => {
+  const server = await start();
+  const backup = await backupOf(server);
+  await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
+  await server.post(`${core}/configmaps`, settings('late', 'new'));
+  const { store } = server;
+  const transact = store.transact.bind(store);
+  const key = storeKey(names.Namespace, 'shop');
+  store.transact = async (request) => {
+    if (request.operations.some((one) => one.key === key)) {
+      store.transact = transact;
+      const metadata = { namespace: 'shop', name: 'data', uid: 'claim' };
+      const claim = {
+        apiVersion: 'v1',
+        kind: 'PersistentVolumeClaim',
+        metadata,
+        spec: claimSpec,
+        status: {},
+      };
+      const claimKey = storeKey(names.PersistentVolumeClaim, 'shop/data');
+      await transact({
+        compares: [],
+        operations: [
+          { type: 'put', key, value: (await store.get(key)).kv!.value },
+          { type: 'put', key: claimKey, value: Buffer.from(JSON.stringify(claim)) },
+        ],
+      });
+    }
+    return transact(request);
+  };
+  expect((await server.post('/restore', backup)).status).toBe(200);
+  expect((await server.get('/api/v1/namespaces/shop')).body.status.phase).toBe('Active');
+  expect((await server.get(`${core}/configmaps/late`)).status).toBe(404);
+});
+
+it('a backup contains every page of a large store', async () => {
+  const store = openMemoryStore({ clock: systemClock, logger: silentLogger });
+  const keys = Array.from({ length: 5001 }, (_, at) => storeKey(names.ConfigMap, `default/${10_000 + at}`));
+  const value = Buffer.from('{}');
+  await store.transact({ compares: [], operations: keys.map((key) => ({ type: 'put', key, value })) });
+  const found: string[] = [];
+  for await (const { key } of (await storedNow(store)).entries) found.push(key);
+  await store.close();
+  expect(found).toEqual(keys);
 });

@@ -226,3 +226,23 @@ it('an abbreviated digest deletes nothing unless it matches exactly one version'
     ).rejects.toThrow(`matches ${count} stored images`);
   expect((await client.get(StoredImage, metadata)).versions).toHaveLength(2);
 });
+
+it('a prune keeps no version for a finished task, or for the history of a job that has an owner', async () => {
+  const { client } = cluster;
+  const metadata = { namespace: 'other', name: 'done' };
+  const versions = [...'234'].map((digit) => ({ ...version(digit, ''), tags: [] }));
+  await client.create(StoredImage, { metadata, repository: 'done', versions });
+  const task = await client.create(Task, { metadata, spec: specWith(`done@${digestOf('2')}`) });
+  await client.updateStatus(Task, { ...task, status: { ...task.status, phase: 'Failed' } });
+  const specOf = (digit: string) => ({
+    type: 'Service' as const,
+    template: { spec: specWith(`done@${digestOf(digit)}`) },
+  });
+  const ownerReferences = [
+    { apiVersion: 'example.com/v1', kind: 'App', name: 'app', uid: 'u', controller: true },
+  ];
+  await client.create(Job, { metadata: { ...metadata, ownerReferences }, spec: specOf('3') });
+  await client.patch(Job, metadata, { type: 'merge', body: { spec: specOf('4') } });
+  await pruneStoredImages({ client, namespace: 'other', signal: new AbortController().signal });
+  expect((await client.get(StoredImage, metadata)).versions).toMatchObject([{ digest: digestOf('4') }]);
+});

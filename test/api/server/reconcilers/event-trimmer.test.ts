@@ -29,6 +29,7 @@ it('the oldest normal Events of the busiest namespace go first, also if a server
   await record('default/replaced-text', { about: { name: 'app', uid: 'ConfigMap' } });
   await record('default/live-by-name', { about: { name: 'app' } });
   await record('default/foreign', { about: { namespace: 'quiet' } });
+  await record('default/unknown-kind', { about: { kind: 'Widget' } });
   await record('default/warning', { type: 'Warning' });
   await record('quiet/old', { count: 9 });
   await record('default/old', { count: 2600 });
@@ -45,10 +46,17 @@ it('the oldest normal Events of the busiest namespace go first, also if a server
   });
   await server.server.close();
   dying.mockRestore();
-  expect(await countOf('')).toBe(5115);
+  expect(await countOf('')).toBe(5116);
   server = await TestServer.start({ clock, store: server.store });
-  await eventually('the Events are trimmed', async () => (await countOf('')) === 5003);
+  await eventually('the Events are trimmed', async () => (await countOf('')) === 5004);
   expect(await countOf('quiet/')).toBe(9);
-  for (const [name, count] of Object.entries({ live: 2, replaced: 0, foreign: 1, warning: 1, new: 2600 }))
+  for (const [name, count] of Object.entries({
+    live: 2,
+    replaced: 0,
+    foreign: 1,
+    unknown: 1,
+    warning: 1,
+    new: 2600,
+  }))
     expect(await countOf(`default/${name}`), name).toBe(count);
 });

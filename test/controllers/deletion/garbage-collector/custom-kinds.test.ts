@@ -5,13 +5,23 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { ConfigMap, CustomResourceDefinition, Namespace } from '../../../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  CustomResourceDefinition,
+  Namespace,
+  type Resource,
+} from '../../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
-import { ownerReference } from '../../../../api/meta/object-meta.ts';
+import { type KubeObject, ownerReference } from '../../../../api/meta/object-meta.ts';
 import { interceptClient } from '../../../../client/client-interceptor.ts';
+import { Informer } from '../../../../client/informer.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
+import { customResources } from '../../../../controllers/deletion/custom-resources.ts';
+import { CollectedKinds } from '../../../../controllers/deletion/garbage-collector/collected-kinds.ts';
+import { collect } from '../../../../controllers/deletion/garbage-collector/garbage-collector.ts';
 import { CronTab } from '../../../../docs/examples/crontab-controller.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { ControlPlane } from '../../control-plane.ts';
 
@@ -124,6 +134,34 @@ test('deleting a namespace deletes its custom objects', async () => {
   await plane.client.delete(Namespace, { name: 'team-a' });
   await vi.waitFor(() => expectGone(plane.client.get(Namespace, { name: 'team-a' })), patience);
   expect((await plane.client.list(CronTab)).items).toEqual([]);
+});
+
+test('objects are collected through another version if the storage version is not served', async () => {
+  const stored = await plane.client.get(CustomResourceDefinition, { name: definition.metadata.name });
+  const hidden = { ...stored.spec.versions[0]!, served: false };
+  const versionsOf = (...versions: (typeof hidden)[]) =>
+    customResources([{ ...stored, spec: { ...stored.spec, versions } }]).map(({ version }) => version);
+  expect(versionsOf(hidden, { ...hidden, name: 'v2', served: true, storage: false })).toEqual(['v2']);
+  expect(versionsOf(hidden)).toEqual([]);
+});
+
+test('a dependent stays if the kind of its owner is no longer served', async () => {
+  const owner = await createCronTab('owner');
+  const { client } = plane;
+  const kinds = new CollectedKinds();
+  const informers = [ConfigMap, CronTab].map(
+    (resource) => new Informer({ client, resource: resource as Resource<KubeObject>, logger: silentLogger }),
+  );
+  const metadata = { namespace: 'default', name: 'child', ownerReferences: [ownerReference(owner)] };
+  const child = await client.create(ConfigMap, { metadata });
+  const [, removeCronTabs] = informers.map((informer) => kinds.add(informer.start(), () => {}));
+  await vi.waitFor(() => {
+    expect([kinds.cachedDependents(owner).length, kinds.hasUncachedOwner(child)]).toEqual([1, false]);
+  }, patience);
+  removeCronTabs!();
+  await Promise.all(informers.map((informer) => informer.stop()));
+  await collect(child, { resource: ConfigMap, kinds, client });
+  expect((await client.get(ConfigMap, metadata)).metadata.ownerReferences).toHaveLength(1);
 });
 
 test('the controllers keep working after a CustomResourceDefinition is deleted', async () => {

@@ -1,10 +1,13 @@
 // @module-tag ci
 /** Tests the garbage collector and the namespace controller against the real API server. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ConfigMap, Job, Namespace } from '../../../../api/kinds/resources.ts';
-import type { OwnerReference } from '../../../../api/meta/object-meta.ts';
+import { namespaceFinalizer } from '../../../../api/kinds/names.ts';
+import { ClusterRole, ConfigMap, Job, Namespace } from '../../../../api/kinds/resources.ts';
+import { type OwnerReference, ownerReference } from '../../../../api/meta/object-meta.ts';
 import type { DeleteParameters } from '../../../../client/client.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
+import { reconcileNamespace } from '../../../../controllers/deletion/namespace/namespace.ts';
+import { VirtualClock } from '../../../../lib/clock.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { ControlPlane } from '../../control-plane.ts';
 
@@ -140,6 +143,18 @@ describe('foreground deletion', () => {
   });
 });
 
+test('a cluster-scoped owner that is deleted with policy Orphan leaves its dependents in namespaces', async () => {
+  const owner = await plane.client.create(ClusterRole, { metadata: { name: 'owner' } });
+  const { metadata } = await createConfigMap('child', ownerReference(owner));
+  await plane.client.delete(ClusterRole, owner.metadata, { propagationPolicy: 'Orphan' });
+  plane.startControllers();
+  await vi.waitFor(
+    () => expect(plane.client.get(ClusterRole, owner.metadata)).rejects.toMatchObject({ reason: 'NotFound' }),
+    patience,
+  );
+  expect((await plane.client.get(ConfigMap, metadata)).metadata.ownerReferences ?? []).toEqual([]);
+});
+
 describe('objects in an ownership cycle', () => {
   const names = ['first', 'second', 'third'];
   /** Creates ConfigMaps that are each owned by the previous one. The last owns the first. */
@@ -249,6 +264,20 @@ describe('a deleted namespace', () => {
       patience,
     );
     expect(await plane.taskNames('team')).toEqual([]);
+  });
+
+  test('is not emptied if a restore has cancelled the deletion that the cache still shows', async () => {
+    const { client } = plane;
+    await createConfigMap('settings');
+    const live = await client.get(Namespace, { name: 'default' });
+    const metadata = {
+      ...live.metadata,
+      deletionTimestamp: '2030-01-01T00:00:00Z',
+      finalizers: [namespaceFinalizer],
+    };
+    const cached: Namespace = { ...live, metadata, status: { phase: 'Terminating' } };
+    await reconcileNamespace(cached, { client, clock: new VirtualClock() });
+    await expectConfigMaps('settings');
   });
 
   test('waits for finalizers and reports what remains', async () => {

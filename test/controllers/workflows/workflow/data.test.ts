@@ -2,7 +2,15 @@
 /** Tests outputs, fan-out, artifacts and the step cache with the job and workflow controllers and a simulated node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { artifactsFinalizer } from '../../../../api/kinds/names.ts';
-import { ConfigMap, Job, Namespace, type Resource, Task, Workflow } from '../../../../api/kinds/resources.ts';
+import {
+  ConfigMap,
+  Job,
+  Namespace,
+  PersistentVolumeClaim,
+  type Resource,
+  Task,
+  Workflow,
+} from '../../../../api/kinds/resources.ts';
 import { actionPath } from '../../../../api/kinds/workflows/workflow-state.ts';
 import type { KubeObject } from '../../../../api/meta/object-meta.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
@@ -220,6 +228,25 @@ describe('the cache', () => {
     expect(await isHit(cached(['a']), 'second')).toBe(false);
   });
 
+  test('deletes no ConfigMap that lacks its label or a valid expiry', async () => {
+    const { client } = cluster.api;
+    const labels = { 'gantry.dev/step-cache': 'x' };
+    const expiring = (time: string) => ({ namespace, annotations: { 'gantry.dev/expires-at': time } });
+    const soon = expiring(new Date(cluster.api.clock.now() + 10_000).toISOString());
+    await client.create(ConfigMap, { metadata: { ...expiring('never'), name: 'invalid', labels } });
+    for (const name of ['adopted', 'expired'])
+      await client.create(ConfigMap, { metadata: { ...soon, name, labels } });
+    await cluster.api.clock.advance(1000);
+    await client.patch(
+      ConfigMap,
+      { namespace, name: 'adopted' },
+      { type: 'merge', body: { metadata: { labels: null } } },
+    );
+    await cluster.api.clock.advance(20_000);
+    const { items } = await client.list(ConfigMap, { namespace });
+    expect(items.map(({ metadata }) => metadata.name)).toEqual(['adopted', 'invalid']);
+  });
+
   test('holds no failed step, and deletes an entry when it expires', async () => {
     cluster.fails = isOf('work');
     await run(
@@ -333,6 +360,29 @@ describe('cached artifacts', () => {
     });
     await remove('wf');
     expect(deleted()).toEqual([]);
+  });
+
+  test.each([
+    ['are deleted from a claim by a job that ends with the claim', false],
+    ['need no job if their claim is being deleted', true],
+  ])('%s', async (_fact, isDeleted) => {
+    const { client } = cluster.api;
+    const { metadata } = await client.create(PersistentVolumeClaim, {
+      metadata: { namespace, name: 'files', finalizers: ['example.com/hold'] },
+      spec: { accessModes: ['ReadWriteMany'], resources: { requests: { storage: '1Gi' } } },
+    });
+    await create({ ...spec, artifactStore: { claimName: 'files', reclaimPolicy: 'Delete' } });
+    await until(async () => {
+      const { metadata } = await client.get(Workflow, { namespace, name: 'wf' });
+      return metadata.finalizers?.includes(artifactsFinalizer) === true;
+    });
+    if (isDeleted) await client.delete(PersistentVolumeClaim, metadata);
+    await client.delete(Workflow, { namespace, name: 'wf' });
+    await until(async () => (await names(Workflow)).length === 0);
+    const { items } = await client.list(Job, { labelSelector: 'gantry.dev/deletes-artifacts-of=wf' });
+    expect(items.map((one) => one.metadata.ownerReferences?.[0]?.uid)).toEqual(
+      isDeleted ? [] : [metadata.uid],
+    );
   });
 
   test('stay when their namespace is deleted, and do not hold up that deletion', async () => {
