@@ -18,6 +18,7 @@ import { affinityTo, keptVolumeAnnotation, localClassName } from '../../api/kind
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { countByKey } from '../../lib/group-by.ts';
 import { runCommand, tryCommand } from '../../nodeagent/command.ts';
 import {
   type StoredVolume,
@@ -99,7 +100,8 @@ function holdsImages({ spec }: NodeVolume): boolean {
  * is provisioned again on another node, for example after a restore.
  */
 function refuseEqualNames(volumes: readonly NodeVolume[]): void {
-  const equal = volumes.filter((one) => volumes.some((other) => other !== one && other.name === one.name));
+  const counts = countByKey(volumes, ({ name }) => name);
+  const equal = volumes.filter(({ name }) => counts.get(name) !== 1);
   if (equal.length === 0) return;
   throw new ApiError(
     'Conflict',

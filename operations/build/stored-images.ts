@@ -1,5 +1,5 @@
 /** Lists and deletes the stored images of a namespace. garbage-collection.ts frees their space. */
-import { findVersion, platformDigests, withoutReference } from '../../api/kinds/images/image-versions.ts';
+import { platformDigests, withoutReference } from '../../api/kinds/images/image-versions.ts';
 import { imageNameOf, repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
 import type { ImageVersion } from '../../api/kinds/images/stored-image.ts';
 import { ControllerRevision, Job, type Resource, StoredImage, Task } from '../../api/kinds/resources.ts';
@@ -69,11 +69,10 @@ export async function deleteStoredImage(
 
 /** Returns the versions that deleting `reference` removes, and the multi-platform images that lose a platform. */
 function digestsBrokenBy(versions: readonly ImageVersion[], reference: string): string[] {
-  const kept = withoutReference(versions, reference);
-  const isRemoved = (digest: string): boolean =>
-    !!findVersion(versions, digest) && !findVersion(kept, digest);
+  const removed = new Set(versions.map(({ digest }) => digest));
+  for (const { digest } of withoutReference(versions, reference)) removed.delete(digest);
   return versions
-    .filter(({ digest, manifests = [] }) => [digest, ...manifests].some(isRemoved))
+    .filter(({ digest, manifests = [] }) => [digest, ...manifests].some((each) => removed.has(each)))
     .map(({ digest }) => digest);
 }
 

@@ -11,16 +11,12 @@ import { valueAt } from '../../api/meta/field-path.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { sameJson } from '../../lib/json.ts';
+import { uncheckedNote } from '../objects/unchecked-note.ts';
 
 interface Change {
   /** The object as it is, or undefined if it was deleted. */
   now: AnyObject | undefined;
   wanted: AnyObject;
-}
-
-/** Describes a skipped check. It does not stop an undo, because a user may edit one kind without reading another. */
-export function uncheckedNote({ plural }: { plural: string }, question: string): string {
-  return `cannot check ${question}, because you may not list ${plural}`;
 }
 
 function volumeNotes(workload: AnyObject | undefined, tasks: string): string[] {

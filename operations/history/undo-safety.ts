@@ -45,7 +45,8 @@ import type { Client, Patch } from '../../client/client.ts';
 import { sameJson } from '../../lib/json.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
-import { dependentVolumeNotes, ephemeralVolumeNotes, uncheckedNote } from './ephemeral-data.ts';
+import { uncheckedNote } from '../objects/unchecked-note.ts';
+import { dependentVolumeNotes, ephemeralVolumeNotes } from './ephemeral-data.ts';
 
 export interface Rewind extends Located {
   /** The object as it is, or undefined if it was deleted. */

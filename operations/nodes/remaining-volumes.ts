@@ -11,6 +11,7 @@ import {
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { uncheckedNote } from '../objects/unchecked-note.ts';
 import { claimsText } from '../plan/volume-moves.ts';
 
 const overrideHint = 'To remove the node anyway, which makes its claims Lost, pass --keep-volumes';
@@ -22,14 +23,14 @@ export interface VolumeCheck {
 }
 
 export async function volumesWithDataOn(check: VolumeCheck, node: string): Promise<PersistentVolume[]> {
-  const volumes = await itemsIfAllowed(
-    check.client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` }),
-    () =>
-      check.onUnchecked(
-        `cannot check whether node ${node} holds the data of volumes, because you may not list persistentvolumes`,
-      ),
-  );
-  return volumes.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume));
+  const volumes = await check.client
+    .list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` })
+    .catch(undefinedIf('Forbidden'));
+  if (!volumes) {
+    check.onUnchecked(uncheckedNote(PersistentVolume, `whether node ${node} holds the data of volumes`));
+    return [];
+  }
+  return volumes.items.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume));
 }
 
 /** Throws ApiError Conflict if the node has a claim's volume that no drain can move. */
@@ -74,19 +75,14 @@ export function notMovedError(node: string, claims: readonly string[]): ApiError
 async function claimsOn(check: VolumeCheck, node: string): Promise<ClaimedVolume[]> {
   const volumes = (await volumesWithDataOn(check, node)).filter((volume) => !isDataMissing(volume));
   if (volumes.length === 0) return [];
-  const claims = await itemsIfAllowed(check.client.list(PersistentVolumeClaim), () =>
-    check.onUnchecked(
-      `cannot check whether claims still need the data of ${volumes.map(volumeWithClaim).join(', ')} on node ${node}, because you may not list persistentvolumeclaims in all namespaces`,
-    ),
-  );
-  return claims.flatMap((claim) => {
+  const claims = await check.client.list(PersistentVolumeClaim).catch(undefinedIf('Forbidden'));
+  if (!claims) {
+    const question = `whether claims still need the data of ${volumes.map(volumeWithClaim).join(', ')} on node ${node}`;
+    check.onUnchecked(`${uncheckedNote(PersistentVolumeClaim, question)} in all namespaces`);
+    return [];
+  }
+  return claims.items.flatMap((claim) => {
     const volume = volumes.find(({ spec }) => spec.claimRef?.uid === claim.metadata.uid);
     return volume && !isEphemeral(claim) && !claim.metadata.deletionTimestamp ? [{ claim, volume }] : [];
   });
-}
-
-async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>, onForbidden: () => void): Promise<T[]> {
-  const list = await listing.catch(undefinedIf('Forbidden'));
-  if (!list) onForbidden();
-  return list?.items ?? [];
 }
