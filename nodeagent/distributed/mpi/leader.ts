@@ -3,7 +3,7 @@
  * with Open MPI's settings, and passes the commands of mpirun on to the workers.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import { createServer, isIPv4, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -128,8 +128,14 @@ function configure(
     ['opal_if_do_not_resolve', 'prte_do_not_resolve', '1'],
     // Disable core binding, or Open MPI would bind the first rank of every member on a node to the same core.
     ['hwloc_base_binding_policy', 'hwloc_default_binding_policy', 'none'],
+    // Start ranks on the daemon's main thread. With other threads, the daemon can miss the exit of a short-lived
+    // rank, and mpirun then waits forever (PRRTE commit 8a730aa883).
+    ['odls_base_max_threads', 'odls_base_max_threads', '0'],
   ];
+  // Open MPI 5 finds no route from an IPv6 address to itself, so members that share an address must use IPv4.
+  const sharesIPv4Address = addresses.every(isIPv4) && new Set(addresses).size < addresses.length;
   return {
+    ...(sharesIPv4Address && { OMPI_MCA_btl_tcp_disable_family: '6' }),
     GANTRY_MPI_HOSTFILE: hostFile,
     OMPI_ALLOW_RUN_AS_ROOT: '1',
     OMPI_ALLOW_RUN_AS_ROOT_CONFIRM: '1',

@@ -301,11 +301,12 @@ describe.concurrent(
 describe.concurrent('a distributed job', needs(openMpi, program('gcc')), () => {
   it.each([
     [4, 'the host network', true],
+    [5, 'the host network', true],
     [5, 'their own networks', false],
   ])(
     'runs the ranks of Open MPI %d in three members on two nodes, on %s',
     async (version, _, hostNetwork) => {
-      const team = await TestNamespace.create(cluster, `mpi-${version}`);
+      const team = await TestNamespace.create(cluster, `mpi-${version}-${hostNetwork ? 'host' : 'own'}`);
       const example = parseAllDocuments(readFileSync('docs/examples/distributed/mpi.yaml', 'utf8'));
       const [pi, source] = example.map((document) => document.toJS()) as [Job, object];
       const { spec } = pi.spec.template;

@@ -83,5 +83,16 @@ describe('the MPI helper', needs(linux), () => {
         expect([stdout.split('\n').length, new Set(stdout.split('\n')).size]).toEqual([8, 4]);
       },
     );
+
+    if (version === 5)
+      it(
+        'lets Open MPI 5 start ranks without the threads that make it miss their exit',
+        needs({ isMet: existsSync(mpirun), reason }, hasNetwork),
+        async () => {
+          const { stdout } = await runJob(2, `${shellQuoted(mpirun)} sh -c 'ls /proc/$PPID/task | wc -l'`);
+          // By default, a daemon of Open MPI 5 has 16 such threads.
+          expect(stdout).toMatch(/^(\d\n){3}\d$/);
+        },
+      );
   }
 });
