@@ -10,6 +10,8 @@ import { sleep, systemClock } from '../../lib/clock.ts';
 export interface RequestResult {
   /** The HTTP status code, or the error code if the request failed. */
   status: number | string;
+  /** The start of the request, on the generator's monotonic clock. */
+  startMs: number;
   tookMs: number;
 }
 
@@ -21,7 +23,7 @@ function ask(): Promise<RequestResult> {
   const startMs = performance.now();
   return new Promise((resolve) => {
     const end = (status: RequestResult['status']): void =>
-      resolve({ status, tookMs: performance.now() - startMs });
+      resolve({ status, startMs, tookMs: performance.now() - startMs });
     const fail = ({ code, message }: NodeJS.ErrnoException): void => end(code ?? message);
     get(url, { agent: false, signal: AbortSignal.timeout(timeoutMs) }, (response) => {
       response.on('error', fail).on('end', () => end(response.statusCode ?? 0));

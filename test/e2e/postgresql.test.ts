@@ -54,7 +54,9 @@ const items = [
   },
 ];
 
-describe('PostgreSQL under load', needs(program('pgbench')), () => {
+const copyTimeoutMs = 400_000;
+
+describe('PostgreSQL under load', { ...needs(program('pgbench')), timeout: 2 * copyTimeoutMs }, () => {
   const cluster = new DatabaseCluster('postgresql');
   const env = { PGHOST: '', PGUSER: 'postgres', PGCONNECT_TIMEOUT: '2' };
   const stop = new AbortController();
@@ -64,6 +66,12 @@ describe('PostgreSQL under load', needs(program('pgbench')), () => {
   const sql = async (query: string): Promise<string> =>
     (await execa('psql', ['-XAtc', query], { env, timeout: 60_000 })).stdout;
   const untilItAnswers = () => eventually('PostgreSQL answers', () => sql('select 1'));
+
+  /** Runs a command that copies the whole database, which takes minutes while other tests use the cores. */
+  async function copy(...args: string[]): Promise<void> {
+    const { exitCode, stderr } = await cluster.gantry(args, { timeout: copyTimeoutMs });
+    expect(exitCode, stderr).toBe(0);
+  }
 
   /** Repeats `work` until the tests end. The database is down at times, so failures are expected. */
   async function repeat(work: (round: number) => Promise<unknown>): Promise<void> {
@@ -127,7 +135,7 @@ describe('PostgreSQL under load', needs(program('pgbench')), () => {
 
   it('moves with its volume when its node is drained', async () => {
     const node = await cluster.untilDatabaseRuns();
-    await cluster.succeed('drain', node);
+    await copy('drain', node);
     expect(await cluster.untilDatabaseRuns()).not.toBe(node);
     await untilTransactionsCommit();
     await expectIntact([...acknowledged]);
@@ -136,7 +144,7 @@ describe('PostgreSQL under load', needs(program('pgbench')), () => {
 
   it('has every transaction from before its backup, after its node is destroyed', async () => {
     const beforeBackup = [...acknowledged];
-    await cluster.succeed('volume', 'backup', claim);
+    await copy('volume', 'backup', claim);
     await untilTransactionsCommit();
     const node = await cluster.untilDatabaseRuns();
     await powerOffNode(cluster, node);
@@ -144,7 +152,7 @@ describe('PostgreSQL under load', needs(program('pgbench')), () => {
     await unmountBelow(volumes);
     rmSync(volumes, { recursive: true });
     await cluster.client.delete(Node, { name: node });
-    await cluster.succeed('volume', 'restore', claim);
+    await copy('volume', 'restore', claim);
     expect(await cluster.untilDatabaseRuns()).not.toBe(node);
     await untilTransactionsCommit();
     await expectIntact(beforeBackup);

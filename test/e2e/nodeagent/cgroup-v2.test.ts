@@ -21,7 +21,8 @@ const cgroupSuites = [
   ['drivers', "driver 'oci"],
   ['eviction', 'a node that runs out of'],
   ['resize', 'a running task'],
-  ['images', 'images on a node'],
+  // A user namespace needs ID-mapped mounts, which tmpfs has only since Linux 6.3. The guest's kernel is older.
+  ['images', 'images on a node(?!.*user namespace)'],
   ['fence', 'may run at most once'],
 ] as const;
 
