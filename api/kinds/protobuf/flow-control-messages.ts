@@ -25,7 +25,7 @@ LimitedPriorityLevelConfiguration: 1 nominalConcurrencyShares=30 number, 2 limit
 ExemptPriorityLevelConfiguration: 1 nominalConcurrencyShares=0 number, 2 lendablePercent=0 number
 PriorityLevelConfigurationCondition: 1 type, 2 status, 3 lastTransitionTime time, 4 reason, 5 message
 FlowSubject: 1 kind!, 2 user UserSubject, 3 group GroupSubject, 4 serviceAccount ServiceAccountSubject
-ResourcePolicyRule: 1 verbs! text[], 2 apiGroups! text[], 3 resources! text[], 4 clusterScope flag,
+ResourcePolicyRule: 1 verbs! text[], 2 apiGroups! text[], 3 resources! text[], 4 clusterScope flag?,
   5 namespaces text[]
 NonResourcePolicyRule: 1 verbs! text[], 6 nonResourceURLs! text[]
 LimitResponse: 1 type! Queue|Reject, 2 queuing QueuingConfiguration

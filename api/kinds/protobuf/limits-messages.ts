@@ -20,7 +20,8 @@ ResourceQuotaSpec: 1 hard {quantity}, 2 scopes text[], 3 scopeSelector ScopeSele
 ResourceQuotaStatus: 1 hard {quantity}, 2 used {quantity}
 LimitRangeSpec: 1 limits! LimitRangeItem[]
 CrossVersionObjectReference: 1 kind!, 2 name!, 3 apiVersion
-MetricSpec: 1 type! ContainerResource|External|Object|Pods|Resource, 2 object ObjectMetricSource, 3 pods PodsMetricSource, 4 resource ResourceMetricSource,
+MetricSpec: 1 type! ContainerResource|External|Object|Pods|Resource, 2 object ObjectMetricSource,
+  3 pods PodsMetricSource, 4 resource ResourceMetricSource,
   5 external ExternalMetricSource, 7 containerResource ContainerResourceMetricSource
 HorizontalPodAutoscalerBehavior: 1 scaleUp HPAScalingRules, 2 scaleDown HPAScalingRules
 MetricStatus: 1 type, 2 object ObjectMetricStatus, 3 pods PodsMetricStatus, 4 resource ResourceMetricStatus,
@@ -46,7 +47,8 @@ ContainerResourceMetricStatus: 1 name!, 2 current! MetricValueStatus, 3 containe
 ScopedResourceSelectorRequirement:
   1 scopeName! BestEffort|CrossNamespacePodAffinity|NotBestEffort|NotTerminating|PriorityClass|Terminating|VolumeAttributesClass,
   2 operator! DoesNotExist|Exists|In|NotIn, 3 values text[]
-MetricTarget: 1 type! AverageValue|Utilization|Value, 2 value quantity, 3 averageValue quantity, 4 averageUtilization number
+MetricTarget: 1 type! AverageValue|Utilization|Value, 2 value quantity, 3 averageValue quantity,
+  4 averageUtilization number
 MetricIdentifier: 1 name!, 2 selector LabelSelector
 HPAScalingPolicy: 1 type! Percent|Pods, 2 value! number, 3 periodSeconds! number
 MetricValueStatus: 1 value quantity, 2 averageValue quantity, 3 averageUtilization number

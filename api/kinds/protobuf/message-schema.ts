@@ -54,6 +54,7 @@ const knownShapes: Readonly<Record<string, TSchema>> = {
 
 const scalarShapes: Readonly<Record<ScalarType, TSchema>> = {
   text: Type.String(),
+  texts: Type.Array(Type.String()),
   bytes: Type.String({ format: 'byte' }),
   number: Type.Integer(),
   flag: Type.Boolean(),

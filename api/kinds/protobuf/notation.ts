@@ -12,10 +12,12 @@
  *   ...T     a message whose fields are inlined into the parent
  *   -        an ignored field
  *   T?       0 or false means unset, because Go encodes the unset field that way
+ *   text*    an empty string is a value, because the field is a pointer in Go, which leaves it out when it is unset
  */
 
 export const scalarTypes = [
   'text',
+  'texts',
   'bytes',
   'number',
   'flag',
@@ -43,6 +45,8 @@ export interface FieldRule {
    * zero values.
    */
   isZeroUnset: boolean;
+  /** Whether an empty string is a value. In other string fields, it means that the field is unset. */
+  keepsEmpty: boolean;
   isRequired: boolean;
   /** The default value of the protobuf field. */
   given?: string;
@@ -77,17 +81,18 @@ export function readMessages(notation: string): MessageTable {
 
 const fieldNotation =
   /^(?<number>\d+) (?:(?<ignored>-)|(?<inlined>\.{3})?(?<name>\w+)(?<required>!)?(?:=(?<given>\w+))?(?: (?<type>\S+))?)$/;
-const typeNotation = /^(?<map>\{)?(?<type>[\w|]+)\}?(?<zero>\?)?(?:\[(?<keys>[\w+]*)\])?$/;
+const typeNotation = /^(?<map>\{)?(?<type>[\w|]+)\}?(?<zero>\?)?(?<empty>\*)?(?:\[(?<keys>[\w+]*)\])?$/;
 
 function fieldRule(text: string): [number, FieldRule] {
   const field = fieldNotation.exec(text.trim())?.groups ?? {};
-  const { map, type = 'text', zero, keys } = typeNotation.exec(field['type'] ?? 'text')?.groups ?? {};
+  const { map, type = 'text', zero, empty, keys } = typeNotation.exec(field['type'] ?? 'text')?.groups ?? {};
   const { ignored, inlined, name = '', required, given } = field;
   const rule: FieldRule = {
     name,
     type: inlined ? name : type.includes('|') ? 'text' : type,
     form: ignored ? 'ignored' : inlined ? 'inlined' : keys !== undefined ? 'list' : map ? 'map' : 'one',
     isZeroUnset: zero !== undefined,
+    keepsEmpty: empty !== undefined,
     isRequired: required !== undefined,
     ...(given === undefined ? {} : { given }),
     ...(type.includes('|') ? { words: type.split('|') } : {}),

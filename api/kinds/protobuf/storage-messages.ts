@@ -16,7 +16,7 @@ VolumeAttachmentStatus: 1 attached=false flag, 2 attachmentMetadata {text}, 3 at
   4 detachError VolumeError
 CSINodeDriver: 1 name!, 2 nodeID!, 3 topologyKeys text[], 4 allocatable VolumeNodeResources
 CSITokenRequest: 1 audience!, 2 expirationSeconds number
-VolumeAttachmentSource: 1 persistentVolumeName, 2 inlineVolumeSpec PersistentVolumeSpec
+VolumeAttachmentSource: 1 persistentVolumeName text*, 2 inlineVolumeSpec PersistentVolumeSpec
 VolumeError: 1 time time, 2 message, 3 errorCode number
 VolumeNodeResources: 1 count number
 `;

@@ -18,7 +18,7 @@ import { protobufMessages } from './protobuf-messages.ts';
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf';
 
 /** The kinds that can be decoded from protobuf, by apiVersion. */
-const rootKinds: Readonly<Record<string, readonly string[]>> = {
+export const rootKinds: Readonly<Record<string, readonly string[]>> = {
   v1: [
     'Binding',
     'Pod',
@@ -91,6 +91,10 @@ const messageNames: Readonly<Record<string, string>> = {
   'authorization.k8s.io/v1 LocalSubjectAccessReview': 'SubjectAccessReview',
 };
 
+export function messageNameOf(apiVersion: string, kind: string): string {
+  return messageNames[`${apiVersion} ${kind}`] ?? kind;
+}
+
 export const schema = readMessages(protobufMessages + kindMessages);
 const magic = Buffer.from('k8s\0');
 
@@ -111,8 +115,7 @@ export function decodeProtobuf(body: Buffer): JsonObject {
       `a ${apiVersion.slice(0, 200)} ${kind.slice(0, 200)} cannot be sent as ${protobufMediaType} - accepted media types include: application/json`,
     );
   }
-  const message = messageNames[`${apiVersion} ${kind}`] ?? kind;
-  return { apiVersion, kind, ...objectFrom(message, bytesAt(envelope, 2)) };
+  return { apiVersion, kind, ...objectFrom(messageNameOf(apiVersion, kind), bytesAt(envelope, 2)) };
 }
 
 function bytesAt(fields: readonly ReadField[], number: number): Buffer {
@@ -140,7 +143,7 @@ function unknownField(message: string, number: number): ApiError {
 
 function addField(
   object: JsonObject,
-  { name, type, form, isZeroUnset }: FieldRule,
+  { name, type, form, isZeroUnset, keepsEmpty }: FieldRule,
   value: bigint | Buffer,
 ): void {
   if (form === 'ignored') return;
@@ -152,7 +155,7 @@ function addField(
   if (form === 'inlined') Object.assign(object, json);
   else if (form === 'list') listAt(object, name).push(json);
   // Skip empty values, because Go clients encode an unset string as '' and an unset time as an empty message.
-  else if (json !== undefined && json !== '' && !(isZeroUnset && !json)) object[name] = json;
+  else if (json !== undefined && (json !== '' || keepsEmpty) && !(isZeroUnset && !json)) object[name] = json;
 }
 
 function listAt(object: JsonObject, name: string): unknown[] {
@@ -165,6 +168,8 @@ function jsonValue(type: string, value: bigint | Buffer): unknown {
   switch (type as ScalarType) {
     case 'text':
       return textOf(requireBytes(value));
+    case 'texts':
+      return readMessage(requireBytes(value)).map((item) => textOf(requireBytes(item.value)));
     case 'bytes':
       return requireBytes(value).toString('base64');
     case 'flag':
@@ -217,16 +222,13 @@ function jsonOf(bytes: Buffer): unknown {
   }
 }
 
-/**
- * Decodes an IntOrString (field 1: type, 0 for an integer or 1 for a string; 2: the integer; 3: the string).
- * Returns undefined if it is unset.
- */
-function intOrTextOf(bytes: Buffer): number | string | undefined {
+/** Decodes an IntOrString (field 1: type, 0 for an integer or 1 for a string; 2: the integer; 3: the string). */
+function intOrTextOf(bytes: Buffer): number | string {
   const fields = readMessage(bytes);
   const numberAt = (wanted: number): number =>
     Number(fields.find(({ number, value }) => number === wanted && typeof value === 'bigint')?.value ?? 0);
   const text = textOf(bytesAt(fields, 3));
-  return (numberAt(1) === 1 ? text : numberAt(2)) || undefined;
+  return numberAt(1) === 1 ? text : numberAt(2);
 }
 
 /** The valid range of timestamps in seconds since the epoch: from year 1 (Go's zero time) to year 9999. */

@@ -1,14 +1,24 @@
 /**
- * Definitions of Kubernetes protobuf messages that can appear in requests. The field numbers come from the
- * generated.proto files of Kubernetes 1.33. The messages of the remaining kinds are in api/kinds/protobuf,
+ * Definitions of Kubernetes protobuf messages that can appear in requests. A test compares them with the
+ * definitions in kube-apiserver 1.34. The messages of the remaining kinds are in api/kinds/protobuf,
  * which also explains the notation.
  */
 import type { InlineSource } from '../../kinds/tasks/volume-types/volume-type.ts';
 import { inlineTypes, persistentTypes } from '../../kinds/tasks/volume-types/volume-types.ts';
+import {
+  type EncodedSource,
+  legacyInlineSources,
+  legacyPersistentSources,
+} from './legacy-volume-messages.ts';
 
 /** Defines `message` with one field for each volume type, followed by the messages of those types. */
-function sourceMessages(message: string, types: ReadonlyMap<string, Pick<InlineSource, 'protobuf'>>): string {
-  const encoded = [...types].flatMap(([name, { protobuf }]) => (protobuf ? { name, ...protobuf } : []));
+function sourceMessages(
+  message: string,
+  types: ReadonlyMap<string, Pick<InlineSource, 'protobuf'>>,
+  legacy: readonly EncodedSource[],
+): string {
+  const declared = [...types].flatMap(([name, { protobuf }]) => (protobuf ? { name, ...protobuf } : []));
+  const encoded = [...legacy, ...declared];
   const fields = encoded.map(({ field, name, messages }) => `${field} ${name} ${messages[0].split(':')[0]}`);
   return [`${message}: ${fields.join(', ')}`, ...encoded.flatMap(({ messages }) => messages)].join('\n');
 }
@@ -17,7 +27,9 @@ export const protobufMessages = `
 Pod: 1 metadata ObjectMeta, 2 spec PodSpec, 3 status PodStatus
 ObjectMeta: 1 name, 2 generateName, 3 namespace, 4 -, 5 uid, 6 resourceVersion, 7 generation number?,
   8 creationTimestamp time, 9 deletionTimestamp time, 10 deletionGracePeriodSeconds number, 11 labels {text},
-  12 annotations {text}, 13 ownerReferences OwnerReference[], 14 finalizers text[], 17 -
+  12 annotations {text}, 13 ownerReferences OwnerReference[], 14 finalizers text[],
+  17 managedFields ManagedFieldsEntry[]
+ManagedFieldsEntry: 1 manager, 2 operation, 3 apiVersion, 4 time time, 6 fieldsType, 7 fieldsV1 json, 8 subresource
 OwnerReference: 1 kind, 3 name, 4 uid, 5 apiVersion, 6 controller flag, 7 blockOwnerDeletion flag
 PodSpec: 1 volumes Volume[], 2 containers Container[], 3 restartPolicy,
   4 terminationGracePeriodSeconds number, 5 activeDeadlineSeconds number, 6 dnsPolicy, 7 nodeSelector {text},
@@ -26,12 +38,15 @@ PodSpec: 1 volumes Volume[], 2 containers Container[], 3 restartPolicy,
   16 hostname, 17 subdomain, 18 affinity Affinity, 19 schedulerName, 20 initContainers Container[],
   21 automountServiceAccountToken flag, 22 tolerations Toleration[], 23 hostAliases HostAlias[],
   24 priorityClassName, 25 priority number, 26 dnsConfig PodDNSConfig, 27 shareProcessNamespace flag,
-  28 readinessGates PodReadinessGate[], 29 runtimeClassName, 30 enableServiceLinks flag, 31 preemptionPolicy,
+  28 readinessGates PodReadinessGate[], 29 runtimeClassName text*, 30 enableServiceLinks flag,
+  31 preemptionPolicy text*,
   32 overhead {quantity}, 33 topologySpreadConstraints TopologySpreadConstraint[],
   34 ephemeralContainers EphemeralContainer[], 35 setHostnameAsFQDN flag, 36 os PodOS, 37 hostUsers flag,
-  38 schedulingGates PodSchedulingGate[], 40 resources ResourceRequirements, 41 hostnameOverride
+  38 schedulingGates PodSchedulingGate[], 39 resourceClaims PodResourceClaim[], 40 resources ResourceRequirements,
+  41 hostnameOverride text*
+PodResourceClaim: 1 name, 3 resourceClaimName text*, 4 resourceClaimTemplateName text*
 Volume: 1 name, 2 ...VolumeSource
-${sourceMessages('VolumeSource', inlineTypes)}
+${sourceMessages('VolumeSource', inlineTypes, legacyInlineSources)}
 KeyToPath: 1 key, 2 path, 3 mode number
 LocalObjectReference: 1 name
 DownwardAPIVolumeFile: 1 path, 2 fieldRef ObjectFieldSelector, 3 resourceFieldRef ResourceFieldSelector,
@@ -41,69 +56,71 @@ ResourceFieldSelector: 1 containerName, 2 resource, 3 divisor quantity
 VolumeProjection: 1 secret SecretProjection, 2 downwardAPI DownwardAPIProjection,
   3 configMap ConfigMapProjection, 4 serviceAccountToken ServiceAccountTokenProjection,
   5 clusterTrustBundle ClusterTrustBundleProjection, 6 podCertificate PodCertificateProjection
-PodCertificateProjection: 1 signerName, 2 keyType, 3 maxExpirationSeconds number, 4 credentialBundlePath, 5 keyPath, 6 certificateChainPath
+PodCertificateProjection: 1 signerName, 2 keyType, 3 maxExpirationSeconds number, 4 credentialBundlePath, 5 keyPath,
+  6 certificateChainPath
 SecretProjection: 1 ...LocalObjectReference, 2 items KeyToPath[], 4 optional flag
 DownwardAPIProjection: 1 items DownwardAPIVolumeFile[]
 ConfigMapProjection: 1 ...LocalObjectReference, 2 items KeyToPath[], 4 optional flag
 ServiceAccountTokenProjection: 1 audience, 2 expirationSeconds number, 3 path
-ClusterTrustBundleProjection: 1 name, 2 signerName, 3 labelSelector LabelSelector, 4 path, 5 optional flag
+ClusterTrustBundleProjection: 1 name text*, 2 signerName text*, 3 labelSelector LabelSelector, 4 path, 5 optional flag
 LabelSelector: 1 matchLabels {text}, 2 matchExpressions LabelSelectorRequirement[]
 LabelSelectorRequirement: 1 key, 2 operator, 3 values text[]
 PersistentVolumeClaimSpec: 1 accessModes text[], 2 resources VolumeResourceRequirements, 3 volumeName,
-  4 selector LabelSelector, 5 storageClassName, 6 volumeMode, 7 dataSource TypedLocalObjectReference,
-  8 dataSourceRef TypedObjectReference, 9 volumeAttributesClassName
+  4 selector LabelSelector, 5 storageClassName text*, 6 volumeMode text*, 7 dataSource TypedLocalObjectReference,
+  8 dataSourceRef TypedObjectReference, 9 volumeAttributesClassName text*
 VolumeResourceRequirements: 1 limits {quantity}, 2 requests {quantity}
-TypedLocalObjectReference: 1 apiGroup, 2 kind, 3 name
-TypedObjectReference: 1 apiGroup, 2 kind, 3 name, 4 namespace
+TypedLocalObjectReference: 1 apiGroup text*, 2 kind, 3 name
+TypedObjectReference: 1 apiGroup text*, 2 kind, 3 name, 4 namespace text*
 Container: 1 name, 2 image, 3 command text[], 4 args text[], 5 workingDir, 6 ports ContainerPort[],
   7 env EnvVar[], 8 resources ResourceRequirements, 9 volumeMounts VolumeMount[], 10 livenessProbe Probe,
   11 readinessProbe Probe, 12 lifecycle Lifecycle, 13 terminationMessagePath, 14 imagePullPolicy,
   15 securityContext SecurityContext, 16 stdin flag?, 17 stdinOnce flag?, 18 tty flag?,
   19 envFrom EnvFromSource[], 20 terminationMessagePolicy, 21 volumeDevices VolumeDevice[],
-  22 startupProbe Probe, 23 resizePolicy ContainerResizePolicy[], 24 restartPolicy
+  22 startupProbe Probe, 23 resizePolicy ContainerResizePolicy[], 24 restartPolicy text*,
+  25 restartPolicyRules ContainerRestartRule[]
+ContainerRestartRule: 1 action, 2 exitCodes ContainerRestartRuleOnExitCodes
+ContainerRestartRuleOnExitCodes: 1 operator, 2 values number[]
 ContainerPort: 1 name, 2 hostPort number?, 3 containerPort number, 4 protocol, 5 hostIP
 EnvFromSource: 1 prefix, 2 configMapRef ConfigMapEnvSource, 3 secretRef SecretEnvSource
 ConfigMapEnvSource: 1 ...LocalObjectReference, 2 optional flag
 SecretEnvSource: 1 ...LocalObjectReference, 2 optional flag
 EnvVar: 1 name, 2 value, 3 valueFrom EnvVarSource
 EnvVarSource: 1 fieldRef ObjectFieldSelector, 2 resourceFieldRef ResourceFieldSelector,
-  3 configMapKeyRef ConfigMapKeySelector, 4 secretKeyRef SecretKeySelector
+  3 configMapKeyRef ConfigMapKeySelector, 4 secretKeyRef SecretKeySelector, 5 fileKeyRef FileKeySelector
+FileKeySelector: 1 volumeName, 2 path, 3 key, 4 optional flag
 ConfigMapKeySelector: 1 ...LocalObjectReference, 2 key, 3 optional flag
 SecretKeySelector: 1 ...LocalObjectReference, 2 key, 3 optional flag
-ResourceRequirements: 1 limits {quantity}, 2 requests {quantity}
+ResourceRequirements: 1 limits {quantity}, 2 requests {quantity}, 3 claims ContainerResourceClaim[]
+ContainerResourceClaim: 1 name, 2 request
 ContainerResizePolicy: 1 resourceName, 2 restartPolicy
-VolumeMount: 1 name, 2 readOnly flag?, 3 mountPath, 4 subPath, 5 mountPropagation, 6 subPathExpr,
-  7 recursiveReadOnly
+VolumeMount: 1 name, 2 readOnly flag?, 3 mountPath, 4 subPath, 5 mountPropagation text*, 6 subPathExpr,
+  7 recursiveReadOnly text*
 VolumeDevice: 1 name, 2 devicePath
 Probe: 1 ...ProbeHandler, 2 initialDelaySeconds number?, 3 timeoutSeconds number?, 4 periodSeconds number?,
   5 successThreshold number?, 6 failureThreshold number?, 7 terminationGracePeriodSeconds number
 ProbeHandler: 1 exec ExecAction, 2 httpGet HTTPGetAction, 3 tcpSocket TCPSocketAction, 4 grpc GRPCAction
 ExecAction: 1 command text[]
-HTTPGetAction: 1 path, 2 port intOrText, 3 host, 4 scheme, 5 httpHeaders HTTPHeader[]
+HTTPGetAction: 1 path, 2 port intOrText?, 3 host, 4 scheme, 5 httpHeaders HTTPHeader[]
 HTTPHeader: 1 name, 2 value
-TCPSocketAction: 1 port intOrText, 2 host
-GRPCAction: 1 port number, 2 service
-Lifecycle: 1 postStart LifecycleHandler, 2 preStop LifecycleHandler, 3 stopSignal
+TCPSocketAction: 1 port intOrText?, 2 host
+GRPCAction: 1 port number, 2 service text*
+Lifecycle: 1 postStart LifecycleHandler, 2 preStop LifecycleHandler, 3 stopSignal text*
 LifecycleHandler: 1 exec ExecAction, 2 httpGet HTTPGetAction, 3 tcpSocket TCPSocketAction, 4 sleep SleepAction
 SleepAction: 1 seconds number
 SecurityContext: 1 capabilities Capabilities, 2 privileged flag, 3 seLinuxOptions SELinuxOptions,
   4 runAsUser number, 5 runAsNonRoot flag, 6 readOnlyRootFilesystem flag, 7 allowPrivilegeEscalation flag,
-  8 runAsGroup number, 9 procMount, 11 seccompProfile SeccompProfile, 12 appArmorProfile AppArmorProfile
+  8 runAsGroup number, 9 procMount text*, 10 windowsOptions WindowsOptions, 11 seccompProfile SeccompProfile,
+  12 appArmorProfile AppArmorProfile
+WindowsOptions: 1 gmsaCredentialSpecName text*, 2 gmsaCredentialSpec text*, 3 runAsUserName text*, 4 hostProcess flag
 Capabilities: 1 add text[], 2 drop text[]
 SELinuxOptions: 1 user, 2 role, 3 type, 4 level
-SeccompProfile: 1 type, 2 localhostProfile
-AppArmorProfile: 1 type, 2 localhostProfile
-EphemeralContainer: 1 ...EphemeralContainerCommon, 2 targetContainerName
-EphemeralContainerCommon: 1 name, 2 image, 3 command text[], 4 args text[], 5 workingDir,
-  6 ports ContainerPort[], 7 env EnvVar[], 8 resources ResourceRequirements, 9 volumeMounts VolumeMount[],
-  10 livenessProbe Probe, 11 readinessProbe Probe, 12 lifecycle Lifecycle, 13 terminationMessagePath,
-  14 imagePullPolicy, 15 securityContext SecurityContext, 16 stdin flag?, 17 stdinOnce flag?, 18 tty flag?,
-  19 envFrom EnvFromSource[], 20 terminationMessagePolicy, 21 volumeDevices VolumeDevice[],
-  22 startupProbe Probe, 23 resizePolicy ContainerResizePolicy[], 24 restartPolicy
+SeccompProfile: 1 type, 2 localhostProfile text*
+AppArmorProfile: 1 type, 2 localhostProfile text*
+EphemeralContainer: 1 ...Container, 2 targetContainerName
 PodSecurityContext: 1 seLinuxOptions SELinuxOptions, 2 runAsUser number, 3 runAsNonRoot flag,
   4 supplementalGroups number[], 5 fsGroup number, 6 runAsGroup number, 7 sysctls Sysctl[],
-  9 fsGroupChangePolicy, 10 seccompProfile SeccompProfile, 11 appArmorProfile AppArmorProfile,
-  12 supplementalGroupsPolicy, 13 seLinuxChangePolicy
+  8 windowsOptions WindowsOptions, 9 fsGroupChangePolicy text*, 10 seccompProfile SeccompProfile,
+  11 appArmorProfile AppArmorProfile, 12 supplementalGroupsPolicy text*, 13 seLinuxChangePolicy text*
 Sysctl: 1 name, 2 value
 Affinity: 1 nodeAffinity NodeAffinity, 2 podAffinity PodAffinity, 3 podAntiAffinity PodAntiAffinity
 NodeAffinity: 1 requiredDuringSchedulingIgnoredDuringExecution NodeSelector,
@@ -122,24 +139,33 @@ PodAntiAffinity: 1 requiredDuringSchedulingIgnoredDuringExecution PodAffinityTer
 Toleration: 1 key, 2 operator, 3 value, 4 effect, 5 tolerationSeconds number
 HostAlias: 1 ip, 2 hostnames text[]
 PodDNSConfig: 1 nameservers text[], 2 searches text[], 3 options PodDNSConfigOption[]
-PodDNSConfigOption: 1 name, 2 value
+PodDNSConfigOption: 1 name, 2 value text*
 PodReadinessGate: 1 conditionType
 TopologySpreadConstraint: 1 maxSkew number, 2 topologyKey, 3 whenUnsatisfiable, 4 labelSelector LabelSelector,
-  5 minDomains number, 6 nodeAffinityPolicy, 7 nodeTaintsPolicy, 8 matchLabelKeys text[]
+  5 minDomains number, 6 nodeAffinityPolicy text*, 7 nodeTaintsPolicy text*, 8 matchLabelKeys text[]
 PodOS: 1 name
 PodSchedulingGate: 1 name
 PodStatus: 1 phase, 2 conditions PodCondition[], 3 message, 4 reason, 5 hostIP, 6 podIP, 7 startTime time,
   8 containerStatuses ContainerStatus[], 9 qosClass, 10 initContainerStatuses ContainerStatus[],
   11 nominatedNodeName, 12 podIPs PodIP[], 13 ephemeralContainerStatuses ContainerStatus[], 14 resize,
-  16 hostIPs HostIP[], 17 observedGeneration number?
+  15 resourceClaimStatuses PodResourceClaimStatus[], 16 hostIPs HostIP[], 17 observedGeneration number?,
+  18 extendedResourceClaimStatus PodExtendedResourceClaimStatus
+PodResourceClaimStatus: 1 name, 2 resourceClaimName text*
+PodExtendedResourceClaimStatus: 1 requestMappings ContainerExtendedResourceRequest[], 2 resourceClaimName
+ContainerExtendedResourceRequest: 1 containerName, 2 resourceName, 3 requestName
 PodCondition: 1 type, 2 status, 3 lastProbeTime time, 4 lastTransitionTime time, 5 reason, 6 message,
   7 observedGeneration number?
 HostIP: 1 ip
 PodIP: 1 ip
 ContainerStatus: 1 name, 2 state ContainerState, 3 lastState ContainerState, 4 ready flag,
   5 restartCount number, 6 image, 7 imageID, 8 containerID, 9 started flag, 10 allocatedResources {quantity},
-  11 resources ResourceRequirements, 12 volumeMounts VolumeMountStatus[], 15 stopSignal
-VolumeMountStatus: 1 name, 2 mountPath, 3 readOnly flag?, 4 recursiveReadOnly
+  11 resources ResourceRequirements, 12 volumeMounts VolumeMountStatus[], 13 user ContainerUser,
+  14 allocatedResourcesStatus ResourceStatus[], 15 stopSignal text*
+ContainerUser: 1 linux LinuxContainerUser
+LinuxContainerUser: 1 uid number, 2 gid number, 3 supplementalGroups number[]
+ResourceStatus: 1 name, 2 resources ResourceHealth[]
+ResourceHealth: 1 resourceID, 2 health
+VolumeMountStatus: 1 name, 2 mountPath, 3 readOnly flag?, 4 recursiveReadOnly text*
 ContainerState: 1 waiting ContainerStateWaiting, 2 running ContainerStateRunning,
   3 terminated ContainerStateTerminated
 ContainerStateWaiting: 1 reason, 2 message
@@ -147,18 +173,27 @@ ContainerStateRunning: 1 startedAt time
 ContainerStateTerminated: 1 exitCode number, 2 signal number?, 3 reason, 4 message, 5 startedAt time,
   6 finishedAt time, 7 containerID
 Node: 1 metadata ObjectMeta, 2 spec NodeSpec, 3 status NodeStatus
-NodeSpec: 1 podCIDR, 2 externalID, 3 providerID, 4 unschedulable flag?, 5 taints Taint[], 7 podCIDRs text[]
+NodeSpec: 1 podCIDR, 2 externalID, 3 providerID, 4 unschedulable flag?, 5 taints Taint[],
+  6 configSource NodeConfigSource, 7 podCIDRs text[]
+NodeConfigSource: 2 configMap ConfigMapNodeConfigSource
+ConfigMapNodeConfigSource: 1 namespace, 2 name, 3 uid, 4 resourceVersion, 5 kubeletConfigKey
 Taint: 1 key, 2 value, 3 effect, 4 timeAdded time
 NodeStatus: 1 capacity {quantity}, 2 allocatable {quantity}, 3 phase, 4 conditions NodeCondition[],
   5 addresses NodeAddress[], 6 daemonEndpoints NodeDaemonEndpoints, 7 nodeInfo NodeSystemInfo,
-  8 images ContainerImage[], 9 volumesInUse text[], 10 volumesAttached AttachedVolume[]
+  8 images ContainerImage[], 9 volumesInUse text[], 10 volumesAttached AttachedVolume[], 11 config NodeConfigStatus,
+  12 runtimeHandlers NodeRuntimeHandler[], 13 features NodeFeatures
+NodeConfigStatus: 1 assigned NodeConfigSource, 2 active NodeConfigSource, 3 lastKnownGood NodeConfigSource, 4 error
+NodeRuntimeHandler: 1 name, 2 features NodeRuntimeHandlerFeatures
+NodeRuntimeHandlerFeatures: 1 recursiveReadOnlyMounts flag, 2 userNamespaces flag
+NodeFeatures: 1 supplementalGroupsPolicy flag
 AttachedVolume: 1 name, 2 devicePath
 NodeCondition: 1 type, 2 status, 3 lastHeartbeatTime time, 4 lastTransitionTime time, 5 reason, 6 message
 NodeAddress: 1 type, 2 address
 NodeDaemonEndpoints: 1 kubeletEndpoint DaemonEndpoint
 DaemonEndpoint: 1 Port number
 NodeSystemInfo: 1 machineID, 2 systemUUID, 3 bootID, 4 kernelVersion, 5 osImage, 6 containerRuntimeVersion,
-  7 kubeletVersion, 8 kubeProxyVersion, 9 operatingSystem, 10 architecture
+  7 kubeletVersion, 8 kubeProxyVersion, 9 operatingSystem, 10 architecture, 11 swap NodeSwapStatus
+NodeSwapStatus: 1 capacity number
 ContainerImage: 1 names text[], 2 sizeBytes number?
 Namespace: 1 metadata ObjectMeta, 2 spec NamespaceSpec, 3 status NamespaceStatus
 NamespaceSpec: 1 finalizers text[]
@@ -179,16 +214,17 @@ Service: 1 metadata ObjectMeta, 2 spec ServiceSpec, 3 status ServiceStatus
 ServiceSpec: 1 ports ServicePort[], 2 selector {text}, 3 clusterIP, 4 type, 5 externalIPs text[],
   7 sessionAffinity, 8 loadBalancerIP, 9 loadBalancerSourceRanges text[], 10 externalName,
   11 externalTrafficPolicy, 12 healthCheckNodePort number?, 13 publishNotReadyAddresses flag?,
-  14 sessionAffinityConfig SessionAffinityConfig, 17 ipFamilyPolicy, 18 clusterIPs text[],
-  19 ipFamilies text[], 20 allocateLoadBalancerNodePorts flag, 21 loadBalancerClass, 22 internalTrafficPolicy,
-  23 trafficDistribution
-ServicePort: 1 name, 2 protocol, 3 port number, 4 targetPort intOrText, 5 nodePort number?, 6 appProtocol
+  14 sessionAffinityConfig SessionAffinityConfig, 17 ipFamilyPolicy text*, 18 clusterIPs text[],
+  19 ipFamilies text[], 20 allocateLoadBalancerNodePorts flag, 21 loadBalancerClass text*,
+  22 internalTrafficPolicy text*,
+  23 trafficDistribution text*
+ServicePort: 1 name, 2 protocol, 3 port number, 4 targetPort intOrText?, 5 nodePort number?, 6 appProtocol text*
 SessionAffinityConfig: 1 clientIP ClientIPConfig
 ClientIPConfig: 1 timeoutSeconds number
 ServiceStatus: 1 loadBalancer LoadBalancerStatus, 2 conditions Condition[]
 LoadBalancerStatus: 1 ingress LoadBalancerIngress[]
-LoadBalancerIngress: 1 ip, 2 hostname, 3 ipMode, 4 ports PortStatus[]
-PortStatus: 1 port number, 2 protocol, 3 error
+LoadBalancerIngress: 1 ip, 2 hostname, 3 ipMode text*, 4 ports PortStatus[]
+PortStatus: 1 port number, 2 protocol, 3 error text*
 Condition: 1 type, 2 status, 3 observedGeneration number?, 4 lastTransitionTime time, 5 reason, 6 message
 ConfigMap: 1 metadata ObjectMeta, 2 data {text}, 3 binaryData {bytes}, 4 immutable flag
 Secret: 1 metadata ObjectMeta, 2 data {bytes}, 3 type, 4 stringData {text}, 5 immutable flag
@@ -198,27 +234,33 @@ PersistentVolumeClaim: 1 metadata ObjectMeta, 2 spec PersistentVolumeClaimSpec,
   3 status PersistentVolumeClaimStatus
 PersistentVolumeClaimStatus: 1 phase, 2 accessModes text[], 3 capacity {quantity},
   4 conditions PersistentVolumeClaimCondition[], 5 allocatedResources {quantity},
-  7 allocatedResourceStatuses {text}, 8 currentVolumeAttributesClassName
+  7 allocatedResourceStatuses {text}, 8 currentVolumeAttributesClassName text*, 9 modifyVolumeStatus ModifyVolumeStatus
+ModifyVolumeStatus: 1 targetVolumeAttributesClassName, 2 status
 PersistentVolumeClaimCondition: 1 type, 2 status, 3 lastProbeTime time, 4 lastTransitionTime time, 5 reason,
   6 message
 PersistentVolume: 1 metadata ObjectMeta, 2 spec PersistentVolumeSpec, 3 status PersistentVolumeStatus
 PersistentVolumeSpec: 1 capacity {quantity}, 2 ...PersistentVolumeSource, 3 accessModes text[],
   4 claimRef ObjectReference, 5 persistentVolumeReclaimPolicy, 6 storageClassName, 7 mountOptions text[],
-  8 volumeMode, 9 nodeAffinity VolumeNodeAffinity, 10 volumeAttributesClassName
-${sourceMessages('PersistentVolumeSource', persistentTypes)}
+  8 volumeMode text*, 9 nodeAffinity VolumeNodeAffinity, 10 volumeAttributesClassName text*
+${sourceMessages('PersistentVolumeSource', persistentTypes, legacyPersistentSources)}
 SecretReference: 1 name, 2 namespace
 VolumeNodeAffinity: 1 required NodeSelector
 PersistentVolumeStatus: 1 phase, 2 message, 3 reason, 4 lastPhaseTransitionTime time
-StorageClass: 1 metadata ObjectMeta, 2 provisioner, 3 parameters {text}, 4 reclaimPolicy,
-  5 mountOptions text[], 6 allowVolumeExpansion flag?, 7 volumeBindingMode
+StorageClass: 1 metadata ObjectMeta, 2 provisioner, 3 parameters {text}, 4 reclaimPolicy text*,
+  5 mountOptions text[], 6 allowVolumeExpansion flag, 7 volumeBindingMode text*,
+  8 allowedTopologies TopologySelectorTerm[]
+TopologySelectorTerm: 1 matchLabelExpressions TopologySelectorLabelRequirement[]
+TopologySelectorLabelRequirement: 1 key, 2 values text[]
 Lease: 1 metadata ObjectMeta, 2 spec LeaseSpec
-LeaseSpec: 1 holderIdentity, 2 leaseDurationSeconds number, 3 acquireTime microTime, 4 renewTime microTime,
-  5 leaseTransitions number, 6 strategy, 7 preferredHolder
+LeaseSpec: 1 holderIdentity text*, 2 leaseDurationSeconds number, 3 acquireTime microTime, 4 renewTime microTime,
+  5 leaseTransitions number, 6 strategy text*, 7 preferredHolder text*
 EndpointSlice: 1 metadata ObjectMeta, 2 endpoints Endpoint[], 3 ports EndpointPort[], 4 addressType
-Endpoint: 1 addresses text[], 2 conditions EndpointConditions, 3 hostname, 4 targetRef ObjectReference,
-  5 deprecatedTopology {text}, 6 nodeName, 7 zone
+Endpoint: 1 addresses text[], 2 conditions EndpointConditions, 3 hostname text*, 4 targetRef ObjectReference,
+  5 deprecatedTopology {text}, 6 nodeName text*, 7 zone text*, 8 hints EndpointHints
+EndpointHints: 1 forZones EndpointHint[], 2 forNodes EndpointHint[]
+EndpointHint: 1 name
 EndpointConditions: 1 ready flag, 2 serving flag, 3 terminating flag
-EndpointPort: 1 name, 2 protocol, 3 port number, 4 appProtocol
+EndpointPort: 1 name text*, 2 protocol text*, 3 port number, 4 appProtocol text*
 Eviction: 1 metadata ObjectMeta, 2 deleteOptions DeleteOptions
 DeleteOptions: 1 gracePeriodSeconds number, 2 preconditions Preconditions, 3 orphanDependents flag,
   4 propagationPolicy, 5 dryRun text[], 6 ignoreStoreReadErrorWithClusterBreakingPotential flag
@@ -228,9 +270,9 @@ ScaleSpec: 1 replicas number
 ScaleStatus: 1 replicas number, 2 selector
 PodDisruptionBudget: 1 metadata ObjectMeta, 2 spec PodDisruptionBudgetSpec, 3 status PodDisruptionBudgetStatus
 PodDisruptionBudgetSpec: 1 minAvailable intOrText, 2 selector LabelSelector, 3 maxUnavailable intOrText,
-  4 unhealthyPodEvictionPolicy
-PodDisruptionBudgetStatus: 1 observedGeneration number?, 3 disruptionsAllowed number, 4 currentHealthy number,
-  5 desiredHealthy number, 6 expectedPods number, 7 conditions Condition[]
+  4 unhealthyPodEvictionPolicy text*
+PodDisruptionBudgetStatus: 1 observedGeneration number?, 2 disruptedPods {time}, 3 disruptionsAllowed number,
+  4 currentHealthy number, 5 desiredHealthy number, 6 expectedPods number, 7 conditions Condition[]
 Deployment: 1 metadata ObjectMeta, 2 spec DeploymentSpec, 3 status DeploymentStatus
 DeploymentSpec: 1 replicas number, 2 selector LabelSelector, 3 template PodTemplateSpec, 4 strategy DeploymentStrategy,
   5 minReadySeconds number?, 6 revisionHistoryLimit number, 7 paused flag?, 9 progressDeadlineSeconds number
@@ -257,7 +299,7 @@ ClaimRetentionPolicy: 1 whenDeleted, 2 whenScaled
 StatefulSetOrdinals: 1 start number
 StatefulSetStatus: 1 observedGeneration number?, 2 replicas number, 3 readyReplicas number?, 4 currentReplicas number?,
   5 updatedReplicas number?, 6 currentRevision, 7 updateRevision, 9 collisionCount number,
-  10 conditions ReplicaSetCondition[], 11 availableReplicas number?
+  10 conditions ReplicaSetCondition[], 11 availableReplicas number
 DaemonSet: 1 metadata ObjectMeta, 2 spec DaemonSetSpec, 3 status DaemonSetStatus
 DaemonSetSpec: 1 selector LabelSelector, 2 template PodTemplateSpec, 3 updateStrategy DaemonSetUpdateStrategy,
   4 minReadySeconds number?, 6 revisionHistoryLimit number
@@ -266,31 +308,33 @@ DaemonSetStatus: 1 currentNumberScheduled number, 2 numberMisscheduled number, 3
   4 numberReady number, 5 observedGeneration number?, 6 updatedNumberScheduled number?, 7 numberAvailable number?,
   8 numberUnavailable number?, 9 collisionCount number, 10 conditions ReplicaSetCondition[]
 ControllerRevision: 1 metadata ObjectMeta, 2 data json, 3 revision number
-ReplicationController: 1 metadata ObjectMeta, 2 spec ReplicationControllerSpec, 3 status ReplicaSetStatus
+ReplicationController: 1 metadata ObjectMeta, 2 spec ReplicationControllerSpec, 3 status ReplicationControllerStatus
+ReplicationControllerStatus: 1 replicas number, 2 fullyLabeledReplicas number?, 3 observedGeneration number?,
+  4 readyReplicas number?, 5 availableReplicas number?, 6 conditions ReplicaSetCondition[]
 ReplicationControllerSpec: 1 replicas number, 2 selector {text}, 3 template PodTemplateSpec, 4 minReadySeconds number?
 PodTemplate: 1 metadata ObjectMeta, 2 template PodTemplateSpec
 Job: 1 metadata ObjectMeta, 2 spec JobSpec, 3 status JobStatus
 JobSpec: 1 parallelism number, 2 completions number, 3 activeDeadlineSeconds number, 4 selector LabelSelector,
   5 manualSelector flag, 6 template PodTemplateSpec, 7 backoffLimit number, 8 ttlSecondsAfterFinished number,
-  9 completionMode, 10 suspend flag, 11 podFailurePolicy PodFailurePolicy, 12 backoffLimitPerIndex number,
-  13 maxFailedIndexes number, 14 podReplacementPolicy, 15 managedBy, 16 successPolicy SuccessPolicy
+  9 completionMode text*, 10 suspend flag, 11 podFailurePolicy PodFailurePolicy, 12 backoffLimitPerIndex number,
+  13 maxFailedIndexes number, 14 podReplacementPolicy text*, 15 managedBy text*, 16 successPolicy SuccessPolicy
 PodFailurePolicy: 1 rules PodFailurePolicyRule[]
 PodFailurePolicyRule: 1 action, 2 onExitCodes OnExitCodes, 3 onPodConditions OnPodCondition[]
-OnExitCodes: 1 containerName, 2 operator, 3 values number[]
+OnExitCodes: 1 containerName text*, 2 operator, 3 values number[]
 OnPodCondition: 1 type, 2 status
 SuccessPolicy: 1 rules SuccessPolicyRule[]
-SuccessPolicyRule: 1 succeededIndexes, 2 succeededCount number
+SuccessPolicyRule: 1 succeededIndexes text*, 2 succeededCount number
 JobStatus: 1 conditions JobCondition[], 2 startTime time, 3 completionTime time, 4 active number?,
   5 succeeded number?, 6 failed number?, 7 completedIndexes, 8 uncountedTerminatedPods UncountedTerminatedPods,
-  9 ready number, 10 failedIndexes, 11 terminating number
+  9 ready number, 10 failedIndexes text*, 11 terminating number
 JobCondition: 1 type, 2 status, 3 lastProbeTime time, 4 lastTransitionTime time, 5 reason, 6 message
 UncountedTerminatedPods: 1 succeeded text[], 2 failed text[]
 CronJob: 1 metadata ObjectMeta, 2 spec CronJobSpec, 3 status CronJobStatus
 CronJobSpec: 1 schedule, 2 startingDeadlineSeconds number, 3 concurrencyPolicy, 4 suspend flag,
-  5 jobTemplate JobTemplateSpec, 6 successfulJobsHistoryLimit number, 7 failedJobsHistoryLimit number, 8 timeZone
+  5 jobTemplate JobTemplateSpec, 6 successfulJobsHistoryLimit number, 7 failedJobsHistoryLimit number, 8 timeZone text*
 JobTemplateSpec: 1 metadata ObjectMeta, 2 spec JobSpec
 CronJobStatus: 1 active ObjectReference[], 4 lastScheduleTime time, 5 lastSuccessfulTime time
-PriorityClass: 1 metadata ObjectMeta, 2 value number, 3 globalDefault flag?, 4 description, 5 preemptionPolicy
+PriorityClass: 1 metadata ObjectMeta, 2 value number, 3 globalDefault flag?, 4 description, 5 preemptionPolicy text*
 Role: 1 metadata ObjectMeta, 2 rules PolicyRule[]
 ClusterRole: 1 metadata ObjectMeta, 2 rules PolicyRule[], 3 aggregationRule AggregationRule
 PolicyRule: 1 verbs text[], 2 apiGroups text[], 3 resources text[], 4 resourceNames text[], 5 nonResourceURLs text[]
@@ -300,17 +344,17 @@ ClusterRoleBinding: 1 metadata ObjectMeta, 2 subjects Subject[], 3 roleRef RoleR
 RoleRef: 1 apiGroup, 2 kind, 3 name
 Subject: 1 kind, 2 apiGroup, 3 name, 4 namespace
 MutatingWebhookConfiguration: 1 metadata ObjectMeta, 2 webhooks MutatingWebhook[]
-MutatingWebhook: 1 name, 2 clientConfig WebhookClientConfig, 3 rules RuleWithOperations[], 4 failurePolicy,
-  5 namespaceSelector LabelSelector, 6 sideEffects, 7 timeoutSeconds number, 8 admissionReviewVersions text[],
-  9 matchPolicy, 10 reinvocationPolicy, 11 objectSelector LabelSelector, 12 matchConditions MatchCondition[]
+MutatingWebhook: 1 name, 2 clientConfig WebhookClientConfig, 3 rules RuleWithOperations[], 4 failurePolicy text*,
+  5 namespaceSelector LabelSelector, 6 sideEffects text*, 7 timeoutSeconds number, 8 admissionReviewVersions text[],
+  9 matchPolicy text*, 10 reinvocationPolicy text*, 11 objectSelector LabelSelector, 12 matchConditions MatchCondition[]
 ValidatingWebhookConfiguration: 1 metadata ObjectMeta, 2 webhooks ValidatingWebhook[]
-ValidatingWebhook: 1 name, 2 clientConfig WebhookClientConfig, 3 rules RuleWithOperations[], 4 failurePolicy,
-  5 namespaceSelector LabelSelector, 6 sideEffects, 7 timeoutSeconds number, 8 admissionReviewVersions text[],
-  9 matchPolicy, 10 objectSelector LabelSelector, 11 matchConditions MatchCondition[]
-WebhookClientConfig: 1 service ServiceReference, 2 caBundle bytes, 3 url
-ServiceReference: 1 namespace, 2 name, 3 path, 4 port number
+ValidatingWebhook: 1 name, 2 clientConfig WebhookClientConfig, 3 rules RuleWithOperations[], 4 failurePolicy text*,
+  5 namespaceSelector LabelSelector, 6 sideEffects text*, 7 timeoutSeconds number, 8 admissionReviewVersions text[],
+  9 matchPolicy text*, 10 objectSelector LabelSelector, 11 matchConditions MatchCondition[]
+WebhookClientConfig: 1 service ServiceReference, 2 caBundle bytes, 3 url text*
+ServiceReference: 1 namespace, 2 name, 3 path text*, 4 port number
 RuleWithOperations: 1 operations text[], 2 ...AdmissionRule
-AdmissionRule: 1 apiGroups text[], 2 apiVersions text[], 3 resources text[], 4 scope
+AdmissionRule: 1 apiGroups text[], 2 apiVersions text[], 3 resources text[], 4 scope text*
 MatchCondition: 1 name, 2 expression
 APIService: 1 metadata ObjectMeta, 2 spec APIServiceSpec, 3 status APIServiceStatus
 APIServiceSpec: 1 service APIServiceReference, 2 group, 3 version, 4 insecureSkipTLSVerify flag?, 5 caBundle bytes,
@@ -321,18 +365,21 @@ APIServiceCondition: 1 type, 2 status, 3 lastTransitionTime time, 4 reason, 5 me
 ValidatingAdmissionPolicy: 1 metadata ObjectMeta, 2 spec ValidatingAdmissionPolicySpec,
   3 status ValidatingAdmissionPolicyStatus
 ValidatingAdmissionPolicySpec: 1 paramKind ParamKind, 2 matchConstraints MatchResources, 3 validations Validation[],
-  4 failurePolicy, 5 auditAnnotations AuditAnnotation[], 6 matchConditions MatchCondition[], 7 variables MatchCondition[]
+  4 failurePolicy text*, 5 auditAnnotations AuditAnnotation[], 6 matchConditions MatchCondition[],
+  7 variables MatchCondition[]
 ParamKind: 1 apiVersion, 2 kind
 MatchResources: 1 namespaceSelector LabelSelector, 2 objectSelector LabelSelector,
-  3 resourceRules NamedRuleWithOperations[], 4 excludeResourceRules NamedRuleWithOperations[], 7 matchPolicy
+  3 resourceRules NamedRuleWithOperations[], 4 excludeResourceRules NamedRuleWithOperations[], 7 matchPolicy text*
 NamedRuleWithOperations: 1 resourceNames text[], 2 ...RuleWithOperations
-Validation: 1 expression, 2 message, 3 reason, 4 messageExpression
+Validation: 1 expression, 2 message, 3 reason text*, 4 messageExpression
 AuditAnnotation: 1 key, 2 valueExpression
-ValidatingAdmissionPolicyStatus: 1 observedGeneration number?, 2 -, 3 conditions Condition[]
+ValidatingAdmissionPolicyStatus: 1 observedGeneration number?, 2 typeChecking TypeChecking, 3 conditions Condition[]
+TypeChecking: 1 expressionWarnings ExpressionWarning[]
+ExpressionWarning: 2 fieldRef, 3 warning
 ValidatingAdmissionPolicyBinding: 1 metadata ObjectMeta, 2 spec ValidatingAdmissionPolicyBindingSpec
 ValidatingAdmissionPolicyBindingSpec: 1 policyName, 2 paramRef ParamRef, 3 matchResources MatchResources,
   4 validationActions text[]
-ParamRef: 1 name, 2 namespace, 3 selector LabelSelector, 4 parameterNotFoundAction
+ParamRef: 1 name, 2 namespace, 3 selector LabelSelector, 4 parameterNotFoundAction text*
 TokenRequest: 1 metadata ObjectMeta, 2 spec TokenRequestSpec, 3 -
 TokenRequestSpec: 1 audiences text[], 3 boundObjectRef BoundObjectReference, 4 expirationSeconds number
 BoundObjectReference: 1 kind, 2 apiVersion, 3 name, 4 uid
@@ -342,7 +389,7 @@ SelfSubjectReview: 1 metadata ObjectMeta, 2 -
 SelfSubjectAccessReview: 1 metadata ObjectMeta, 2 spec SelfSubjectAccessReviewSpec, 3 -
 SubjectAccessReview: 1 metadata ObjectMeta, 2 spec SubjectAccessReviewSpec, 3 -
 SubjectAccessReviewSpec: 1 resourceAttributes ResourceAttributes, 2 nonResourceAttributes NonResourceAttributes,
-  3 user, 4 groups text[], 5 -, 6 uid
+  3 user, 4 groups text[], 5 extra {texts}, 6 uid
 SelfSubjectAccessReviewSpec: 1 resourceAttributes ResourceAttributes,
   2 nonResourceAttributes NonResourceAttributes
 ResourceAttributes: 1 namespace, 2 verb, 3 group, 4 version, 5 resource, 6 subresource, 7 name,

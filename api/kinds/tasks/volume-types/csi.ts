@@ -28,7 +28,7 @@ export const csi = defineVolumeType({
     protobuf: {
       field: 28,
       messages: [
-        'CSIVolumeSource: 1 driver, 2 readOnly flag, 3 fsType, 4 volumeAttributes {text}, 5 nodePublishSecretRef LocalObjectReference',
+        'CSIVolumeSource: 1 driver, 2 readOnly flag, 3 fsType text*, 4 volumeAttributes {text}, 5 nodePublishSecretRef LocalObjectReference',
       ],
     },
     validate: ({ driver, nodePublishSecretRef: secret }, path) => [

@@ -15,7 +15,7 @@ export const hostPathTypes = [
 ] as const;
 export type HostPathType = (typeof hostPathTypes)[number];
 
-const messages = ['HostPathVolumeSource: 1 path, 2 type'] as const;
+const messages = ['HostPathVolumeSource: 1 path, 2 type text*'] as const;
 
 export const hostPath = defineVolumeType({
   inline: {
@@ -57,7 +57,7 @@ export const hostPath = defineVolumeType({
       ),
     protobuf: { field: 3, messages },
     validate(spec, old) {
-      // Treat an empty `type` as unset, because protobuf clients omit an empty one.
+      // Treat an empty `type` as unset, because clients differ in whether they send an empty one.
       if (old) return immutableCauses('hostPath', { type: '', ...spec.source }, { type: '', ...old.source });
       const { path, type = '' } = spec.source ?? {};
       const isValidPath = typeof path === 'string' && isPlainPath(path);

@@ -149,6 +149,42 @@ test('a Scale is decoded, including zero replicas', () => {
     expect(decodeProtobuf(scale(replicas))).toMatchObject({ spec: { replicas } });
 });
 
+test('a limit of zero is kept, and a port of zero is unset', () => {
+  const zero = Buffer.concat([number(1, 0), number(2, 0), message([[3, '']])]);
+  const spec = (apiVersion: string, kind: string, fields: ProtobufField[]) =>
+    decodeProtobuf(body(apiVersion, kind, [[2, message(fields)]]))['spec'];
+  expect(spec('policy/v1', 'PodDisruptionBudget', [[3, zero]])).toEqual({ maxUnavailable: 0 });
+  expect(spec('apps/v1', 'Deployment', [[4, message([[2, message([[1, zero]])]])]])).toEqual({
+    strategy: { rollingUpdate: { maxUnavailable: 0 } },
+  });
+  expect(spec('v1', 'Service', [[1, message([[4, zero]])]])).toEqual({ ports: [{}] });
+});
+
+test('an empty storageClassName is kept, because it differs from the default class', () => {
+  const spec = message([
+    [3, ''],
+    [5, ''],
+  ]);
+  expect(decodeProtobuf(body('v1', 'PersistentVolumeClaim', [[2, spec]]))['spec']).toEqual({
+    storageClassName: '',
+  });
+});
+
+test('the extra attributes of a user are decoded as lists', () => {
+  const extra = message([
+    [1, 'scopes'],
+    [
+      2,
+      message([
+        [1, 'a'],
+        [1, 'b'],
+      ]),
+    ],
+  ]);
+  const review = body('authorization.k8s.io/v1', 'SubjectAccessReview', [[2, message([[5, extra]])]]);
+  expect(decodeProtobuf(review)['spec']).toEqual({ extra: { scopes: ['a', 'b'] } });
+});
+
 test('a time before 1970 is decoded, and the zero time of Go is treated as unset', () => {
   const seconds = (value: bigint): Buffer => {
     const bytes = [1 << 3];
