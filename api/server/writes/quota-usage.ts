@@ -25,7 +25,7 @@ export class QuotaUsage {
   readonly #kinds: KindTable;
   readonly #counted = new Map<string, Counted>();
   #isFollowing = false;
-  /** Called when an object that a quota tracks is created, updated or deleted. */
+  /** Called when an object that a quota tracks is created, updated or deleted, or when tracking ends. */
   onChange: () => void = () => {};
 
   constructor(cache: WatchCache, kinds: KindTable) {
@@ -111,7 +111,8 @@ export class QuotaUsage {
 
   #forget(key: string): void {
     this.#counted.get(key)?.end();
-    this.#counted.delete(key);
+    // Nothing tracks the quota now, so ask for its status to be recounted.
+    if (this.#counted.delete(key)) this.onChange();
   }
 }
 
