@@ -105,6 +105,8 @@ function parse(text: string): unknown {
  */
 const surrogateEscape = /\\u[dD][89a-fA-F]/;
 
+const schemaBounds = new Set(['minimum', 'maximum', 'multipleOf']);
+
 /**
  * Walks a parsed value and rejects anything that cannot be stored without loss. Tracks the field path for
  * error messages.
@@ -149,7 +151,10 @@ class Inspection {
   #checkNumber(value: number): void {
     if (
       !Number.isFinite(value) ||
-      (Number.isInteger(value) && !Number.isSafeInteger(value) && !this.#isCreationTime())
+      (Number.isInteger(value) &&
+        !Number.isSafeInteger(value) &&
+        !this.#isCreationTime() &&
+        !this.#isSchemaBound())
     )
       throw malformed(
         `${this.#place()} is a number beyond 2^53, which cannot be stored without losing precision`,
@@ -166,6 +171,20 @@ class Inspection {
     return (
       member === 'value' && [this.#root[Number(index)]?.path, ...rest].join('/') === '/status/creationTime'
     );
+  }
+
+  /**
+   * Reports whether the current value is a bound in the schema of a CRD, in an object or in a JSON patch. Kubernetes
+   * stores bounds as floating-point numbers too.
+   */
+  #isSchemaBound(): boolean {
+    const [index, member, ...rest] = this.#path;
+    const isPatchValue = Array.isArray(this.#root) && member === 'value';
+    const pointer = isPatchValue
+      ? [(this.#root as { path?: unknown }[])[Number(index)]?.path, ...rest]
+      : this.#path;
+    const segments = pointer.join('/').split('/');
+    return segments.includes('openAPIV3Schema') && schemaBounds.has(segments.at(-1) ?? '');
   }
 
   #checkText(text: string): void {
