@@ -2,7 +2,7 @@
 
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { configKeyError } from '../../meta/names.ts';
+import { configKeyError, environmentNameError } from '../../meta/names.ts';
 import { objectNameCauses } from '../causes.ts';
 import { closedObject, flag, optional, text, withDefault } from '../shapes.ts';
 import {
@@ -76,13 +76,8 @@ function validateEnvSource({ prefix = '', configMapRef, secretRef }: EnvSource, 
         message: `must specify exactly one of configMapRef and secretRef, but has ${given.length}`,
       },
     ];
-  if (prefix !== '' && !/^[A-Za-z_.-][A-Za-z0-9_.-]*$/.test(prefix))
-    return [
-      {
-        field: `${path}.prefix`,
-        message: "must consist of alphanumeric characters, '_', '-' or '.', and must not start with a digit",
-      },
-    ];
+  const problem = prefix === '' ? undefined : environmentNameError(prefix);
+  if (problem) return [{ field: `${path}.prefix`, message: problem }];
   return objectNameCauses(
     given[0]?.name ?? '',
     `${path}.${configMapRef ? 'configMapRef' : 'secretRef'}.name`,
