@@ -3,6 +3,7 @@
  * task's identity and node, and finally the container's `envFrom` and `env`.
  */
 
+import type { Service } from '../../api/kinds/resources.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-environment.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -40,8 +41,7 @@ export const environmentHook: StartHook = async (start) => {
   const directory = container.workingDir ?? '/';
   for (const [name, value] of Object.entries(executorVariables(record, { node: node.name, directory })))
     variables.set(name, value);
-  if (hasApiAccess(node, record.task.spec))
-    for (const [name, value] of Object.entries(node.apiAccess?.variables ?? {})) variables.set(name, value);
+  for (const [name, value] of Object.entries(variablesOfApi(start))) variables.set(name, value);
   const budget = new TextBudget();
   try {
     for (const [name, value] of await variablesFrom(container, volumes, budget)) variables.set(name, value);
@@ -71,12 +71,24 @@ export const environmentHook: StartHook = async (start) => {
  */
 function variablesOfServices({ node, record }: Start): Record<string, string> {
   const { enableServiceLinks } = record.task.spec;
-  const servicesOf = (namespace = '') => node.linkedServices?.(namespace) ?? [];
-  const services = servicesOf(record.task.metadata.namespace);
+  const services = node.linkedServices?.(record.task.metadata.namespace ?? '') ?? [];
   if (enableServiceLinks === undefined) return serviceVariables(services, { withLinks: false });
-  if (!enableServiceLinks) return {};
-  const api = servicesOf('default').filter(({ metadata }) => metadata.name === 'kubernetes');
-  return serviceVariables([...api, ...services], { withLinks: true });
+  return enableServiceLinks ? serviceVariables([...apiService(node), ...services], { withLinks: true }) : {};
+}
+
+/**
+ * Returns the KUBERNETES_* variables of a task that has a service account, as every Pod does. They do not depend on
+ * `enableServiceLinks` or `automountServiceAccountToken`, because a Pod may mount a token of its own.
+ */
+function variablesOfApi({ node, record }: Start): Record<string, string> {
+  const { serviceAccountName } = record.task.spec;
+  if (serviceAccountName === undefined || !hasApiAccess(node, { serviceAccountName })) return {};
+  return { ...serviceVariables(apiService(node), { withLinks: true }), ...node.apiAccess?.variables };
+}
+
+/** Returns the Service `kubernetes`, or nothing if the node does not forward cluster IPs. */
+function apiService(node: Start['node']): Service[] {
+  return (node.linkedServices?.('default') ?? []).filter(({ metadata }) => metadata.name === 'kubernetes');
 }
 
 /**

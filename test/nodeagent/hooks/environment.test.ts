@@ -74,6 +74,34 @@ describe('the environment of a container', () => {
     expect(start.spec.env?.filter((entry) => entry.startsWith('GANTRY_NODE_NAME='))).toHaveLength(1);
   });
 
+  it.each([
+    [{ serviceAccountName: 'default' }, 8],
+    [{ serviceAccountName: 'default', enableServiceLinks: false }, 8],
+    [{ serviceAccountName: 'default', enableServiceLinks: false, automountServiceAccountToken: false }, 8],
+    [{}, 0],
+  ])('of a task with %j has %d variables that lead to the API server', async (spec, count) => {
+    const api = service('kubernetes', { clusterIP: '10.96.0.1', ports: [{ name: 'https', port: 443 }] });
+    const start = {
+      container: container(),
+      imageConfig: {},
+      record: { task: task({ metadata: { namespace: 'team' }, spec }) },
+      node: {
+        ...node,
+        cgroups: {},
+        apiAccess: { variables: { KUBERNETES_SERVICE_HOST: '10.0.0.9' } },
+        linkedServices: (namespace: string) => (namespace === 'default' ? [api] : []),
+      },
+      spec: {},
+    } as unknown as Start;
+    await environmentHook(start);
+    const found = start.spec.env!.filter((entry) => entry.startsWith('KUBERNETES_'));
+    expect(found).toHaveLength(count);
+    if (count > 0)
+      expect(found).toEqual(
+        expect.arrayContaining(['KUBERNETES_SERVICE_HOST=10.0.0.9', 'KUBERNETES_PORT=tcp://10.96.0.1:443']),
+      );
+  });
+
   it('expands $(NAME) from earlier variables, in values and in the command', async () => {
     const env = [
       { name: 'HOST', value: 'db' },
