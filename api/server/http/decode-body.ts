@@ -105,7 +105,12 @@ function parse(text: string): unknown {
  */
 const surrogateEscape = /\\u[dD][89a-fA-F]/;
 
-const schemaBounds = new Set(['minimum', 'maximum', 'multipleOf']);
+function isBoundPath(path: readonly (string | number)[]): boolean {
+  const field = path.at(-1);
+  return (
+    (field === 'minimum' || field === 'maximum' || field === 'multipleOf') && path.includes('openAPIV3Schema')
+  );
+}
 
 /**
  * Walks a parsed value and rejects anything that cannot be stored without loss. Tracks the field path for
@@ -153,8 +158,8 @@ class Inspection {
       !Number.isFinite(value) ||
       (Number.isInteger(value) &&
         !Number.isSafeInteger(value) &&
-        !this.#isCreationTime() &&
-        !this.#isSchemaBound())
+        !this.#isSchemaBound() &&
+        !this.#isCreationTime())
     )
       throw malformed(
         `${this.#place()} is a number beyond 2^53, which cannot be stored without losing precision`,
@@ -179,12 +184,10 @@ class Inspection {
    */
   #isSchemaBound(): boolean {
     const [index, member, ...rest] = this.#path;
-    const isPatchValue = Array.isArray(this.#root) && member === 'value';
-    const pointer = isPatchValue
-      ? [(this.#root as { path?: unknown }[])[Number(index)]?.path, ...rest]
-      : this.#path;
-    const segments = pointer.join('/').split('/');
-    return segments.includes('openAPIV3Schema') && schemaBounds.has(segments.at(-1) ?? '');
+    const target = Array.isArray(this.#root) && member === 'value' && this.#root[Number(index)]?.path;
+    if (typeof target !== 'string') return isBoundPath(this.#path);
+    // Read only both ends of a patch's path, because one long path can be checked for thousands of numbers.
+    return isBoundPath([...target.slice(0, 100).split('/'), ...target.slice(-20).split('/'), ...rest]);
   }
 
   #checkText(text: string): void {
