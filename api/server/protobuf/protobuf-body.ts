@@ -7,12 +7,14 @@
  * message fields. Unknown fields are rejected, so that no data is silently dropped.
  */
 
+import { messageOf } from '../../../lib/errors.ts';
 import type { JsonObject } from '../../../lib/json.ts';
 import { kindMessages } from '../../kinds/protobuf/message-schema.ts';
 import { type FieldRule, readMessages, type ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { microTimestamp, timestamp } from '../../meta/object-meta.ts';
 import { type ReadField, readMessage } from '../../meta/protobuf-wire.ts';
+import { decodeJson } from '../http/decode-body.ts';
 import { protobufMessages } from './protobuf-messages.ts';
 
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf';
@@ -214,11 +216,13 @@ function textOf(bytes: Buffer): string {
   }
 }
 
+/** Decodes embedded JSON within the same limits as a JSON body. */
 function jsonOf(bytes: Buffer): unknown {
   try {
-    return JSON.parse(textOf(bytes));
-  } catch {
-    throw new ApiError('BadRequest', 'the protobuf request body contains invalid JSON in an embedded field');
+    return decodeJson(bytes);
+  } catch (error) {
+    const problem = `the protobuf request body contains invalid JSON in an embedded field (${messageOf(error)})`;
+    throw new ApiError('BadRequest', problem);
   }
 }
 

@@ -43,6 +43,7 @@ test('the data of a ControllerRevision is decoded as embedded JSON', () => {
     ]);
   expect(decodeProtobuf(revision('{"spec":{"a":[1]}}'))).toMatchObject({ data: { spec: { a: [1] } } });
   expect(() => decodeProtobuf(revision('{'))).toThrow(/invalid JSON in an embedded field/);
+  expect(() => decodeProtobuf(revision(`${'['.repeat(5000)}${']'.repeat(5000)}`))).toThrow(/nested deeper/);
 });
 
 test('a pod is decoded completely, without the zero values that Go writes for unset fields', () => {
