@@ -100,6 +100,8 @@ export interface Strategy<T> {
   applyStatusDefaults?: (draft: T) => void;
   /** Validates writes to the status subresource, such as phase transitions. */
   validateStatus?: (object: T, old: T) => Cause[];
+  /** Whether a write to the status subresource can also change labels. */
+  statusWritesLabels?: true;
   /** Top-level fields, besides metadata and status, whose changes do not increment `generation`. */
   fieldsOutsideGeneration?: readonly string[];
   /** Returns the labels or annotations whose changes increment `generation` too. */

@@ -62,6 +62,7 @@ export const podKind = defineKind<Pod>({
     applyDefaults: defaultPod,
     validate: validatePod,
     applyStatusDefaults: roundStatusAmounts,
+    statusWritesLabels: true,
     validateStatus: (pod, old) => [...statusChangeCauses(pod, old), ...strategy.validateStatus!(pod, old)],
     warnings: (pod) => podWarnings(pod, ''),
   },

@@ -21,7 +21,7 @@ const serverFields: ReadonlySet<string> = new Set([
 
 export type TrackedView = Record<string, unknown>;
 
-type TrackedKind = Pick<AnyKind, 'statusSubresource' | 'view'> & Partial<Pick<AnyKind, 'strategy'>>;
+type TrackedKind = Pick<AnyKind, 'statusSubresource'> & Partial<Pick<AnyKind, 'strategy'>>;
 
 export function trackedView(
   kind: TrackedKind,
@@ -30,8 +30,7 @@ export function trackedView(
 ): TrackedView {
   if (subresource === 'status') {
     const view = object.status === undefined ? {} : { status: object.status };
-    if (!kind.view) return view;
-    // A write to the status of a Pod can also change its labels and annotations.
+    if (!kind.strategy?.statusWritesLabels) return view;
     const { labels, annotations } = object.metadata;
     return { metadata: { ...(labels && { labels }), ...(annotations && { annotations }) }, ...view };
   }

@@ -99,8 +99,9 @@ export function withStatusOf(kind: AnyKind, proposed: AnyObject, old: AnyObject)
   const isCustom = kind.storageVersion !== undefined;
   // Field tracking changes the metadata in place, and later steps compare the result with `old`.
   rest.metadata = { ...old.metadata };
+  const labels = kind.strategy.statusWritesLabels ? (['labels'] as const) : [];
   if (!isOwnKind(kind) && !isCustom)
-    for (const field of kind.view ? (['labels', 'annotations'] as const) : (['annotations'] as const)) {
+    for (const field of [...labels, 'annotations'] as const) {
       const written = proposed.metadata[field];
       if (written === undefined) delete rest.metadata[field];
       else rest.metadata[field] = written;

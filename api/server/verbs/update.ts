@@ -330,7 +330,7 @@ interface EphemeralSpec {
 
 function nextStatus(call: Call, proposed: AnyObject, old: AnyObject): AnyObject {
   const next = withStatusOf(call.served.kind, proposed, old);
-  if (call.served.kind.view && !sameJson(next.metadata, old.metadata)) {
+  if (call.served.kind.strategy.statusWritesLabels && !sameJson(next.metadata, old.metadata)) {
     // The labels and annotations of a Pod select queues, images and security settings, so a change of them gets the
     // same checks as in an update of the Pod itself.
     const { subresource: _status, ...path } = call.path;

@@ -18,6 +18,7 @@ import { taints } from '../../../api/kinds/nodes/taints.ts';
 import type { Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
+import { conditionTaints } from './condition-taints.ts';
 import {
   type Heartbeat,
   type HeartbeatState,
@@ -26,7 +27,6 @@ import {
   observeHeartbeat,
   restarted,
 } from './heartbeats.ts';
-import { pressureTaints } from './pressure-taints.ts';
 import {
   type Bucket,
   type EvictionRates,
@@ -226,8 +226,8 @@ function nodeActions(
     return [{ type: 'markUnreachable', node, renewTime: heartbeats.get(name)?.renewTime }];
   }
   if (heartbeatState === 'fresh' && isTainted) return [{ type: 'markReachable', node }];
-  const pressed = pressureTaints(node);
-  return pressed ? [{ type: 'taint', node, taints: pressed }] : [];
+  const wanted = conditionTaints(node);
+  return wanted ? [{ type: 'taint', node, taints: wanted }] : [];
 }
 
 export function hasUnreachableTaint({ spec }: Node): boolean {

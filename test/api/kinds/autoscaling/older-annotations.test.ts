@@ -33,3 +33,15 @@ test('autoscaling/v1 shows other metrics in an annotation, which a write does no
   expect(metadata.annotations).toBeUndefined();
   expect(spec).toMatchObject({ maxReplicas: 4, metrics });
 });
+
+test('a write to the status through autoscaling/v1 does not change labels', async () => {
+  const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'shop' };
+  const metadata = { name: 'shop', labels: { team: 'a' } };
+  const { body } = await server.post(path('v1'), { metadata, spec: { maxReplicas: 3, scaleTargetRef } });
+  const written = await server.put(`${path('v1')}/shop/status`, {
+    ...body,
+    metadata: { ...body.metadata, labels: { team: 'b' } },
+    status: { currentReplicas: 1, desiredReplicas: 2 },
+  });
+  expect(written.body).toMatchObject({ metadata, status: { desiredReplicas: 2 } });
+});

@@ -14,7 +14,7 @@ const keys: Readonly<Record<string, string>> = {
 };
 
 /** Returns the node's full desired list of taints, or undefined if its taints are already correct. */
-export function pressureTaints({ spec, status }: Node): Taint[] | undefined {
+export function conditionTaints({ spec, status }: Node): Taint[] | undefined {
   const present = spec.taints ?? [];
   const wanted = Object.entries(keys)
     .filter(([condition]) => isConditionTrue(status.conditions, condition))

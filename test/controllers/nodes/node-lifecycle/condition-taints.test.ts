@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../../../api/kinds/resources.ts';
-import { pressureTaints } from '../../../../controllers/nodes/node-lifecycle/pressure-taints.ts';
+import { conditionTaints } from '../../../../controllers/nodes/node-lifecycle/condition-taints.ts';
 
 function node(conditions: Record<string, 'True' | 'False'>, keys: string[] = []): Node {
   const lastTransitionTime = '2030-01-01T00:00:00Z';
@@ -20,8 +20,8 @@ const disk = 'node.kubernetes.io/disk-pressure';
 
 it('a new node keeps its taint until it is ready', () => {
   const keys = ['own', 'node.kubernetes.io/not-ready'];
-  expect(pressureTaints(node({}, keys))).toBeUndefined();
-  expect(pressureTaints(node({ Ready: 'True' }, keys))).toEqual([{ key: 'own', effect: 'NoSchedule' }]);
+  expect(conditionTaints(node({}, keys))).toBeUndefined();
+  expect(conditionTaints(node({ Ready: 'True' }, keys))).toEqual([{ key: 'own', effect: 'NoSchedule' }]);
 });
 
 describe('a node under pressure', () => {
@@ -32,6 +32,6 @@ describe('a node under pressure', () => {
     ['loses the taint with the pressure', node({ MemoryPressure: 'False' }, ['own', memory]), ['own']],
     ['is left alone while there is none', node({ PIDPressure: 'False' }, ['own']), undefined],
   ])('%s', (_what, given, keys) => {
-    expect(pressureTaints(given)?.map(({ key }) => key)).toEqual(keys);
+    expect(conditionTaints(given)?.map(({ key }) => key)).toEqual(keys);
   });
 });
