@@ -1,9 +1,11 @@
 /**
- * Converts between the conditions of a Task and those of its Pod. A Pod has Kubernetes' types and reasons, and some
- * conditions that follow from other fields of the task. Pure functions.
+ * Converts between the conditions of a Task and those of its Pod. A Pod has Kubernetes' types, and some conditions
+ * that follow from other fields of the task. Kubernetes' clients also get Kubernetes' reasons, while programs that
+ * use Gantry's own client keep the released ones. Pure functions.
  *
  * Invariant: a write of the Pod stores no derived condition and no translated reason in the task.
  */
+import { isJsonObject } from '../../../lib/json.ts';
 import { type ObjectMeta, timestamp } from '../../meta/object-meta.ts';
 import { disruptionCondition } from '../tasks/task-phase.ts';
 import type { TaskStatus } from '../tasks/task-schema.ts';
@@ -58,28 +60,46 @@ function storedConditions(status: Json): Json[] {
 }
 
 function podCondition(condition: Json, status: Json): Json {
-  const { type, reason } = condition;
+  const { type } = condition;
   if (type === 'Scheduled') return { ...condition, type: 'PodScheduled' };
+  const { finalState } = status as Pick<TaskStatus, 'finalState'>;
+  if (!finalState || !isReadiness(type)) return condition;
+  const lastTransitionTime =
+    condition['status'] === 'False' ? condition['lastTransitionTime'] : finalState.time;
+  return { type, status: 'False', reason: 'TaskCompleted', lastTransitionTime };
+}
+
+const isReadiness = (type: unknown): boolean => type === 'Ready' || type === 'ContainersReady';
+
+/** Returns the status of a Pod with Kubernetes' reasons in its conditions, or `status` itself if none differs. */
+export function withKubernetesReasons(status: Json): Json {
+  const given = status['conditions'];
+  if (!Array.isArray(given)) return status;
+  const conditions = given.map((one) =>
+    isJsonObject(one) ? kubernetesCondition(one, status['phase']) : one,
+  );
+  return conditions.every((one, at) => one === given[at]) ? status : { ...status, conditions };
+}
+
+function kubernetesCondition(condition: Json, phase: unknown): Json {
+  const { type, status, reason, lastTransitionTime } = condition;
   if (type === disruptionCondition && disruptionReasons.has(reason))
     return { ...condition, reason: disruptionReasons.get(reason) };
-  if (type !== 'Ready' && type !== 'ContainersReady') return condition;
-  const { finalState, phase } = status as Pick<TaskStatus, 'finalState' | 'phase'>;
-  if (!finalState && reason !== 'TaskCompleted') return condition;
-  const ended = (finalState?.phase ?? phase) === 'Succeeded' ? 'PodCompleted' : 'PodFailed';
-  const lastTransitionTime =
-    finalState && condition['status'] !== 'False' ? finalState.time : condition['lastTransitionTime'];
-  return { type, status: 'False', reason: ended, lastTransitionTime };
+  if (reason !== 'TaskCompleted' || !isReadiness(type)) return condition;
+  return { type, status, reason: phase === 'Succeeded' ? 'PodCompleted' : 'PodFailed', lastTransitionTime };
 }
 
 /** Returns the conditions to store in `task` when a client writes those of its Pod. */
 export function taskConditions(written: readonly Json[], { metadata, status = {} }: StoredTask): Json[] {
   const derived = isEvictedByApi(metadata) ? [gatedCondition, evictedCondition] : [gatedCondition];
+  const phase = (status as Pick<TaskStatus, 'finalState'>).finalState?.phase ?? status['phase'];
   return written
     .filter((condition) => !derived.some((one) => isSameState(one, condition)))
     .map((condition) => {
-      const stored = storedConditions(status).find((one) =>
-        isSameState(podCondition(one, status), condition),
-      );
+      const stored = storedConditions(status).find((one) => {
+        const shown = podCondition(one, status);
+        return isSameState(shown, condition) || isSameState(kubernetesCondition(shown, phase), condition);
+      });
       if (stored && stored['reason'] !== condition['reason']) return stored;
       return condition['type'] === 'PodScheduled' ? { ...condition, type: 'Scheduled' } : condition;
     });

@@ -7,6 +7,7 @@
  * undefined. Fields that Kubernetes lacks, and values of the wrong type, stay as they are.
  */
 import { copyJson, isJsonObject, type JsonObject, sameJson } from '../../../lib/json.ts';
+import { withKubernetesReasons } from '../../kinds/pods/pod-conditions.ts';
 import type { FieldRule } from '../../kinds/protobuf/notation.ts';
 import { canonicalForm } from '../../meta/quantity.ts';
 import { unions } from './definition-messages.ts';
@@ -171,7 +172,11 @@ function normalMap(field: Field, map: JsonObject): unknown {
 }
 
 function normalValue({ struct, type }: Field, value: unknown): unknown {
-  if (struct) return normalStruct(struct, value);
+  if (struct)
+    return normalStruct(
+      struct,
+      type === 'PodStatus' && isJsonObject(value) ? withKubernetesReasons(value) : value,
+    );
   if (type === 'quantity') return canonicalForm(value);
   if (type === 'time' || type === 'microTime') return normalTime(value, type);
   return value;

@@ -67,6 +67,8 @@ test("a preempted Pod has Kubernetes' reason, which a write does not store in it
   await addCondition('victim');
   expect((await disruptionOf(pods, 'victim'))?.reason).toBe('PreemptionByScheduler');
   expect((await disruptionOf(tasks, 'victim'))?.reason).toBe('Preempted');
+  const { body } = await server.get(`${pods}/victim`, { headers: { 'user-agent': 'gantry' } });
+  expect(conditionOf(body.status.conditions, 'DisruptionTarget')?.reason).toBe('Preempted');
 });
 
 test('a deleted Pod has a final phase and exit codes until its finalizer goes, which frees its resources', async () => {
