@@ -284,10 +284,21 @@ export const machineRows: readonly CommandRow[] = [
         description: 'what this machine is to become, if it is not part of a cluster yet (default: server)',
         choices: ['server', 'node'],
       },
+      {
+        flags: '--test',
+        description:
+          'test DNS, Services, traffic between nodes, a volume, logs and exec with tasks on every node, in kube-system or the namespace of -n',
+      },
+      {
+        flags: '--bundle [file]',
+        description:
+          'write what a bug report needs, without Secrets, to a new archive (default: gantry-bundle-TIME.tar.gz)',
+      },
       ...rangeFlags,
       ...directoryFlags,
     ],
-    examples: '  gantry doctor\n  gantry doctor --role node\n  gantry doctor --only cluster -o json',
+    examples:
+      '  gantry doctor\n  gantry doctor --role node\n  gantry doctor --only cluster -o json\n  gantry doctor --test\n  gantry doctor --bundle',
     load: async () => (await import('./commands/doctor.ts')).doctor,
   },
   {

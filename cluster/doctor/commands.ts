@@ -4,6 +4,8 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import type { Caller } from '../caller.ts';
 import { rangesOf } from '../install/cluster-ranges.ts';
 import { machineFacts } from '../install/machine-facts.ts';
 import type { RangeFlags } from '../install/machine-flags.ts';
@@ -16,10 +18,13 @@ import {
   readMachine,
 } from '../install/machine-home.ts';
 import { planServer } from '../install/plan-machine.ts';
+import { existingHome } from '../local/commands.ts';
+import type { ClusterChoice } from '../local/select-cluster.ts';
 import { checkCluster } from './check-cluster.ts';
 import { checkHost } from './check-host.ts';
 import { checkComponents } from './components.ts';
 import { type Finding, findingsOf } from './finding.ts';
+import { hostSources, type Sources } from './host-report.ts';
 
 export interface DoctorFlags extends DirectoryFlags, RangeFlags {
   only?: 'host' | 'cluster';
@@ -35,6 +40,8 @@ export interface DoctorContext {
   connect: () => Promise<{ client: Client }>;
   /** Whether the user selected a cluster explicitly. If so, a missing cluster is an error. */
   isClusterNamed: boolean;
+  /** Whether an error that prevents the checks becomes a finding, instead of being thrown. */
+  reportsErrors?: boolean;
 }
 
 /** The findings for the host and for the cluster. A key is unset if its subject was not checked. */
@@ -43,10 +50,31 @@ export interface Diagnosis {
   cluster?: Finding[];
 }
 
+/** Only Linux machines join a cluster. Elsewhere, the command is only a client. */
+const canBeMachine = (): boolean => process.platform === 'linux';
+
 export async function diagnose(flags: DoctorFlags, context: DoctorContext): Promise<Diagnosis> {
-  const host = flags.only === 'cluster' ? undefined : await diagnoseHost(flags, context);
-  const cluster = flags.only === 'host' ? undefined : await diagnoseCluster(flags, context);
+  if (!canBeMachine() && (flags.only === 'host' || flags.role !== undefined))
+    throw new UsageError('the host checks need Linux; run them on the machine that is to join the cluster');
+  const asFinding = (error: unknown): Finding[] => {
+    if (!context.reportsErrors || error instanceof UsageError) throw error;
+    return [findingsOf('access').failure(messageOf(error), 'fix this, and run the command again')];
+  };
+  const checksHost = flags.only !== 'cluster' && canBeMachine();
+  const host = checksHost ? await diagnoseHost(flags, context).catch(asFinding) : undefined;
+  const cluster = flags.only === 'host' ? undefined : await diagnoseCluster(flags, context).catch(asFinding);
   return { ...(host ? { host } : {}), ...(cluster ? { cluster } : {}) };
+}
+
+/** Returns what a support bundle reads from this machine. `choice` selects a local cluster, as for `gantry status`. */
+export async function machineSources(
+  flags: DoctorFlags,
+  choice: ClusterChoice,
+  caller: Caller,
+): Promise<Sources> {
+  if (flags.only === 'cluster' || process.platform === 'win32') return {};
+  const local = await existingHome(choice, caller).catch(() => undefined);
+  return hostSources(homeOfFlags(flags), local);
 }
 
 async function diagnoseHost(flags: DoctorFlags, { clock, userPath }: DoctorContext): Promise<Finding[]> {

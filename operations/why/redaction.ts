@@ -50,21 +50,27 @@ export async function secretValuesOf(
     ),
   );
   try {
-    const values = (await Promise.all(reads))
-      .flatMap((secret) => Object.entries(secret?.data ?? {}))
-      .flatMap(([key, encoded]) => {
-        const value = Buffer.from(encoded, 'base64').toString();
-        return isPlainSetting(key, value) ? [] : [encoded, ...value.split('\n')];
-      })
-      .map((value) => value.trim())
-      // Skip a value that is part of the task's name. The name must stay readable, and a gap would reveal the value.
-      .filter((value) => value.length >= minSecretLength && !metadata.name.includes(value))
-      .flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
+    // Skip a value that is part of the task's name. The name must stay readable, and a gap would reveal the value.
+    const values = (await Promise.all(reads)).flatMap((secret) =>
+      secret ? sensitiveValuesOf(secret, (value) => !metadata.name.includes(value)) : [],
+    );
     return [...new Set(values)].sort((left, right) => right.length - left.length);
   } catch (error) {
     if (hasReason(error, 'Forbidden', 'Expired', 'Gone')) return undefined;
     throw error;
   }
+}
+
+/** Returns each line of a Secret that `isHidden` accepts, in the encodings in which a program may print it. */
+export function sensitiveValuesOf({ data = {} }: Secret, isHidden: (value: string) => boolean): string[] {
+  return Object.entries(data)
+    .flatMap(([key, encoded]) => {
+      const value = Buffer.from(encoded, 'base64').toString();
+      return isPlainSetting(key, value) ? [] : [encoded, ...value.split('\n')];
+    })
+    .map((value) => value.trim())
+    .filter((value) => value.length >= minSecretLength && isHidden(value))
+    .flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
 }
 
 /** Detects harmless settings such as `PGUSER=postgres`, which a Secret made from an environment file also holds. */

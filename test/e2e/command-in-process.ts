@@ -2,6 +2,7 @@
  * Runs a `gantry` command inside the test process, against a real cluster. Starting Node.js and loading the
  * CLI takes far more CPU time than most commands do, and the end-to-end tests run thousands of commands.
  */
+import { setMaxListeners } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { commandTable } from '../../cli/command-table.ts';
@@ -20,6 +21,7 @@ export async function commandInProcess(
   const streams = { stdin: Readable.from([]), stdout: new PassThrough(), stderr: new PassThrough() };
   const printed = Promise.all([text(streams.stdout), text(streams.stderr)]);
   const ended = new AbortController();
+  setMaxListeners(0, ended.signal);
   const timeout = setTimeout(() => ended.abort(), timeoutMs);
   const clients: HttpClient[] = [];
   const exitCode = await runProgram(commandTable, args, {

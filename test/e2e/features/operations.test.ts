@@ -1,13 +1,15 @@
 // @module-tag ci
 /** What an administrator sets up, on one cluster: tenants, certificates, monitoring, keys, extensions, maintenance and backups. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { connect } from 'node:tls';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ConfigMap, Node, Secret, Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
+import type { TestFinding } from '../../../operations/doctor/test-results.ts';
 import { AcmeServer } from '../../kit/acme-server.ts';
+import { bundleFiles } from '../../kit/bundle-files.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { privateCa } from '../../kit/private-ca.ts';
@@ -348,6 +350,52 @@ describe('the nodes', () => {
     expect((await admin.gantry('why', 'node/n2')).stdout).toContain('cordoned by nodehealthcheck/disk');
     rmSync(join(scratch, 'n2.bad'));
     await eventually('n2 recovers', async () => (await cordoned()).length === 0);
+  });
+});
+
+// A lowered MTU would disturb the other tests, so these run after them.
+describe('gantry doctor', () => {
+  const runTest = async () => {
+    const { stdout } = await admin.gantry('doctor', '--test', '-o', 'json');
+    return (JSON.parse(stdout) as { test: TestFinding[] }).test;
+  };
+
+  it('--test passes every step on every node, and leaves nothing behind', async () => {
+    const findings = await runTest();
+    expect(findings.filter(({ status }) => status !== 'ok')).toEqual([]);
+    const onAllNodes = findings.filter(({ message }) => message.startsWith('2 of 2 nodes'));
+    expect([...new Set(onAllNodes.map(({ check }) => check))].join()).toBe(
+      'tasks,logs,exec,network,dns,services,volume',
+    );
+    await eventuallyPasses(async () =>
+      expect(await admin.output('get', 'jobs,tasks,services,pvc,pv')).not.toContain('gantry-doctor'),
+    );
+  });
+
+  it('--test names both ends of a path that drops full packets', async ({ onTestFinished }) => {
+    const setMtu = (mtu: string) =>
+      execa('ip', ['-n', cluster.record.nodes[1]!.networkNamespace!, 'link', 'set', 'eth0', 'mtu', mtu]);
+    onTestFinished(async () => void (await setMtu('1500')));
+    await setMtu('1400');
+    expect(await runTest()).toContainEqual(
+      expect.objectContaining({
+        status: 'failure',
+        message: expect.stringMatching(/^from node n1 to node n2 over IPv4: .*MTU .* 1500 bytes are lost/),
+      }),
+    );
+  });
+
+  it('--bundle has the logs and the state of the cluster, but no Secret or key', async () => {
+    const stringData = { password: 'planted-in-a-secret' };
+    await admin.apply(manifest('v1', 'Secret', 'planted', { stringData }));
+    appendFileSync(join(cluster.directory, 'logs/node-n1.log'), `it printed ${stringData.password}\n`);
+    const file = join(scratch, 'bundle.tar.gz');
+    await cluster.gantry(['doctor', '--bundle', file]);
+    const files = await bundleFiles(file);
+    expect(files['missing.json']).toBe('[]\n');
+    expect(files['local-cluster/logs/node-n1.log']).toContain('it printed [redacted]');
+    expect(JSON.parse(files['cluster/nodes.json']!)).toHaveLength(2);
+    expect(Object.values(files).join()).not.toMatch(/planted-in-a-secret|PRIVATE KEY|client-key-data/);
   });
 });
 
