@@ -124,6 +124,7 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'certificate renew-admin',
+    requires: 'Linux or macOS',
     summary: 'issue a new administrator certificate, signed by the CA of this server or local cluster',
     flags: directoryFlags,
     load: async () => (await import('./commands/certificate.ts')).renewAdmin,

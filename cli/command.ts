@@ -56,6 +56,11 @@ export interface CommandRow {
   aliases?: readonly string[];
   /** Whether this subcommand runs when its group is invoked without a subcommand. */
   isDefault?: true;
+  /**
+   * Set if the command runs processes on this machine, and so is refused on other systems. All other commands
+   * must work on macOS and Windows too (test/cli/platforms).
+   */
+  requires?: 'Linux' | 'Linux or macOS';
   /** The section of `gantry help --all` that lists the command. */
   section?: string;
   load: () => Promise<CommandFunction>;

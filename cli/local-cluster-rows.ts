@@ -37,6 +37,7 @@ const apiServerFlags: readonly CommandFlag[] = [
 export const localClusterRows: readonly CommandRow[] = [
   {
     name: 'up',
+    requires: 'Linux or macOS',
     summary: 'start a local cluster, or restart any of its components that are not running',
     flags: [
       {
@@ -109,6 +110,7 @@ export const localClusterRows: readonly CommandRow[] = [
   },
   {
     name: 'down',
+    requires: 'Linux or macOS',
     summary: 'stop and delete a local cluster, keeping the data of its volumes',
     flags: [
       {
@@ -126,6 +128,7 @@ export const localClusterRows: readonly CommandRow[] = [
   },
   {
     name: 'store move',
+    requires: 'Linux or macOS',
     arguments: '<from> <to>',
     summary:
       "move a cluster's data to another, empty datastore, such as from the embedded database to etcd; stop the cluster's API servers first",
@@ -196,6 +199,7 @@ export const directoryFlags: readonly CommandFlag[] = [
 export const machineRows: readonly CommandRow[] = [
   {
     name: 'server',
+    requires: 'Linux',
     summary:
       'create a cluster with this machine as its first server, or restart any components that are not running',
     flags: [
@@ -239,6 +243,7 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'join',
+    requires: 'Linux',
     arguments: '[address]',
     summary:
       'join this machine to an existing cluster as a node or an additional server; the address is that of an existing server',
@@ -327,6 +332,7 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'leave',
+    requires: 'Linux',
     summary: 'remove this machine from its cluster, and delete its certificates, data store, images and logs',
     flags: [
       {

@@ -16,7 +16,8 @@ import { runProgram } from './program.ts';
 const { stdin, stdout, stderr, env, argv } = process;
 
 stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code === 'EPIPE') process.exit(0);
+  // Windows can report a closed pipe as EOF.
+  if (error.code === 'EPIPE' || error.code === 'EOF') process.exit(0);
   throw error;
 });
 

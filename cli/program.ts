@@ -2,6 +2,7 @@
  * Builds the commander program from the command table, parses the arguments and runs the selected command.
  */
 import { Command, CommanderError, Option } from 'commander';
+import { isWindows } from '../lib/platform.ts';
 import { UsageError } from '../lib/usage-error.ts';
 import type { CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
@@ -64,7 +65,8 @@ export async function runProgram(
   let called = 'gantry';
   program.hook('preAction', (_program, command) => {
     called = pathOf(command);
-    const { takesCommand } = rows.find((row) => `gantry ${row.name}` === called) ?? {};
+    const { takesCommand, requires } = rows.find((row) => `gantry ${row.name}` === called) ?? {};
+    if (requires) checkPlatform(called, requires);
     if (takesCommand) checkCommandLine(command, words, takesCommand);
   });
   try {
@@ -130,6 +132,13 @@ function addCommand(
   });
 }
 
+function checkPlatform(command: string, requires: NonNullable<CommandRow['requires']>): void {
+  if (requires === 'Linux' ? process.platform === 'linux' : !isWindows) return;
+  throw new Error(
+    `'${command}' needs ${requires}; run it on such a machine${isWindows ? ', or in WSL 2' : ''} (docs/getting-started/client.md)`,
+  );
+}
+
 /** Requires `--` before another program's command line. Without it, Gantry would consume flags such as `-n`. */
 function checkCommandLine(
   command: Command,
@@ -138,7 +147,9 @@ function checkCommandLine(
 ): void {
   const args = command.args.slice(argumentsBefore);
   if (args[0] && words.indexOf('--') === words.length - args.length - 1) return;
-  const usage = `write the command after --, as in: ${pathOf(command)} ${example}`;
+  // PowerShell removes a bare -- from the arguments of a script, and npm installs gantry as one.
+  const quoting = isWindows ? "\nIn PowerShell, write '--' with the quotes." : '';
+  const usage = `write the command after --, as in: ${pathOf(command)} ${example}${quoting}`;
   const isLikeKubectl = args.length > 0 && command.opts()['image'] !== undefined;
   throw new UsageError(isLikeKubectl ? `${usage}\nTo start a single Pod, use 'kubectl run'.` : usage);
 }

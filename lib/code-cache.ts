@@ -67,6 +67,8 @@ export function compileBundle(
 
 /** Creates and returns this user's cache directory for the installation at `root`, if there is a safe one. */
 export function cacheDirectory(root: string): string | undefined {
+  // Windows has no owners or modes by which to tell that a directory is safe.
+  if (!process.geteuid) return undefined;
   try {
     // Take the home directory from the user database, because under sudo, $HOME can belong to another user.
     const directory = isOwn(statSync(root))

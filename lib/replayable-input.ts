@@ -1,5 +1,7 @@
 /** Lets several readers each get all of a stream that can be read only once, whenever they start. */
-import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
+
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -49,10 +51,9 @@ export class ReplayableInput {
 
 /** Opens a temporary file and unlinks it at once, so that nothing remains if the process is killed. */
 async function namelessFile(): Promise<FileHandle> {
-  const directory = await mkdtemp(join(tmpdir(), 'gantry-input-'));
-  try {
-    return await open(join(directory, 'input'), 'ax+');
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  // The file has no directory of its own, because Windows may refuse to remove that while the file is open.
+  const path = join(tmpdir(), `gantry-input-${randomUUID()}`);
+  const file = await open(path, 'ax+', 0o600);
+  await rm(path, { force: true });
+  return file;
 }

@@ -17,6 +17,12 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
+/** Like `decodeText`, but never throws, and takes bytes for UTF-16 only after a byte order mark. */
+export function decodeLeniently(bytes: Uint8Array): string {
+  const hasMark = bytes.subarray(0, 2).every((byte) => byte >= 0xfe);
+  return new TextDecoder(hasMark ? encodingOf(bytes) : 'utf-8').decode(bytes);
+}
+
 /**
  * Detects the encoding from the byte order mark. If there is no mark, assumes that the first character is
  * ASCII. A zero in one of the first two bytes then indicates UTF-16.

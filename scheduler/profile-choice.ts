@@ -12,6 +12,7 @@ import { dirname, resolve } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';
 import { messageOf } from '../lib/errors.ts';
 import { isJsonObject } from '../lib/json.ts';
+import { decodeLeniently } from '../lib/text-encoding.ts';
 import { type RatioOptions, requestedToCapacityRatio } from './core/plugins/requested-to-capacity-ratio.ts';
 import { type PluginEntry, Profile, pluginSets } from './core/profile.ts';
 import { loadUserPlugins, type UserPlugins } from './user-plugins/load-plugins.ts';
@@ -49,7 +50,7 @@ export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise
     );
   try {
     const { default: yaml } = await import('yaml');
-    const settings = checked(yaml.parse(await readFile(profile, 'utf8')) ?? {});
+    const settings = checked(yaml.parse(decodeLeniently(await readFile(profile))) ?? {});
     const { plugins } = settings;
     return await profileOf(plugins ? { ...settings, plugins: resolve(dirname(profile), plugins) } : settings);
   } catch (error) {

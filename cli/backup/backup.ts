@@ -1,5 +1,5 @@
 /** `gantry backup` writes the contents of the cluster's store to a file, through the API server of a running cluster. */
-import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { shortHash } from '../../api/kinds/alerts/receiver.ts';
@@ -8,6 +8,7 @@ import { encryptionKeyIdOf } from '../../api/meta/encryption-header.ts';
 import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
+import { renameOver } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { backUpAllClaims, expireSeries, seriesLabel } from '../../operations/volumes/back-up.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
@@ -73,7 +74,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
     await pipeToFile(client.stream('/backup', signal), draft, { mode: 0o600, flush: true });
     signal.throwIfAborted();
     const { entries } = await readBackup(await readFile(draft));
-    await rename(draft, file);
+    await renameOver(draft, file);
     io.out(`${file}: ${entries.length} entries\n`);
     const keys = new Set(entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []));
     if (keys.size > 0)

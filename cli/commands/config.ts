@@ -1,7 +1,8 @@
 /** `gantry config`: lists kubeconfig contexts, and shows or switches the current context. */
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { readKubeconfig, unknownContext } from '../../client/access/kubeconfig.ts';
+import { changeFile } from '../../client/access/shared-file.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { CommandFunction } from '../command.ts';
 
@@ -32,19 +33,10 @@ export const getContexts: CommandFunction<object> = async ({ io, kubeconfigFiles
 export const useContext: CommandFunction<object> = async ({ io, kubeconfigFiles }, [wanted = '']) => {
   const kubeconfig = await readKubeconfig(kubeconfigFiles);
   if (!kubeconfig.contexts.some(({ name }) => name === wanted)) throw unknownContext(kubeconfig, wanted);
-  const { file, text } = await firstReadable(kubeconfigFiles);
+  // The context was found, so one of the files exists.
+  const file = kubeconfigFiles.find(existsSync)!;
   const { withField } = await import('../../operations/apply/yaml-text.ts');
-  const draft = `${file}.${process.pid}`;
-  await writeFile(draft, withField(text, 'current-context', wanted), { mode: 0o600 });
-  await rename(draft, file);
+  await changeFile(file, (text) => withField(text, 'current-context', wanted));
   io.out(`Switched to context "${wanted}".\n`);
   return 0;
 };
-
-async function firstReadable(files: readonly string[]): Promise<{ file: string; text: string }> {
-  for (const file of files) {
-    const text = await readFile(file, 'utf8').catch(() => undefined);
-    if (text !== undefined) return { file, text };
-  }
-  throw new ApiError('NotFound', `no kubeconfig found in ${files.join(', ')}`);
-}

@@ -2,9 +2,12 @@
  * `gantry patch`: updates fields with a JSON or YAML patch. Lists of objects are merged by key (containers by
  * name, for example), and other lists are replaced. --type=merge replaces all lists.
  */
+
+import { readFile } from 'node:fs/promises';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
@@ -103,7 +106,7 @@ type RequestedPatch = Patch & {
 async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promise<RequestedPatch> {
   if ((text === undefined) === (patchFile === undefined))
     throw new UsageError(`specify the patch with either -p '{"spec":…}' or --patch-file`);
-  const source = text ?? (await (await import('node:fs/promises')).readFile(patchFile ?? '', 'utf8'));
+  const source = text ?? decodeLeniently(await readFile(patchFile ?? ''));
   const { fromYaml } = await import('../../operations/apply/yaml-text.ts');
   let body: unknown;
   try {

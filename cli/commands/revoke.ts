@@ -26,6 +26,7 @@ import type { Client } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
 
@@ -128,7 +129,7 @@ function refuseLockout(added: readonly Revocation[], ownCertificate: string | un
 
 /** Returns the PEM client certificate from a certificate file or a kubeconfig. */
 async function certificateIn(file: string): Promise<string> {
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readFile(file).then(decodeLeniently, (error: unknown) => {
     throw new UsageError(`cannot read ${file}: ${messageOf(error)}`);
   });
   const [pem = await certificateOfKubeconfig(file)] = certificatesIn(text);

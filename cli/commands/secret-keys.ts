@@ -6,6 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
 
@@ -64,8 +65,8 @@ export const saveKeys: CommandFunction = async (context, [file = '']) => {
 
 export const addKeys: CommandFunction = async (context, [file = '']) => {
   const { client } = await context.session();
-  const body = await readFile(file).catch(throwKeyFileError);
-  const call = { method: 'POST', body, contentType: 'text/plain' };
+  const text = await readFile(file).then(decodeLeniently, throwKeyFileError);
+  const call = { method: 'POST', body: Buffer.from(text), contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
   context.io.out(`Secrets encrypted with the added keys (${added.join(', ')}) can now be read\n`);
   // A recovered cluster can have a new key. Say so, or the operator assumes that this file also opens new

@@ -9,12 +9,16 @@ import type { CommandContext } from '../command.ts';
 /** How long the CLI waits for buildah to stop after Ctrl-C, so that it can delete the temporary credential files. */
 const exitTimeoutMs = 7000;
 
-export async function buildTools(context: CommandContext): Promise<BuildTools> {
+export function requireLinuxForBuilds(): void {
   if (process.platform !== 'linux')
     throw new ApiError(
       'BadRequest',
       "builds need Linux; build the image with Docker, and push it to the cluster's registry (docs/workloads/builds.md)",
     );
+}
+
+export async function buildTools(context: CommandContext): Promise<BuildTools> {
+  requireLinuxForBuilds();
   const { client, config } = await context.session();
   await installPackages(packagesScript, ['build']);
   context.setExitTimeout(exitTimeoutMs);

@@ -14,7 +14,7 @@ import {
 } from '../../operations/build/stored-images.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
-import { buildCacheDirectory, buildTools } from './build-tools.ts';
+import { buildCacheDirectory, buildTools, requireLinuxForBuilds } from './build-tools.ts';
 import { listNodeImages, type NodeOptions, pruneNodeImages } from './node-images.ts';
 
 interface ImageOptions extends NodeOptions {
@@ -60,8 +60,8 @@ export const listImages: CommandFunction<ImageOptions> = async (context, args, o
 
 export const copyImages: CommandFunction = async (context, images) => {
   const { io, signal } = context;
-  const { namespace } = await context.session();
   const tools = await buildTools(context);
+  const { namespace } = await context.session();
   return eachReported(context, images, async (image) => {
     const onOutput = (line: string): void => io.err(`${line}\n`);
     const { copied } = await copyImage({ ...tools, namespace, image, always: true, signal, onOutput });
@@ -91,6 +91,7 @@ export const pruneImages: CommandFunction<ImageOptions> = async (context, args, 
   if (allNamespaces && !stored) throw new UsageError('--all-namespaces needs --stored');
   if (!stored && !buildCache) return pruneNodeImages(context, args, options);
   if (buildCache) {
+    requireLinuxForBuilds();
     await clearBuildCache({ ...context, cacheDirectory: buildCacheDirectory(context) });
     context.io.out('build cache cleared\n');
   }

@@ -3,6 +3,7 @@ import type { CommandRow } from '../command.ts';
 
 export const lockRow: CommandRow = {
   name: 'lock',
+  requires: 'Linux or macOS',
   arguments: '<name> [command...]',
   takesCommand: { argumentsBefore: 1, example: 'backup -- ./backup.sh' },
   summary: 'run a program on this machine while holding a cluster-wide lock',

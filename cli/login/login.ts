@@ -120,8 +120,7 @@ function userEntry({ url, clientId, certificateAuthority: ca }: Provider): Kubec
       command: 'gantry',
       args,
       interactiveMode: 'Never',
-      installHint:
-        "the gantry command must be on your PATH; to install it, run 'npm install -g .' in the Gantry source directory",
+      installHint: 'the gantry command must be on your PATH; install Gantry or its npm package',
     },
   };
 }

@@ -3,14 +3,16 @@
  * a usage error).
  */
 import { ApiError, type Cause } from '../../api/meta/api-error.ts';
+import { isWindows } from '../../lib/platform.ts';
 import { type Output, printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 
 /** The CLI's exit codes. 130 is the shell convention for a program terminated by Ctrl-C. */
 export const exitCodes = { ok: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 
-const notRunningHint =
-  "The cluster is not running. Start a local one with 'gantry up', or select another with --context.";
+const notRunningHint = isWindows
+  ? 'The cluster is not running. Start it, or select another with --context.'
+  : "The cluster is not running. Start a local one with 'gantry up', or select another with --context.";
 
 /** Prints `error: …` followed by one line per cause, and returns the exit code. */
 export function reportFailure(error: unknown, io: Output): number {

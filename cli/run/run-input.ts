@@ -12,6 +12,7 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { type Clock, sleep, waitAtMost } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignore } from '../../lib/logger.ts';
+import { isWindows } from '../../lib/platform.ts';
 import { poll } from '../../lib/poll.ts';
 import { ReplayableInput } from '../../lib/replayable-input.ts';
 import type { RunEvent } from '../../operations/run/follow-run.ts';
@@ -110,7 +111,7 @@ export class RunInput {
     ]);
     if (isSilent)
       warn(
-        'standard input is open, but has had no data for a minute; a program that reads it waits. To give it no input, add < /dev/null',
+        `standard input is open, but has had no data for a minute; a program that reads it waits. To give it no input, ${isWindows ? 'close the pipe, or add < NUL in cmd.exe' : 'add < /dev/null'}`,
       );
   }
 

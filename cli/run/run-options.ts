@@ -1,5 +1,5 @@
 /** Parses the flags of `gantry run`. Every function throws UsageError for a bad value. */
-import { basename, isAbsolute, resolve } from 'node:path';
+import { posix } from 'node:path';
 import { maxProcessesPerMember } from '../../api/kinds/jobs/distributed.ts';
 import { maxMinMember } from '../../api/kinds/tasks/gang.ts';
 import {
@@ -112,7 +112,7 @@ function parseGroup(
       processesPerNode === undefined
         ? undefined
         : parseCount('--processes-per-node', processesPerNode, [1, maxProcessesPerMember]),
-    usesMpi: mpi === true || /^mpi(run|exec)(\.openmpi)?$/.test(basename(program)),
+    usesMpi: mpi === true || /^mpi(run|exec)(\.openmpi)?$/.test(posix.basename(program)),
   };
 }
 
@@ -188,9 +188,9 @@ function parseMount(text: string, hasWorkingDirectory: boolean): ClaimMount {
       text,
       'expected the name of a PersistentVolumeClaim and a path, such as data:/data or data:/data:ro',
     );
-  if (!hasWorkingDirectory && !isAbsolute(path))
+  if (!hasWorkingDirectory && !posix.isAbsolute(path))
     throw bad('--volume', text, 'with --no-upload, the path must be absolute');
-  if (hasWorkingDirectory && resolve(workingDirectory, path) === workingDirectory)
+  if (hasWorkingDirectory && posix.resolve(workingDirectory, path) === workingDirectory)
     throw bad('--volume', text, `the uploaded files are in ${workingDirectory}; choose another path`);
   return { claimName, path, readOnly: mode === 'ro' };
 }

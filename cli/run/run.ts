@@ -6,6 +6,7 @@ import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { someNames } from '../../lib/name-list.ts';
+import { isWindows } from '../../lib/platform.ts';
 import { counted } from '../../lib/plural.ts';
 import type { ReplayableInput } from '../../lib/replayable-input.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -171,7 +172,9 @@ async function openSession(context: CommandContext, { name, namespace }: GlobalO
 
 function uploadRequest({ upload }: RunOptions, env: CommandContext['env']): UploadRequest | undefined {
   if (upload === false) return undefined;
-  return upload === undefined ? { directory: '.', home: env['HOME'] || homedir() } : { directory: upload };
+  // On Windows, HOME is set only by some tools, and need not be the user's profile.
+  const home = (!isWindows && env['HOME']) || homedir();
+  return upload === undefined ? { directory: '.', home } : { directory: upload };
 }
 
 function reference({ metadata: { name, namespace } }: Job): string {

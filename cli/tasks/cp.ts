@@ -12,7 +12,7 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { channel, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
-import { shellWord } from '../../lib/shell-quote.ts';
+import { isValidFileName, isWindows, localShellWord } from '../../lib/platform.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
@@ -92,7 +92,7 @@ async function refuseFinishedTask(
   const advice =
     location === undefined
       ? `and ${wanted.path} is not on a claim. Only files on a PersistentVolumeClaim can be copied after a task ends; mount one there and run the task again`
-      : `but ${wanted.path} is on a claim; run: gantry cp ${argumentsWith(location).map(shellWord).join(' ')}${namespaceFlag}`;
+      : `but ${wanted.path} is on a claim; run: gantry cp ${argumentsWith(location).map(localShellWord).join(' ')}${namespaceFlag}`;
   throw new ApiError('Conflict', `task ${task.metadata.name} has finished, ${advice}`);
 }
 
@@ -123,11 +123,12 @@ async function throughClaim(
 
 /**
  * Parses a `cp` argument: a local path, or TASK:PATH such as `web-0-0:/etc/hosts`. A local path that contains
- * a colon needs a prefix such as `./`. Throws UsageError if PATH is empty or invalid.
+ * a colon needs a prefix such as `./`. On Windows, a single letter is a drive, so a task with such a name needs
+ * its type, as in `job/a:/etc`. Throws UsageError if PATH is empty or invalid.
  */
 function parseCopyLocation(text: string): { task?: string; path: string } {
   const [, task, path] = /^((?:[a-z]+\/)?[a-z0-9][a-z0-9.-]*):(.*)$/s.exec(text) ?? [];
-  if (task === undefined) return { path: text };
+  if (task === undefined || (isWindows && /^[a-z]$/.test(task))) return { path: text };
   if (!path || path.includes('\0'))
     throw new UsageError(`missing path in ${JSON.stringify(text)}; expected TASK:PATH`);
   return { task, path };
@@ -178,6 +179,10 @@ async function download({ context, session, target, local, remote }: Copy): Prom
   const [directory, name] = [posix.dirname(posix.normalize(remote)), posix.basename(posix.normalize(remote))];
   const into = await lstat(local).catch(() => undefined);
   const to = into?.isDirectory() && name !== '' ? join(local, name) : local;
+  if (to !== local && name !== '..' && !isValidFileName(name))
+    throw new UsageError(
+      `${JSON.stringify(name)} is not a valid name on Windows; add another to the destination`,
+    );
   const command = ['tar', 'cf', '-', '-C', directory, `./${name}`];
   const stream = await openExec(session, target, request(command, false));
   const archive = new Archive(context, stream);

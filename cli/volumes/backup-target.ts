@@ -4,6 +4,7 @@ import { directoryPattern } from '../../api/kinds/backups/backup-names.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { parseProxy } from '../../lib/outbound/route.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
   markPasswordShown,
@@ -138,7 +139,7 @@ function locationOf(place: string, options: TargetOptions): TargetRequest['locat
 
 async function contentOf(file: string | undefined, flag: string): Promise<string | undefined> {
   if (file === undefined) return undefined;
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readFile(file).then(decodeLeniently, (error: unknown) => {
     throw new UsageError(`${flag}: ${messageOf(error)}`);
   });
   if (text.trim() === '') throw new UsageError(`${flag}: ${file} is empty`);

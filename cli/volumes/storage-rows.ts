@@ -27,6 +27,7 @@ export const storageRows: readonly CommandRow[] = [
   },
   {
     name: 'storage install',
+    requires: 'Linux',
     summary: 'install Ceph on this machine, so that its node can hold and mount shared volumes',
     load: async () => (await import('./storage.ts')).install,
   },

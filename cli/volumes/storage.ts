@@ -66,6 +66,7 @@ export const status: CommandFunction = (context) => showStatus(context);
 
 /** Installs Ceph if this machine runs some of the cluster's nodes, as it does for a local cluster. */
 async function installForLocalNodes(client: Client, { clock, signal }: CommandContext): Promise<void> {
+  if (process.platform !== 'linux') return;
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => undefined);
   const isLocal = ({ status }: Node): boolean =>
     Boolean(status.volumeTypes?.length) && status.nodeInfo?.bootID === bootId?.trim();

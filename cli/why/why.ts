@@ -1,5 +1,5 @@
 /** `gantry why`: explains the state of any object, or lists what is wrong in the cluster. */
-import { shellWord } from '../../lib/shell-quote.ts';
+import { localShellWord } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { parseReference } from '../../operations/objects/task-name.ts';
 import { diagnoseInDetail } from '../../operations/why/diagnose.ts';
@@ -77,7 +77,7 @@ function inSameCluster(
   // Suggest no commands for an object in a member cluster, because they would act on the hub.
   if (cluster !== undefined) return [];
   const flags = Object.entries({ kubeconfig, context, name }).map(([flag, value]) =>
-    value ? ` --${flag} ${shellWord(value)}` : '',
+    value ? ` --${flag} ${localShellWord(value)}` : '',
   );
   return remedies.map((remedy) => ({ ...remedy, command: `${remedy.command}${flags.join('')}` }));
 }

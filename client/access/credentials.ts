@@ -8,6 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readPolledFile } from '../../lib/polled-file.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import { type Login, logIn } from './exec-plugin.ts';
 
@@ -116,7 +117,7 @@ export class Credentials {
 
   async #tokenIn(path: string): Promise<string> {
     try {
-      const token = (await readFile(path, 'utf8')).trim();
+      const token = decodeLeniently(await readFile(path)).trim();
       if (token !== '') return token;
     } catch (error) {
       if (!this.#config.token)

@@ -2,9 +2,13 @@
  * Exec credential plugins (`exec` in a kubeconfig): programs that print a token or client certificate when
  * the client needs one. The protocol is client.authentication.k8s.io.
  */
+
+import { existsSync } from 'node:fs';
+import { basename, delimiter, extname, isAbsolute, join } from 'node:path';
 import { isatty } from 'node:tty';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { isWindows } from '../../lib/platform.ts';
 
 export const loginVersions = ['client.authentication.k8s.io/v1', 'client.authentication.k8s.io/v1beta1'];
 
@@ -44,21 +48,36 @@ export async function logIn(program: ExecPlugin): Promise<Login> {
   const interactive = isTerminal && program.interactive !== 'Never';
   const spec = { interactive, ...(cluster ? { cluster } : {}) };
   const request = JSON.stringify({ apiVersion, kind: 'ExecCredential', spec });
+  const notInstalled = (): ApiError =>
+    failed(program, `the command is not installed. ${program.installHint ?? ''}`);
+  const file = isWindows ? findOnWindows(command) : command;
+  if (file === undefined) throw notInstalled();
   const { execa } = await import('execa');
   const {
     stdout,
     failed: isFailed,
     ...ended
-  } = await execa(command, [...args], {
+  } = await execa(file, [...args], {
     env: { ...env, KUBERNETES_EXEC_INFO: request },
     stdin: interactive ? 'inherit' : 'ignore',
     stderr: 'inherit',
     reject: false,
   });
-  if (ended.code === 'ENOENT')
-    throw failed(program, `the command is not installed. ${program.installHint ?? ''}`);
+  if (ended.code === 'ENOENT') throw notInstalled();
   if (isFailed) throw failed(program, ended.shortMessage ?? `exit code ${ended.exitCode}`);
   return loginOf(program, stdout);
+}
+
+/**
+ * Finds a program or batch file in the PATH. Left to itself, execa would first look in the current directory, and
+ * would pass a missing program to cmd.exe, whose failure cannot be told from that of the program.
+ */
+function findOnWindows(command: string): string | undefined {
+  const { PATH = '', PATHEXT = '.COM;.EXE;.BAT;.CMD' } = process.env;
+  const directories = PATH.replaceAll('"', '').split(delimiter).filter(isAbsolute);
+  const stems = basename(command) === command ? directories.map((each) => join(each, command)) : [command];
+  const extensions = [...(extname(command) ? [''] : []), ...PATHEXT.toLowerCase().split(';').filter(Boolean)];
+  return stems.flatMap((stem) => extensions.map((extension) => stem + extension)).find(existsSync);
 }
 
 function loginOf(program: ExecPlugin, text: string): Login {

@@ -6,6 +6,7 @@ import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { undefinedIfCode } from '../../lib/errors.ts';
+import { isSharingViolation } from '../../lib/platform.ts';
 import { poll } from '../../lib/poll.ts';
 
 /**
@@ -28,7 +29,10 @@ export async function withFileLock<T>(
 
 async function take(path: string, clock: Clock): Promise<void> {
   const create = () => open(path, 'wx').catch(undefinedIfCode('EEXIST'));
-  const lock = await poll(create, { clock, intervalMs: 100, timeoutMs: 5000 });
+  // Windows denies access to a lock file that its holder is deleting. The last attempt reports a lasting denial.
+  const attempt = () =>
+    create().catch((error: unknown) => (isSharingViolation(error) ? undefined : Promise.reject(error)));
+  const lock = (await poll(attempt, { clock, intervalMs: 100, timeoutMs: 5000 })) ?? (await create());
   if (lock) return lock.close();
   throw new ApiError(
     'Timeout',

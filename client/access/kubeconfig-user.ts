@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { decodeLeniently } from '../../lib/text-encoding.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import { type ExecPlugin, loginVersions } from './exec-plugin.ts';
 import type { KubeconfigCluster, KubeconfigExec, KubeconfigUser } from './kubeconfig-fields.ts';
@@ -126,7 +127,7 @@ export function readPem(data: string | undefined, path: string | undefined): str
 
 function readReferenced(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeLeniently(readFileSync(path));
   } catch (error) {
     throw new ApiError('BadRequest', `cannot read a file referenced by the kubeconfig: ${path}`, {}, error);
   }

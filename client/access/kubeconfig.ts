@@ -15,6 +15,7 @@ import { kubernetesYaml } from '../../api/meta/yaml-options.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import { isJsonObject } from '../../lib/json.ts';
+import { isWindows, withSlashes } from '../../lib/platform.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { inClusterConfig } from './in-cluster-config.ts';
@@ -71,9 +72,12 @@ export async function readKubeconfig(paths: readonly string[]): Promise<Kubeconf
 export async function selectContext(kubeconfig: Kubeconfig, wanted?: string): Promise<ClusterConfig> {
   const name = wanted ?? kubeconfig['current-context'];
   if (!name) {
+    const advice = isWindows
+      ? 'set KUBECONFIG to the file of your cluster'
+      : "'gantry up' starts a local cluster";
     throw new ApiError(
       'NotFound',
-      "no cluster is selected: the kubeconfig has no current context; 'gantry up' starts a local cluster",
+      `no cluster is selected: the kubeconfig has no current context; ${advice}`,
     );
   }
   const context = kubeconfig.contexts.find((entry) => entry.name === name)?.context;
@@ -179,7 +183,7 @@ function withAbsolutePaths(file: Kubeconfig, directory: string): Kubeconfig {
   for (const { user } of file.users) {
     absolute(user, ['client-certificate', 'client-key', 'tokenFile']);
     // A command without a slash is looked up in PATH.
-    if (user.exec?.command?.includes('/')) absolute(user.exec, ['command']);
+    if (user.exec?.command && withSlashes(user.exec.command).includes('/')) absolute(user.exec, ['command']);
   }
   return file;
 }

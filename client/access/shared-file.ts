@@ -1,7 +1,9 @@
 /** Atomically updates a kubeconfig that other processes may read or write concurrently. */
 import { randomBytes } from 'node:crypto';
-import { chown, mkdir, readFile, realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { renameOver } from '../../lib/platform.ts';
+import { decodeText } from '../../lib/text-encoding.ts';
 import { withFileLock } from './file-lock.ts';
 
 /**
@@ -12,7 +14,7 @@ export async function changeFile(path: string, change: (text: string) => string 
   const target = await realpath(path).catch(() => path);
   await mkdir(dirname(target), { recursive: true, mode: 0o700 });
   await withFileLock(target, async () => {
-    const text = change(await readFile(target, 'utf8').catch(emptyWhenMissing));
+    const text = change(await readFile(target).then(decodeText, emptyWhenMissing));
     if (text === undefined) return;
     const before = await stat(target).catch(() => undefined);
     await replaceFile(target, text, before ? before.mode & 0o777 : 0o600, before);
@@ -33,7 +35,7 @@ export async function replaceFile(
   try {
     await writeFile(temporary, text, { mode, flag: 'wx', flush: true });
     if (owner && process.getuid?.() === 0) await chown(temporary, owner.uid, owner.gid);
-    await rename(temporary, path);
+    await renameOver(temporary, path);
   } catch (error) {
     await rm(temporary, { force: true });
     throw error;

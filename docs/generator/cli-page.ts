@@ -48,9 +48,10 @@ function groupBlocks(row: CommandRow, rows: readonly CommandRow[]): string[] {
 }
 
 function commandBlocks(row: CommandRow): string[] {
-  const { name, summary, flags = [], aliases, isDefault, examples } = row;
+  const { name, summary, flags = [], aliases, isDefault, examples, requires } = row;
   const notes = [
     sentence(summary),
+    requires && `Runs only on ${requires}.`,
     aliases && `Aliases: ${codeList(aliases)}.`,
     isDefault && `This is the default subcommand of ${code(firstWord(row))}.`,
   ];

@@ -4,12 +4,12 @@
  * Invariant: nothing is written outside the target. Absolute paths and paths with `..` are rejected, symlinks
  * that point outside are skipped, and nothing is written through a symlink.
  */
-import { constants } from 'node:fs';
 import { lstat, mkdir, open, rm, symlink } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { undefinedIfCode } from '../errors.ts';
+import { ignoresCase, isValidFileName, isWindows } from '../platform.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';
 import { readTar } from './tar-reader.ts';
 
@@ -21,8 +21,8 @@ export interface ExtractOptions {
    */
   to: string;
   /**
-   * Called with a message for each skipped entry: devices, hard links, and symlinks that point outside the
-   * target.
+   * Called with a message for each skipped entry: devices, hard links, symlinks that point outside the
+   * target, and what this machine's file system cannot hold.
    */
   onSkip: (message: string) => void;
   /** Called after each entry with the number of entries extracted so far. */
@@ -45,26 +45,43 @@ export async function extractEntries(
   let count = 0;
   // No entry can replace a directory, so the entries of one directory need a single check.
   let checkedParent: string | undefined;
+  const spellings = new Map<string, string>();
   for await (const entry of entries) {
-    const path = relativeTo(from, entry.path);
+    const words = relativeTo(from, entry.path);
+    if (!words.every(isValidFileName)) {
+      onSkip(`skipped ${entry.path}: its name is not valid on Windows`);
+      continue;
+    }
+    const path = words.join(sep);
     const target = path === '' ? to : join(to, path);
     if (path !== '' && dirname(path) !== checkedParent) {
       await checkParents(to, path);
       checkedParent = dirname(path);
     }
-    if (await unpack(entry, { path, target, onSkip })) count++;
+    const twin = ignoresCase && entry.type !== 'directory' && (await caseTwinOf(target, spellings));
+    if (twin)
+      onSkip(`skipped ${entry.path}: it would replace ${twin}, because this file system ignores case`);
+    else if (await unpack(entry, { path, target, onSkip })) count++;
     onCount?.(count);
   }
   return count;
 }
 
-/** Returns `path` relative to `from`, or '' for `from` itself. Throws if the path is outside `from`. */
-function relativeTo(from: string, path: string): string {
+/** Returns the file extracted earlier that `target` also leads to, although its name is spelled differently. */
+async function caseTwinOf(target: string, spellings: Map<string, string>): Promise<string | undefined> {
+  const folded = target.normalize().toLowerCase();
+  const first = spellings.get(folded) ?? target;
+  spellings.set(folded, first);
+  return first !== target && (await lstat(target).catch(() => undefined)) ? first : undefined;
+}
+
+/** Returns the parts of `path` below `from`, which are none for `from` itself. Throws if the path is outside `from`. */
+function relativeTo(from: string, path: string): string[] {
   const words = path.split('/').filter((word) => word !== '' && word !== '.');
   const root = from.split('/').filter((word) => word !== '' && word !== '.');
   const inside = root.every((word, at) => words[at] === word);
   if (path.startsWith('/') || path.includes('\0') || words.includes('..') || !inside) throw escapes(path);
-  return words.slice(root.length).join(sep);
+  return words.slice(root.length);
 }
 
 /** Creates the parent directories of `path`, and throws if one is a symlink or otherwise not a directory. */
@@ -103,6 +120,13 @@ async function unpack(
         );
         return false;
       }
+      // Windows needs a privilege to create a link, and would read backslashes and drives in its target.
+      if (isWindows) {
+        onSkip(
+          `skipped ${entry.path}: it is a symbolic link to ${entry.linkPath}, and links are not copied to Windows`,
+        );
+        return false;
+      }
       await removeOld(target);
       await symlink(entry.linkPath, target);
       return true;
@@ -120,8 +144,8 @@ async function makeDirectory(target: string): Promise<void> {
 async function writeFile(entry: ArchiveEntry, target: string): Promise<void> {
   await mkdir(dirname(target), { recursive: true });
   await removeOld(target);
-  const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
-  const file = await open(target, flags, entry.mode);
+  // An exclusive creation fails on a symlink, even one whose target is missing.
+  const file = await open(target, 'wx', entry.mode);
   await pipeline(Readable.from(entry.body()), file.createWriteStream());
 }
 

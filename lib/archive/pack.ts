@@ -4,6 +4,7 @@ import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { type Header, type Pack, pack } from 'tar-stream';
+import { linuxPermissions, withSlashes } from '../platform.ts';
 import { ArchiveError } from './entry.ts';
 
 type OnSkip = (message: string) => void;
@@ -41,13 +42,14 @@ async function addTree(archive: Pack, source: string, name: string, onSkip: OnSk
   const stats = await lstat(source);
   // Keep the file type bits in the mode, so that it is never 0: tar-stream would replace 0 with its default
   // mode.
-  const header = { name, mode: stats.mode & ~0o7000, mtime: new Date(Math.max(0, stats.mtimeMs)) };
+  const mode = (stats.mode & ~0o7777) | linuxPermissions(source, stats);
+  const header = { name, mode, mtime: new Date(Math.max(0, stats.mtimeMs)) };
   if (stats.isDirectory()) {
     await addHeader(archive, { ...header, name: `${name}/`, type: 'directory' });
     for (const child of (await readdir(source)).sort())
       await addTree(archive, join(source, child), `${name}/${child}`, onSkip);
   } else if (stats.isSymbolicLink()) {
-    await addHeader(archive, { ...header, type: 'symlink', linkname: await readlink(source) });
+    await addHeader(archive, { ...header, type: 'symlink', linkname: withSlashes(await readlink(source)) });
   } else if (stats.isFile()) {
     const entry = archive.entry({ ...header, type: 'file', size: stats.size });
     await pipeline(bodyOf(source, stats.size), entry as NodeJS.WritableStream);

@@ -4,9 +4,11 @@
  * store and uses its own bundled list, so Gantry has to load the store itself.
  */
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { delimiter, join } from 'node:path';
+import tls, { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { tryOrUndefined } from '../errors.ts';
+import { isWindows } from '../platform.ts';
+import { decodeLeniently } from '../text-encoding.ts';
 import { type OutboundVariables, outboundVariables } from './environment.ts';
 
 /** The CA bundle paths of common Linux distributions. The first existing file is used. */
@@ -26,9 +28,18 @@ const certificate = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE----
 export function systemCaCertificates(variables: OutboundVariables = outboundVariables()): string[] {
   const files = trustStores(variables).flatMap((path) => (isFile(path) ? [path] : filesIn(path)));
   const found = new Map(
-    [...rootCertificates, ...files.flatMap(certificatesIn)].map((pem) => [bare(pem), pem]),
+    [...rootCertificates, ...nativeCertificates(), ...files.flatMap(certificatesIn)].map((pem) => [
+      bare(pem),
+      pem,
+    ]),
   );
   return [...found.values()];
+}
+
+/** Returns the CAs in the macOS keychain or the Windows certificate store, if this Node.js can read them. */
+function nativeCertificates(): string[] {
+  const { getCACertificates } = tls as { getCACertificates?: (type: 'system') => string[] };
+  return process.platform === 'linux' ? [] : (getCACertificates?.('system') ?? []);
 }
 
 let loaded: { version: string; context: SecureContext } | undefined;
@@ -48,16 +59,17 @@ export function systemSecureContext(): SecureContext {
 /** Returns the files and directories that contain trusted CAs. */
 function trustStores({ SSL_CERT_FILE, SSL_CERT_DIR, NODE_EXTRA_CA_CERTS }: OutboundVariables): string[] {
   const paths = [
-    SSL_CERT_FILE || usualFiles.find(isFile),
+    // On Windows, any user could create C:\etc, to which these paths would lead.
+    SSL_CERT_FILE || (isWindows ? undefined : usualFiles.find(isFile)),
     NODE_EXTRA_CA_CERTS,
-    ...(SSL_CERT_DIR?.split(':') ?? []),
+    ...(SSL_CERT_DIR?.split(delimiter) ?? []),
   ];
   return paths.flatMap((path) => path || []);
 }
 
 function certificatesIn(file: string): string[] {
   try {
-    return readFileSync(file, 'utf8').match(certificate) ?? [];
+    return decodeLeniently(readFileSync(file)).match(certificate) ?? [];
   } catch {
     return [];
   }

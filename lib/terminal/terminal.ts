@@ -5,6 +5,8 @@
 import { fstatSync, statSync } from 'node:fs';
 import { devNull } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
+import { tryOrUndefined } from '../errors.ts';
+import { isWindows } from '../platform.ts';
 
 export interface TerminalSize {
   columns: number;
@@ -57,11 +59,20 @@ export function processTerminal(streams: { stdin: TtyIn; stdout: TtyOut; stderr:
 
 function inputTypeOf({ fd, isTTY }: TtyIn): ReturnType<Terminal['inputType']> {
   if (isTTY || fd === undefined) return 'none';
+  if (isWindows) return windowsInputType(fd);
   const input = fstatSync(fd);
   if (input.isFIFO()) return 'pipe';
   if (input.isSocket()) return 'socket';
   if (input.isFile()) return input.size > 0 ? 'file' : 'none';
   return input.rdev === statSync(devNull).rdev ? 'none' : 'file';
+}
+
+/** On Windows, `isFIFO()` is always false, and some versions of Node.js cannot stat the null device. */
+function windowsInputType(fd: number): ReturnType<Terminal['inputType']> {
+  const input = tryOrUndefined(() => fstatSync(fd));
+  if (!input || input.isCharacterDevice()) return 'none';
+  if (input.isFile()) return input.size > 0 ? 'file' : 'none';
+  return 'pipe';
 }
 
 function written(stream: Writable, bytes: Buffer): Promise<void> {

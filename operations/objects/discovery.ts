@@ -2,10 +2,11 @@
  * Discovers the server's API resources through aggregated discovery. The result is cached in a file for ten
  * minutes, which saves most commands a request. The cache is refreshed before a name is reported as unknown.
  */
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { renameOver } from '../../lib/platform.ts';
 import { type ApiResource, ofKind, resourcesNamed, unknownKind, unknownResource } from './resource-names.ts';
 
 export type { ApiResource };
@@ -107,7 +108,7 @@ export class Discovery {
     try {
       await mkdir(dirname(this.#cacheFile), { recursive: true });
       await writeFile(draft, JSON.stringify(cache));
-      await rename(draft, this.#cacheFile);
+      await renameOver(draft, this.#cacheFile);
     } catch {
       // Ignore write errors. If the cache file is missing, the only cost is that the next command makes an
       // extra request.

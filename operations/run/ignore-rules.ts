@@ -1,5 +1,6 @@
 /** Matches paths against the patterns of .gitignore files, as gitignore(5) describes them. Pure functions. */
 import ignore, { type Ignore } from 'ignore';
+import { ignoresCase } from '../../lib/platform.ts';
 
 /** The patterns of one file. */
 export interface IgnoreRules {
@@ -9,7 +10,8 @@ export interface IgnoreRules {
   test: Ignore['test'];
 }
 
-const options = { ignorecase: false, allowRelativePaths: true };
+/** Where the file system ignores case, git does too. A file that git ignores must not be uploaded. */
+const options = { ignorecase: ignoresCase, allowRelativePaths: true };
 
 export function parseIgnoreRules(text: string, { base, file }: { base: string; file: string }): IgnoreRules {
   const lines = text.normalize().split(/\r\n?|\n/);

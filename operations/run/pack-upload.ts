@@ -12,6 +12,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { maxPartBytes } from '../../api/kinds/tasks/upload-volume.ts';
+import { isWindows } from '../../lib/platform.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { type ProjectEntry, type ProjectFiles, unreadable } from './project-files.ts';
 
@@ -81,7 +82,7 @@ async function tarOf(files: ProjectFiles, entries: readonly ProjectEntry[]): Pro
 /** Reads a file up to the size that it had when it was listed. A log file, for example, may have grown since. */
 export async function contentOf(files: ProjectFiles, { path, bytes }: ProjectEntry): Promise<Buffer> {
   const absolute = join(files.directory, path);
-  const flag = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const flag = constants.O_RDONLY | (isWindows ? 0 : constants.O_NOFOLLOW | constants.O_NONBLOCK);
   return (await readFile(absolute, { flag }).catch(unreadable(files, absolute))).subarray(0, bytes);
 }
 

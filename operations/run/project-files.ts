@@ -7,10 +7,11 @@ import { existsSync, type Stats } from 'node:fs';
 import { lstat, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
+import { isWithin, linuxPermissions, withSlashes } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { excludingLine, type IgnoreRules, parseIgnoreRules } from './ignore-rules.ts';
 
-/** `path` is relative to the directory. */
+/** `path` is relative to the directory, with `/` between its parts on every system. */
 export type ProjectEntry = { path: string; bytes: number } & (
   | { type: 'file'; isExecutable: boolean }
   | { type: 'directory' }
@@ -75,8 +76,8 @@ export function sizeText(bytes: number): string {
   return `${Number((bytes / 1024 ** power).toFixed(1))} ${'KMGT'[power - 1]}iB`;
 }
 
-export function isWithin(directory: string, path: string): boolean {
-  return !/^\.\.(\/|$)/.test(relative(directory, path));
+export function isExecutable(path: string, stats: Stats): boolean {
+  return (linuxPermissions(path, stats) & 0o111) !== 0;
 }
 
 /** In a git repository, the ignore files of the parent directories apply too. */
@@ -109,7 +110,7 @@ async function readRules(directory: string, name: string, root: string): Promise
   const text = new TextDecoder(encoding).decode(bytes);
   const file = relative(root, path);
   if (text.includes('\0')) throw new UsageError(`cannot read the patterns in ${file}: save it as UTF-8`);
-  return [parseIgnoreRules(text, { base: join(directory, '/'), file })];
+  return [parseIgnoreRules(text, { base: withSlashes(join(directory, '/')), file })];
 }
 
 async function addDirectory(files: Listing, directory: string, inherited: Rules): Promise<void> {
@@ -120,9 +121,9 @@ async function addDirectory(files: Listing, directory: string, inherited: Rules)
     if (child.name === '.git') continue;
     const absolute = join(directory, child.name);
     if (files.omitted.some((path) => join(files.directory, path) === absolute)) continue;
-    const line = excludingLine(ordered, absolute, child.isDirectory());
+    const line = excludingLine(ordered, withSlashes(absolute), child.isDirectory());
     if (line !== undefined) {
-      files.ignored.set(relative(files.directory, absolute), line);
+      files.ignored.set(withSlashes(relative(files.directory, absolute)), line);
       continue;
     }
     const stats = await lstat(absolute).catch(unreadable(files, absolute));
@@ -134,15 +135,15 @@ async function addDirectory(files: Listing, directory: string, inherited: Rules)
 
 async function addEntry(files: ProjectFiles, absolute: string, stats: Stats): Promise<void> {
   const { directory, entries, skipped } = files;
-  const path = relative(directory, absolute);
+  const path = withSlashes(relative(directory, absolute));
   if (stats.isDirectory()) entries.push({ path, bytes: 0, type: 'directory' });
   else if (stats.isFile())
-    entries.push({ path, bytes: stats.size, type: 'file', isExecutable: (stats.mode & 0o111) !== 0 });
+    entries.push({ path, bytes: stats.size, type: 'file', isExecutable: isExecutable(absolute, stats) });
   else if (!stats.isSymbolicLink()) skipped.set(path, 'it is not a regular file, directory or symbolic link');
   else {
     const written = await readlink(absolute);
     const place = resolve(dirname(absolute), written);
-    const target = relative(dirname(absolute), place) || '.';
+    const target = withSlashes(relative(dirname(absolute), place)) || '.';
     if (isWithin(directory, place)) entries.push({ path, bytes: 0, type: 'symlink', target });
     else skipped.set(path, `it is a symbolic link to ${written}, which is outside the directory`);
   }

@@ -1,6 +1,6 @@
 /** Builds the Job that `gantry run` creates. Pure functions. */
 
-import { basename, resolve } from 'node:path';
+import { posix } from 'node:path';
 import type { Distributed } from '../../api/kinds/jobs/distributed.ts';
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -130,7 +130,7 @@ function containerOf(request: RunRequest, { upload, isRestricted }: RunSetting):
     ...(upload === undefined ? [] : [{ name: 'work', mountPath: workingDirectory }]),
     ...claims.map(({ claimName, path, readOnly }) => ({
       name: volumeNameOf(claims, claimName),
-      mountPath: resolve(workingDirectory, path),
+      mountPath: posix.resolve(workingDirectory, path),
       ...(readOnly ? { readOnly } : {}),
     })),
   ];
@@ -188,7 +188,8 @@ function volumeNameOf(claims: readonly ClaimMount[], claimName: string): string 
 function stemOf(command: readonly string[]): string {
   const script =
     command.find((word) => /^[\w./-]+\.(py|sh|r|jl|js|ts|rb|pl)$/i.test(word)) ?? command[0] ?? '';
-  const stem = basename(script)
+  const stem = posix
+    .basename(script)
     .replace(/\.\w+$/, '')
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-');

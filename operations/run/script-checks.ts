@@ -3,10 +3,11 @@
  * such file or directory", and only after the job has waited for its turn.
  */
 import { isUtf8 } from 'node:buffer';
-import { basename, isAbsolute, normalize, relative } from 'node:path';
+import { isAbsolute, posix, relative } from 'node:path';
+import { isWindows, isWithin, withSlashes } from '../../lib/platform.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import { contentOf } from './pack-upload.ts';
-import { isWithin, type ProjectEntry, type ProjectFiles } from './project-files.ts';
+import type { ProjectEntry, ProjectFiles } from './project-files.ts';
 import { runExitCodes } from './run-outcome.ts';
 
 /** The program cannot start. `exitCode` is what a shell would return. */
@@ -30,10 +31,13 @@ export async function checkCommand(
   [program = '', ...args]: readonly string[],
   isMounted: (path: string) => boolean,
 ): Promise<string[]> {
+  const pathProblem = withSlashes(program) !== program && localPathProblem(files, program);
+  if (pathProblem) throw new ProgramError(pathProblem, runExitCodes.notFound);
   const warnings = [program, ...args].flatMap((word) => argumentWarning(files, word) ?? []);
-  const isLocal = program.includes('/') && !isAbsolute(program) && !normalize(program).startsWith('../');
+  const isLocal =
+    program.includes('/') && !posix.isAbsolute(program) && !posix.normalize(program).startsWith('../');
   if (isLocal && !isMounted(program)) return [...warnings, ...(await checkProgram(files, program))];
-  const script = shells.includes(basename(program)) ? entryAt(files, args[0] ?? '') : undefined;
+  const script = shells.includes(posix.basename(program)) ? entryAt(files, args[0] ?? '') : undefined;
   if (script?.type !== 'file') return warnings;
   const content = await contentOf(files, script);
   const problem = textProblem(script, content);
@@ -52,7 +56,8 @@ async function checkProgram(files: ProjectFiles, program: string): Promise<strin
   }
   if (entry.type === 'directory') throw new ProgramError(`${program} is a directory`);
   if (entry.type === 'symlink') return [];
-  if (!entry.isExecutable)
+  // On Windows, the content decides whether a file is executable, and the checks below explain what it lacks.
+  if (!entry.isExecutable && !isWindows)
     throw new ProgramError(`${program} is not executable; run: chmod +x ${shellQuoted(entry.path)}`);
   const content = await contentOf(files, entry);
   if (content.toString('latin1', 0, 4) === '\x7fELF') return [];
@@ -92,18 +97,21 @@ function directiveWarnings({ path }: ProjectEntry, content: Buffer): string[] {
 /** Warns of an argument that names a local file which the job will not find. */
 function argumentWarning(files: ProjectFiles, word: string): string | undefined {
   const path = word.replace(/^--?[\w-]+=/, '');
-  if (!isAbsolute(path)) {
-    const why = /[./]/.test(path) && whyLeftOut(files, path);
-    return why ? `${path} is not uploaded: ${why}` : undefined;
-  }
-  const inside = relative(files.directory, path);
+  const why = /[./]/.test(path) && whyLeftOut(files, withSlashes(path));
+  return why ? `${path} is not uploaded: ${why}` : localPathProblem(files, path);
+}
+
+/** Detects a path that leads to an uploaded file only on this machine: an absolute one, or one with backslashes. */
+function localPathProblem(files: ProjectFiles, path: string): string | undefined {
+  if (!isAbsolute(path) && withSlashes(path) === path) return undefined;
+  const inside = posix.normalize(withSlashes(isAbsolute(path) ? relative(files.directory, path) : path));
   return entryAt(files, inside)
     ? `${path} is a path on this machine; the job finds the uploaded copy at ./${inside}`
     : undefined;
 }
 
 function whyLeftOut({ ignored, skipped }: ProjectFiles, path: string): string | undefined {
-  const words = normalize(path).split('/');
+  const words = posix.normalize(path).split('/');
   for (let length = 1; length <= words.length; length++) {
     const part = words.slice(0, length).join('/');
     const source = ignored.get(part);
@@ -114,6 +122,6 @@ function whyLeftOut({ ignored, skipped }: ProjectFiles, path: string): string | 
 }
 
 function entryAt({ entries }: ProjectFiles, path: string): ProjectEntry | undefined {
-  const wanted = normalize(path).replace(/\/$/, '');
+  const wanted = posix.normalize(path).replace(/\/$/, '');
   return entries.find((entry) => entry.path === wanted);
 }

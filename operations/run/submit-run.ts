@@ -1,12 +1,13 @@
 /** Submits a command as a Job: checks the request, uploads the working directory and creates the job. */
 import { realpath } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { posix, resolve } from 'node:path';
 import { Job, Namespace, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client, Draft } from '../../client/client.ts';
+import { isWithin } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type PackedUpload, packUpload } from './pack-upload.ts';
-import { isWithin, listProjectFiles, type ProjectFiles } from './project-files.ts';
+import { listProjectFiles, type ProjectFiles } from './project-files.ts';
 import { type RunRequest, runJob, workingDirectory } from './run-job.ts';
 import { checkCommand } from './script-checks.ts';
 import { sendUpload, type UploadProgress } from './send-upload.ts';
@@ -38,10 +39,9 @@ export async function prepareRun(
   source: UploadRequest | undefined,
 ): Promise<PreparedRun> {
   const files = source && (await filesOf(source));
+  const inTask = (path: string): string => posix.join(posix.resolve(workingDirectory, path), '/');
   const isMounted = (path: string): boolean =>
-    request.claims.some((claim) =>
-      isWithin(resolve(workingDirectory, claim.path), resolve(workingDirectory, path)),
-    );
+    request.claims.some((claim) => inTask(path).startsWith(inTask(claim.path)));
   const warnings = files ? await checkCommand(files, request.command, isMounted) : [];
   const labels = await namespaceLabels(context);
   if (request.image === undefined && labels['gantry.dev/imageless-tasks'] === 'forbid')

@@ -5,6 +5,7 @@ import { documents } from './manual.ts';
 
 /** These pages explain or combine features that have their own pages. */
 const guides = [
+  'getting-started/client',
   'getting-started/concepts',
   'getting-started/requirements',
   'getting-started/tutorial',

@@ -14,7 +14,7 @@ const injected: [what: RegExp, allowedIn: RegExp][] = [
   [/\bMath\.random\(/, /^lib\/random\.ts$/],
   [
     /\bprocess\.(argv|env)\b/,
-    /(^|\/)([\w-]+-)?main\.ts$|^cluster\/supervisor\.ts$|^client\/access\/(in-cluster-config|kubeconfig-paths)\.ts$|^lib\/outbound\/environment\.ts$/,
+    /(^|\/)([\w-]+-)?main\.ts$|^cluster\/supervisor\.ts$|^client\/access\/(exec-plugin|in-cluster-config|kubeconfig-paths)\.ts$|^lib\/outbound\/environment\.ts$/,
   ],
   [/\bconsole\.(log|warn|error|info)\(/, /^never$/],
   [/\bshell: true\b/, /^never$/],

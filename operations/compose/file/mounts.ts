@@ -1,5 +1,6 @@
 /** Reads what a service mounts: `volumes`, `tmpfs`, `secrets` and `configs`. */
-import { posix } from 'node:path';
+import { isAbsolute, posix } from 'node:path';
+import { isWindows } from '../../../lib/platform.ts';
 import type { Value, Warn } from './value.ts';
 
 export interface Mount {
@@ -9,7 +10,7 @@ export interface Mount {
   source: string;
   target: string;
   readOnly: boolean;
-  /** For a bind mount, whether the source was written as an absolute path. */
+  /** For a bind mount, whether the source was written as an absolute Linux path. */
   isAbsolute?: boolean;
   noCopy?: boolean | undefined;
   subPath?: string | undefined;
@@ -32,14 +33,22 @@ export function uniqueTargets<T extends { target: string }>(mounts: readonly T[]
 export function readVolume(at: Value, warn: Warn): Mount {
   const mount = at.isText ? shortVolume(at, warn) : longVolume(at, warn);
   if (mount.type !== 'bind') return mount;
-  return { ...mount, source: at.with(mount.source).path(), isAbsolute: mount.source.startsWith('/') };
+  const isLinuxPath = mount.source.startsWith('/');
+  return {
+    ...mount,
+    source: isLinuxPath ? posix.resolve(mount.source) : at.with(mount.source).path(),
+    isAbsolute: isLinuxPath,
+  };
 }
 
 /** The options accepted without a warning. SELinux labels and Docker Desktop's cache modes have no effect in Gantry. */
 const volumeOptions = ['ro', 'rw', 'nocopy', 'z', 'Z', 'cached', 'delegated', 'consistent'];
 
+/** Leaves `C:\data:/data` its drive letter. In `c:/data` and `c:/data:ro`, the letter is the name of a volume. */
+const colonUnlessOfDrive = /(?<!^[a-z]):|:(?![\\/][^:]*:\/)/i;
+
 function shortVolume(at: Value, warn: Warn): Mount {
-  const parts = at.text().split(':');
+  const parts = at.text().split(isWindows ? colonUnlessOfDrive : ':');
   if (parts.length > 3 || parts.includes(''))
     throw at.error(`expected SOURCE:TARGET or SOURCE:TARGET:ro, got ${JSON.stringify(at.text())}`);
   const [source = '', target = '', mode] = parts.length === 1 ? ['', ...parts] : parts;
@@ -49,7 +58,7 @@ function shortVolume(at: Value, warn: Warn): Mount {
       warn(at, `the option "${option}" is not supported, and has no effect`);
   return {
     at,
-    type: /^[./~]/.test(source) ? 'bind' : 'volume',
+    type: /^[./~]/.test(source) || isAbsolute(source) ? 'bind' : 'volume',
     source,
     target: targetOf(at, target),
     readOnly: options.includes('ro'),

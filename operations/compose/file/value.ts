@@ -9,6 +9,7 @@ import { resolve } from 'node:path';
 import type { ApiError } from '../../../api/meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../../api/meta/field-path.ts';
 import { goDurationMs } from '../../../lib/duration.ts';
+import { withSlashes } from '../../../lib/platform.ts';
 import { errorAt, type Place } from '../../apply/source-text.ts';
 
 export type Content = string | null | Value[] | Map<string, Value>;
@@ -108,7 +109,7 @@ export class Value {
 
   /** Reads the value as a file path, and resolves it against the directory of its Compose file. */
   path(): string {
-    return resolve(this.origin.directory, this.text().replace(/^~(?=\/|$)/, homedir));
+    return resolve(this.origin.directory, withSlashes(this.text()).replace(/^~(?=\/|$)/, homedir));
   }
 
   list(): Value[] {

@@ -3,12 +3,13 @@
  * of what the project's directory holds.
  */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
-import { basename, join, relative } from 'node:path';
+import { basename, join, posix, relative } from 'node:path';
 import { maxUploadBytes } from '../../../api/kinds/tasks/upload-volume.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { isWindows, isWithin, linuxPermissions } from '../../../lib/platform.ts';
 import { type PackedUpload, packUpload } from '../../run/pack-upload.ts';
 import {
-  isWithin,
+  isExecutable,
   listProjectFiles,
   type ProjectFiles,
   sizeText,
@@ -65,11 +66,13 @@ async function sourceOf(mount: Mount, service: ComposeService, project: Project)
     return { type: 'omitted' };
   }
   const isTimeZone = timeZoneFiles.includes(source);
-  if (mount.isAbsolute && !isTimeZone && !isWithin(project.directory, source)) {
+  // On Windows, a path that starts with a slash can only mean a file of the node.
+  const isOnNodeOnly = isWindows && mount.isAbsolute;
+  if (mount.isAbsolute && !isTimeZone && (isOnNodeOnly || !isWithin(project.directory, source))) {
     project.warn(at, `mounts ${source} of the node that runs the task, which needs a privileged namespace`);
     return { type: 'hostPath' };
   }
-  const stats = statSync(source, { throwIfNoEntry: false });
+  const stats = isOnNodeOnly ? undefined : statSync(source, { throwIfNoEntry: false });
   if (!stats && isTimeZone) {
     project.warn(at, 'is not mounted, because this machine has no such file');
     return { type: 'omitted' };
@@ -96,7 +99,8 @@ function refuseMissingFile(path: string): void {
 }
 
 async function fileSource({ at, source, readOnly }: Mount, { warn }: Project): Promise<BindSource> {
-  const { size, mode } = statSync(source);
+  const stats = statSync(source);
+  const { size } = stats;
   const path = basename(source);
   if (!readOnly && (size === 0 || /\.(db|sqlite3?|log)$/.test(path)))
     warn(at, 'the container gets a read-only copy of the file; keep data that changes in a named volume');
@@ -108,7 +112,7 @@ async function fileSource({ at, source, readOnly }: Mount, { warn }: Project): P
     path: basename(real),
     bytes: size,
     type: 'file',
-    isExecutable: (mode & 0o111) !== 0,
+    isExecutable: isExecutable(source, stats),
   } as const;
   const files = { directory: join(real, '..'), entries: [entry], ignored: new Map(), skipped: new Map() };
   return { type: 'upload', upload: await packUpload(files), subPath: entry.path };
@@ -124,7 +128,7 @@ async function directorySource(
   const { at, source, target, readOnly } = mount;
   const covered = mounts
     .filter((other) => isBelow(other, mount))
-    .map((other) => relative(target, other.target));
+    .map((other) => posix.relative(target, other.target));
   const files = await listProjectFiles(source, {
     usesGitignore: false,
     omitted: covered,
@@ -164,7 +168,7 @@ function fitsInline(files: ProjectFiles): boolean {
 }
 
 function copiedFile(absolute: string, path: string): CopiedFile {
-  const { mode } = statSync(absolute);
+  const mode = linuxPermissions(absolute, statSync(absolute));
   const content = readLocalFile(absolute).bytes;
   const looksSecret = /\.(env|key|p12|pfx|jks)\b|secret|passw|credential|token/i.test(path);
   return {

@@ -4,7 +4,7 @@ import { traitsOf } from '../../../api/kinds/names.ts';
 import { Job, Task } from '../../../api/kinds/resources.ts';
 import { jobOwnerKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
-import { shellWord } from '../../../lib/shell-quote.ts';
+import { localShellWord } from '../../../lib/platform.ts';
 import { idOf, type Remedy, referenceTo } from '../diagnosis.ts';
 import type { Kind, ObjectGraph } from '../object-graph.ts';
 
@@ -36,7 +36,10 @@ export class Remedies {
 
   /** Returns `gantry WORDS` for the object's namespace. */
   inNamespace(description: string, ...words: string[]): Remedy {
-    return { description, command: ['gantry', ...words, ...this.#namespaceFlag].map(shellWord).join(' ') };
+    return {
+      description,
+      command: ['gantry', ...words, ...this.#namespaceFlag].map(localShellWord).join(' '),
+    };
   }
 
   /** Returns `gantry VERB TYPE/NAME FLAGS`. */
