@@ -6,6 +6,7 @@
  *
  *   GET /healthz, /metrics, /metrics/probes
  *   GET /stats/summary, /metrics/resource, /metrics/cadvisor   resource usage (stats/usage-sampler.ts)
+ *   GET /stats/limits                                          kernel limits (stats/kernel-limits.ts)
  *   GET /stats/volumes                                         local volumes (volumes/volume-requests.ts)
  *   GET /logs/{namespace}/{task}/{container}                   logs (logs/log-requests.ts)
  *   GET|PUT|POST /images…                                      images (images/image-requests.ts)
@@ -27,6 +28,7 @@ import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/tran
 import type { Logger } from '../lib/logger.ts';
 import { LogRequests, type LogRequestsOptions } from './logs/log-requests.ts';
 import { agentMetrics } from './stats/agent-metrics.ts';
+import { readKernelLimits } from './stats/kernel-limits.ts';
 import type { ScrapeAccess } from './stats/scrape-access.ts';
 import type { StatsServer } from './stats/stats-server.ts';
 import type { StreamServer } from './streams/stream-server.ts';
@@ -144,6 +146,7 @@ export class AgentServer {
       });
     for (const path of ['/healthz', '/healthz/*']) this.#server.get(path, async () => 'ok');
     this.#server.get('/stats/summary', () => this.#stats().summary());
+    this.#server.get('/stats/limits', () => readKernelLimits());
     text('/metrics/resource', () => this.#stats().resourceMetrics());
     text('/metrics/cadvisor', () => this.#stats().containerMetrics());
     text('/metrics/probes', () => this.#stats().probeMetrics());

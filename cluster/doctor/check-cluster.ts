@@ -6,16 +6,20 @@ import { Lease, Node, Service } from '../../api/kinds/resources.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { wholeUnits } from '../../api/meta/quantity.ts';
 import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { isInRange, networkOf } from '../../lib/ip-address.ts';
 import { someNames } from '../../lib/name-list.ts';
+import type { KernelLimits } from '../../nodeagent/stats/kernel-limits.ts';
 import { controlPlaneHealth, quarantinePart } from '../control-plane-status.ts';
 import { skewText, synchronizeAdvice, toleratedSkewMs } from './clock.ts';
 import { type Finding, findingsOf, problemsOr } from './finding.ts';
+import { limitProblems } from './limits.ts';
 
 export interface CheckedCluster {
   client: Client;
@@ -51,9 +55,10 @@ export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> 
         .catch(undefinedIfNotFound),
     ]);
     const nowMs = clock.now();
-    const [components, ports] = await Promise.all([
+    const [components, ports, limits] = await Promise.all([
       checkControlPlane(cluster),
       checkAgentPorts(client, nodes),
+      readNodeLimits(client, nodes),
     ]);
     return [
       ...components,
@@ -62,6 +67,7 @@ export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> 
       ...ports,
       ...judgeNodeAddresses(nodes, service),
       ...judgeNodeClocks(nodes, leases, nowMs),
+      ...judgeNodeLimits(nodes, limits),
     ];
   } catch (error) {
     const advice = hasReason(error, 'Forbidden', 'Unauthorized')
@@ -161,6 +167,46 @@ async function checkAgentPorts(client: Client, nodes: readonly Node[]): Promise<
   return problemsOr(problems, ok('the API server reaches the agent of every Ready node'));
 }
 
+/** Omits the nodes that do not respond, which `checkAgentPorts` reports, and agents of earlier releases. */
+async function readNodeLimits(client: Client, nodes: readonly Node[]): Promise<Map<Node, KernelLimits>> {
+  const inFlight = new InFlightLimit(32);
+  const limits = new Map<Node, KernelLimits>();
+  const ask = async (node: Node): Promise<void> => {
+    const path = `/api/v1/nodes/${encodeURIComponent(node.metadata.name)}/proxy/stats/limits`;
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of client.stream(path, AbortSignal.timeout(10_000))) chunks.push(chunk);
+    limits.set(node, JSON.parse(Buffer.concat(chunks).toString()));
+  };
+  const asked = nodes.filter(isReady).filter(hasAgent);
+  await Promise.allSettled(asked.map((node) => inFlight.run(() => ask(node))));
+  return limits;
+}
+
+export function judgeNodeLimits(nodes: readonly Node[], limits: ReadonlyMap<Node, KernelLimits>): Finding[] {
+  if (limits.size === 0) return [];
+  const { ok } = findingsOf('limits');
+  const machines = nodes.filter(hasAgent);
+  const found = machines.flatMap((node) => {
+    const { status, spec, metadata } = node;
+    const own = limits.get(node);
+    const addresses = [...(spec.podCIDRs ?? []), ...(status.addresses ?? []).map(({ address }) => address)];
+    const load = {
+      tasks: wholeUnits(status.capacity?.['pods'] ?? 0),
+      nodes: machines.length,
+      usesIpv6: addresses.some((address) => address.includes(':')),
+    };
+    return (own ? limitProblems(own, load) : []).map((finding) => ({ finding, name: metadata.name }));
+  });
+  const problems = [...groupBy(found, ({ finding }) => JSON.stringify(finding)).values()].flatMap((group) => {
+    const names = nodesText(group.map(({ name }) => name));
+    return group.slice(0, 1).map(({ finding }) => ({ ...finding, message: `${names}: ${finding.message}` }));
+  });
+  return problemsOr(
+    problems,
+    ok(`the kernel's limits suffice on ${limits.size} of ${machines.length} nodes`),
+  );
+}
+
 /** Finds nodes whose address is in a Service or task range. The `kubernetes` Service lists the Service ranges. */
 export function judgeNodeAddresses(nodes: readonly Node[], service: Service | undefined): Finding[] {
   const { ok, failure } = findingsOf('ranges');
@@ -224,8 +270,9 @@ function grouped(nodes: readonly Node[], problemOf: (node: Node) => string | und
     if (!groups.has(problem)) groups.set(problem, []);
     groups.get(problem)?.push(node.metadata.name);
   }
-  return [...groups].map(([problem, names]) => [
-    problem,
-    `${names.length > 1 ? 'nodes' : 'node'} ${someNames(names)}`,
-  ]);
+  return [...groups].map(([problem, names]) => [problem, nodesText(names)]);
+}
+
+function nodesText(names: readonly string[]): string {
+  return `${names.length > 1 ? 'nodes' : 'node'} ${someNames(names)}`;
 }

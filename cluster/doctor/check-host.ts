@@ -6,6 +6,7 @@ import { checkDisk } from './disk.ts';
 import { type CheckName, type Finding, findingsOf } from './finding.ts';
 import { checkFirewall } from './firewall.ts';
 import type { Host } from './host.ts';
+import { checkLimits } from './limits.ts';
 import { checkPorts } from './ports.ts';
 import { checkPrograms } from './programs.ts';
 import { checkRanges } from './ranges.ts';
@@ -18,6 +19,7 @@ const checks = new Map<CheckName, (host: Host) => Promise<Finding[]>>([
   ['clock', checkClock],
   ['disk', checkDisk],
   ['cgroups', checkCgroups],
+  ['limits', checkLimits],
 ]);
 
 export const hostCheckNames: readonly string[] = [...checks.keys()];

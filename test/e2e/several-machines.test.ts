@@ -94,10 +94,10 @@ it('running server or join again does not restart healthy components', async () 
 it('doctor finds no failure on a server, on a node, or in their cluster', async () => {
   const [server, node] = await Promise.all([first.run('doctor', '-o', 'json'), second.run('doctor')]);
   const { host, cluster }: Diagnosis = JSON.parse(server.stdout);
-  for (const check of ['programs', 'ports', 'ranges', 'clock', 'cgroups', 'components'])
+  for (const check of ['programs', 'ports', 'ranges', 'clock', 'cgroups', 'limits', 'components'])
     expect(host).toContainEqual(expect.objectContaining({ check, status: 'ok' }));
   expect(cluster?.filter(({ status }) => status !== 'ok')).toEqual([]);
-  expect(cluster).toContainEqual(expect.objectContaining({ check: 'ports' }));
+  for (const check of ['ports', 'limits']) expect(cluster).toContainEqual(expect.objectContaining({ check }));
   expect(node.stdout).toMatch(/^components +ok +running: supervisor, node-n2$/m);
 });
 
