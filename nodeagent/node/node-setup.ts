@@ -15,7 +15,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { diskDeviceOf } from '../cgroup/disk-device.ts';
 import { toolEnvironment } from '../command.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
-import { GpuDiscovery } from '../cpus-and-devices/gpus/gpu-discovery.ts';
+import { GpuDiscovery, wslDriverDirectory } from '../cpus-and-devices/gpus/gpu-discovery.ts';
 import { NodeDevices } from '../cpus-and-devices/node-devices.ts';
 import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
@@ -164,7 +164,7 @@ async function openDevices(
     flags.nvidiaGpus === 'discover' &&
     (await GpuDiscovery.open({
       ...common,
-      path: `${toolEnvironment.PATH}:${searchPath}`,
+      path: `${toolEnvironment.PATH}:${searchPath}:${wslDriverDirectory}`,
       ...(driver === 'cri'
         ? { specObstacle: "the cri driver cannot run NVIDIA's OCI hooks; use --driver oci" }
         : {}),

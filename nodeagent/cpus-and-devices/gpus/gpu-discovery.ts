@@ -37,6 +37,9 @@ interface SavedInventory extends Omit<GpuInventory, 'generated' | 'isPending'> {
   specVersion?: string;
 }
 
+/** Where WSL2 has nvidia-smi. The directory is on the PATH of a login shell, but not of sudo or of a service. */
+export const wslDriverDirectory = '/usr/lib/wsl/lib';
+
 export const gpuIntervalMs = 15_000;
 /** How long `refresh` waits for a check. */
 const refreshMs = 10_000;

@@ -11,7 +11,7 @@ import type { Gpu } from './nvidia-smi.ts';
 export interface GpuInventory {
   /** Every GPU that the agent has seen since the machine booted. */
   gpus: readonly Gpu[];
-  /** The devices of the spec that nvidia-ctk generated, named by UUID. */
+  /** The devices of the spec that nvidia-ctk generated, named by UUID. On WSL2, the only device is `all`. */
   generated: readonly Device[];
   /** True until nvidia-smi has first run after a boot. */
   isPending?: true;
@@ -65,9 +65,13 @@ export function nvidiaDevices(inventory: GpuInventory, fromFiles: readonly Devic
   const { gpus, generated, isPending, queryProblem } = inventory;
   if (gpus.length === 0) return fromFiles.map((device) => ({ ...device, isOutOfService: true }));
   const devices = new Map<Device, Device>();
-  for (const unit of unitsOf(gpus)) {
+  const units = unitsOf(gpus);
+  const onlyDevice = units.length === 1 && isWslSpec(generated) ? generated[0] : undefined;
+  for (const unit of units) {
     const device =
-      generated.length > 0 ? generated.find(({ name }) => name === unit.uuid) : inFile(unit, fromFiles);
+      generated.length > 0
+        ? (onlyDevice ?? generated.find(({ name }) => name === unit.uuid))
+        : inFile(unit, fromFiles);
     if (!device || devices.has(device)) continue;
     // Keep the device's names from CDI files, which running tasks may use. Do not match by UUID: a file may be
     // outdated.
@@ -84,6 +88,12 @@ export function nvidiaDevices(inventory: GpuInventory, fromFiles: readonly Devic
     });
   }
   return [...devices.values()];
+}
+
+/** WSL2 has one device file, /dev/dxg, for all GPUs. A container therefore gets either every GPU or none. */
+function isWslSpec(generated: readonly Device[]): boolean {
+  const files = generated.flatMap(({ edits }) => edits.flatMap(({ deviceNodes = [] }) => deviceNodes));
+  return generated.length === 1 && files.some(({ path }) => path === '/dev/dxg');
 }
 
 const namesOf = ({ name, aliases = [] }: Device): string[] => [name, ...aliases];
@@ -127,7 +137,11 @@ export interface GpuFindings {
 
 /** Returns the node's GPUsHealthy condition, or undefined if nothing reports the health of a GPU. */
 export function gpuCondition({ inventory, described, ofPlugins }: GpuFindings): NewCondition | undefined {
-  const { gpus = [], queryProblem, specProblem = 'the generated CDI spec omits them' } = inventory ?? {};
+  const { gpus = [], generated = [], queryProblem } = inventory ?? {};
+  const omission = isWslSpec(generated)
+    ? 'WSL2 cannot give a container one of several GPUs; disable all but one NVIDIA GPU in Windows'
+    : 'the generated CDI spec omits them';
+  const specProblem = inventory?.specProblem ?? omission;
   const units = unitsOf(gpus);
   const undescribed = units.filter(({ uuid, problem }) => !problem && !described.has(uuid));
   const unhealthy = [

@@ -111,6 +111,26 @@ async function startPlugin(resource: string, ids: string[]): Promise<DevicePlugi
 }
 
 describe('discovery', () => {
+  it('offers the GPU of WSL2, whose spec has one device for all GPUs, unless there are several', async () => {
+    const all = { name: 'all', containerEdits: { deviceNodes: [{ path: '/dev/dxg' }] } };
+    const onWsl = (gpus: FakeGpu[]): void => {
+      nvidia.set(gpus);
+      writeIn('bin', {
+        'spec.json': JSON.stringify({ cdiVersion: '0.3.0', kind: nvidiaGpu, devices: [all] }),
+      });
+    };
+    onWsl([a]);
+    await start();
+    expect(status().gpuCondition).toMatchObject({ status: 'True' });
+    expect([await filesOf(add('1')), await filesOf(add('2'))]).toEqual(['/dev/dxg', 'DevicesTaken']);
+    onWsl([a, b]);
+    await discovery.refresh();
+    expect(status().gpuCondition).toMatchObject({
+      reason: 'GPUSpecMissing',
+      message: expect.stringContaining('WSL2 cannot give a container one of several GPUs'),
+    });
+  });
+
   it('offers and labels the GPUs without any file, and generates their spec once', async () => {
     await start();
     await discovery.refresh();
