@@ -5,6 +5,7 @@
  * the whole list arrives. The registry starts again when the script ends, however it ends.
  */
 import {
+  findRegistryProgram,
   garbagePath,
   imageRegistry,
   registryFiles,
@@ -26,6 +27,7 @@ export interface CollectionRequest {
 const { data, config, lock, pid } = registryFiles;
 
 const script = `cd ${data}/docker/registry/v2/repositories 2>/dev/null || { echo "freed 0"; exit; }
+${findRegistryProgram}
 exec 9>${lock}
 flock 9
 kill -KILL "$(cat ${pid})" || true
@@ -37,7 +39,7 @@ before=$(du -sk ${data} | cut -f1)
 rm -rf ./*/_uploads
 find . -mindepth 5 -maxdepth 5 -path './*/_manifests/revisions/sha256/*' | grep -vxFf $keep | xargs -r rm -r
 for repository in ./*; do grep -qF "$repository/" $keep || rm -rf "$repository"; done
-if [ -d ../blobs ]; then env -i PATH="$PATH" docker-registry garbage-collect ${config} >/dev/null; fi
+if [ -d ../blobs ]; then env -i PATH="$PATH" $registry garbage-collect ${config} >/dev/null; fi
 echo "freed $((before - $(du -sk ${data} | cut -f1)))"`;
 
 /** Returns the number of bytes freed. Throws ApiError Forbidden unless the user is an administrator. */

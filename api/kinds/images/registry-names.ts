@@ -19,6 +19,16 @@ export const registryFiles = {
   lock: '/run/registry/lock',
 };
 
+/**
+ * Shell commands that set `$registry` to the registry's program, or exit. Debian names the program `docker-registry`.
+ * Fedora and RHEL keep its original name, `registry`, which an unrelated program could have too.
+ */
+export const findRegistryProgram = `registry=docker-registry
+if ! command -v $registry >/dev/null; then
+  registry=registry
+  $registry --version 2>/dev/null | grep -q /distribution || { echo "this node has no image registry: install the package docker-registry, or docker-distribution on Fedora" >&2; exit 1; }
+fi`;
+
 export const manifestMediaTypes: readonly string[] = [
   'application/vnd.oci.image.manifest.v1+json',
   'application/vnd.oci.image.index.v1+json',

@@ -2,7 +2,7 @@
  * Creates the job that runs docker-registry, with its volume and its certificates. The objects are never
  * updated, so administrators can customize them, or create the claim in advance.
  */
-import { imageRegistry, registryFiles } from '../../kinds/images/registry-names.ts';
+import { findRegistryProgram, imageRegistry, registryFiles } from '../../kinds/images/registry-names.ts';
 import { names } from '../../kinds/names.ts';
 import { localClassName } from '../../kinds/storage/volume-names.ts';
 import { autoGrowAnnotation } from '../../kinds/storage/volume-size.ts';
@@ -29,13 +29,13 @@ const config = {
 
 /**
  * Runs docker-registry. Garbage collection takes the lock and kills the registry, and the script starts it again
- * once the lock is free. After any other exit, the container restarts.
+ * once the lock is free. After any other exit, the container restarts. Version 3 exports traces by default.
  */
-const script = `command -v docker-registry >/dev/null || { echo "this node has no docker-registry: install the package docker-registry" >&2; exit 1; }
+const script = `${findRegistryProgram}
 echo '${JSON.stringify(config)}' >${registryFiles.config}
 trap 'exit 0' TERM
 while :; do
-  { flock 9; env -i PATH="$PATH" docker-registry serve ${registryFiles.config} 9>&- & echo $! >${registryFiles.pid}; } 9>${registryFiles.lock}
+  { flock 9; env -i PATH="$PATH" OTEL_TRACES_EXPORTER=none $registry serve ${registryFiles.config} 9>&- & echo $! >${registryFiles.pid}; } 9>${registryFiles.lock}
   wait $!
   if flock -n ${registryFiles.lock} true; then exit 1; fi
 done`;
