@@ -26,6 +26,11 @@ describe('shared storage', needs(program('ceph-osd')), () => {
   };
   const claimNamed = (name: string) => cluster.json<PersistentVolumeClaim>('get', 'pvc', name);
   const volumeOf = async (claim: string): Promise<string> => (await claimNamed(claim)).spec.volumeName ?? '';
+  const inOperator = async (...command: string[]) => {
+    const monitors = ['-n', 'kube-system', '-l', 'storage.gantry.dev/role=monitor', '-o', 'name'];
+    const [monitor = ''] = (await cluster.kubectl('get', 'pods', ...monitors)).stdout.split('\n');
+    return cluster.kubectl('exec', '-n', 'kube-system', monitor, '-c', 'operator', '--', ...command);
+  };
 
   beforeAll(async () => {
     await cluster.up('--nodes', '4');
@@ -100,10 +105,7 @@ describe('shared storage', needs(program('ceph-osd')), () => {
     });
 
     it('restarts a task with a new mount after Ceph has evicted the old one', async () => {
-      const monitors = ['-n', 'kube-system', '-l', 'storage.gantry.dev/role=monitor', '-o', 'name'];
-      const [monitor = ''] = (await cluster.kubectl('get', 'pods', ...monitors)).stdout.split('\n');
-      const evict = ['ceph', 'tell', 'mds.shared:0', 'client', 'evict', 'client_metadata.gantry_node=n2'];
-      await cluster.kubectl('exec', '-n', 'kube-system', monitor, '-c', 'operator', '--', ...evict);
+      await inOperator('ceph', 'tell', 'mds.shared:0', 'client', 'evict', 'client_metadata.gantry_node=n2');
       await eventually('the agent reports the mount', async () =>
         (await cluster.kubectl('get', 'events')).stdout.includes('VolumeMountBroken'),
       );
@@ -115,7 +117,7 @@ describe('shared storage', needs(program('ceph-osd')), () => {
 
     it('fills a new claim from a data source', async () => {
       const dataSource = { kind: 'PersistentVolumeClaim', name: 'other' };
-      await run('host', 'echo original > /data/file');
+      await run('host', 'echo original > /data/file; mkdir -p /data/a/b/c; ln -s ../.. /data/a/b/up');
       await cluster.succeed('delete', 'pod', 'host');
       await apply(
         sharedClaim('copy', '16Mi', { dataSource }),
@@ -170,6 +172,11 @@ describe('shared storage', needs(program('ceph-osd')), () => {
         return items.every(({ metadata }) => metadata.name !== volume);
       });
       expect(readFileSync('/proc/self/mounts', 'utf8')).not.toContain(volume);
+      const objects = ['rados', '-p', 'shared-data', '-N', `fsvolumens_${volume}`, 'ls'];
+      await eventually('its data is gone', async () => {
+        const { exitCode, stdout } = await inOperator(...objects);
+        return exitCode === 0 && stdout === '';
+      });
     });
 
     it('is neither disabled nor deleted with the cluster while it is in use', async () => {

@@ -7,20 +7,26 @@ export type Ceph = (...args: string[]) => Promise<string>;
 /** Without a quorum of monitors, a `ceph` command would wait indefinitely. */
 const timeoutMs = 20_000;
 
-export const runCeph: Ceph = async (...args) => {
-  const { failed, timedOut, stdout, stderr, shortMessage } = await execa('ceph', args, {
+export const runCeph: Ceph = (...args) => runProgram('ceph', args, `ceph ${args.slice(0, 3).join(' ')}`);
+
+/** Resolves with the program's output. The message of a rejection starts with `title`. */
+export async function runProgram(program: string, args: readonly string[], title: string): Promise<string> {
+  const { failed, timedOut, stdout, stderr, originalMessage, signal, exitCode } = await execa(program, args, {
     reject: false,
     timeout: timeoutMs,
     killSignal: 'SIGKILL',
   });
   if (!failed) return stdout;
-  const reason = timedOut ? `no response within ${timeoutMs / 1000} s` : stderr.trim() || shortMessage;
-  throw new Error(`ceph ${args.slice(0, 3).join(' ')}: ${reason}`);
-};
+  if (timedOut) throw new Error(`${title}: no response within ${timeoutMs / 1000} s`);
+  throw new Error(`${title}: ${stderr.trim() || originalMessage || signal || `exit code ${exitCode}`}`);
+}
 
 export async function query<T>(ceph: Ceph, ...args: string[]): Promise<T> {
   return JSON.parse(await ceph(...args, '--format', 'json'));
 }
+
+/** The health check which says that the manager cannot load modules. On Debian 13, it can load none. */
+export const failedModulesCheck = 'MGR_MODULE_DEPENDENCY';
 
 /** The output of `ceph status`. */
 export interface CephStatus {

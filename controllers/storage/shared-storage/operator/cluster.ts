@@ -27,17 +27,25 @@ import {
 } from '../../../../client/controller.ts';
 import { succeeds } from '../../../../lib/succeeds.ts';
 import { fileSystem, pools } from '../ceph-config.ts';
-import { type Ceph, type CephStatus, query, type TreeEntry } from './ceph.ts';
+import { type Ceph, type CephStatus, failedModulesCheck, query, type TreeEntry } from './ceph.ts';
 import { reportOnClaims } from './claim-health.ts';
 import { decideOsds, type Osd, type OsdAction, osdsOf, statusOf } from './health.ts';
 import { evictMount, listMounts } from './mounts.ts';
+import type { Subvolumes } from './subvolumes.ts';
 import { updateMonitorsInSecrets } from './volume-objects.ts';
 
-/** What the operator's controllers share during one term of leadership. */
-export interface Operator {
+/** The operator's ways to act on Ceph. */
+export interface CephTools {
   ceph: Ceph;
+  subvolumes: Subvolumes;
+  /** Resolves with the arguments of the `ceph` commands that would fill the OSDs more evenly. */
+  planBalance: () => Promise<string[][]>;
+}
+
+/** What the operator's controllers share during one term of leadership. */
+export interface Operator extends CephTools {
   /** The latest report. Unset while Ceph does not respond. */
-  latest?: { status: SharedStatus; monitors: Monitor[] };
+  latest?: { status: SharedStatus; monitors: Monitor[]; lacksModules: boolean };
   /** The nodes that existed when the operator last evicted the mounts of deleted nodes. */
   fencedAt?: ReadonlySet<string>;
 }
@@ -75,7 +83,7 @@ async function reconcileCluster(operator: Operator, context: ReconcileContext): 
   await publish(status, context);
   if (JSON.stringify(operator.latest?.monitors) !== JSON.stringify(monitors))
     await updateMonitorsInSecrets(monitors, context);
-  operator.latest = { status, monitors };
+  operator.latest = { status, monitors, lacksModules: failedModulesCheck in report.health.checks };
   await reportOnClaims(status, context);
   if (report.fsmap.id === undefined && osds.length > 0) await createFileSystem(ceph);
   if (report.monmap.num_mons > status.quorum.length) await removeOtherMonitors(ceph, monitors);
@@ -106,7 +114,7 @@ async function publish(status: SharedStatus, { client, clock }: ReconcileContext
   });
 }
 
-/** Pools have three copies by default, and Ceph adds placement groups as they grow. */
+/** Pools have three copies by default, and get more placement groups later (see placement.ts). */
 async function createFileSystem(ceph: Ceph): Promise<void> {
   await ceph('osd', 'pool', 'create', pools.metadata, '16');
   await ceph('osd', 'pool', 'create', pools.data, '32');

@@ -1,7 +1,7 @@
 /** Turns Ceph's reports into the status of shared storage, and decides what happens to each OSD. Pure functions. */
 import { copies, type SharedStatus, type StorageNode } from '../../../../api/kinds/storage/shared-storage.ts';
 import { crushHostPrefix } from '../jobs.ts';
-import type { CephStatus, TreeEntry } from './ceph.ts';
+import { type CephStatus, failedModulesCheck, type TreeEntry } from './ceph.ts';
 
 /** The Ceph daemon that stores data on one node. After a disk replacement, a node has two until the old is purged. */
 export interface Osd {
@@ -55,7 +55,10 @@ export function statusOf(ceph: CephStatus, osds: readonly Osd[]): SharedStatus {
     quorum: ceph.quorum_names,
     nodes,
     capacityBytes: capacityOf(nodes),
-    warnings: Object.values(ceph.health.checks).map(({ summary }) => summary.message),
+    // The operator needs no module of the manager, and the administrator could do nothing about that warning.
+    warnings: Object.entries(ceph.health.checks)
+      .filter(([check]) => check !== failedModulesCheck)
+      .map(([, { summary }]) => summary.message),
   };
 }
 

@@ -9,7 +9,11 @@ import { connect } from '../../../../client/http-client.ts';
 import { LeaderElection } from '../../../../client/leader-election.ts';
 import { runProcess, terminated } from '../../../../lib/process-lifecycle.ts';
 import { runCeph } from './ceph.ts';
+import { planBalance } from './placement.ts';
 import { operatorRuntime } from './runtime.ts';
+import { cephSubvolumes } from './subvolumes.ts';
+
+const tools = { ceph: runCeph, subvolumes: cephSubvolumes, planBalance };
 
 runProcess(async () => {
   const client = connect(await loadClusterConfig([]));
@@ -17,7 +21,7 @@ runProcess(async () => {
     client,
     lease: sharedStorage,
     identity: `${process.env['ADDRESS']}_${randomUUID()}`,
-    onStarted: (signal) => operatorRuntime(runCeph, { client: election.fence(client) }).run(signal),
+    onStarted: (signal) => operatorRuntime(tools, { client: election.fence(client) }).run(signal),
   });
   election.start();
   await terminated();

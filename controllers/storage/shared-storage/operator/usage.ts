@@ -5,8 +5,7 @@ import { isSharedVolume } from '../../../../api/kinds/storage/shared-storage.ts'
 import { annotatedBytes, usedBytesAnnotation } from '../../../../api/kinds/storage/volume-size.ts';
 import { type ControllerDefinition, controller } from '../../../../client/controller.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
-import { fileSystem } from '../ceph-config.ts';
-import { type Ceph, query } from './ceph.ts';
+import type { Subvolumes } from './subvolumes.ts';
 import { sharedVolumeOf } from './volume-objects.ts';
 
 const shortestIntervalMs = 60_000;
@@ -15,7 +14,7 @@ const intervalPerVolumeMs = 3000;
 /** The share of a volume's size by which its usage must change before the claim is updated. */
 const notableShare = 0.01;
 
-export function usageController(ceph: Ceph): ControllerDefinition {
+export function usageController(subvolumes: Subvolumes): ControllerDefinition {
   return controller(PersistentVolumeClaim)
     .when((change) => change.type !== 'updated' || change.old.status.phase !== change.object.status.phase)
     .reads(PersistentVolume)
@@ -23,8 +22,7 @@ export function usageController(ceph: Ceph): ControllerDefinition {
     .reconcile(async (claim, context) => {
       const volume = claim.status.phase === 'Bound' && sharedVolumeOf(claim, context);
       if (!volume) return undefined;
-      const command = ['fs', 'subvolume', 'info', fileSystem, volume.metadata.name];
-      const { bytes_used: used } = await query<{ bytes_used: number }>(ceph, ...command);
+      const used = await subvolumes.usedBytes(volume.metadata.name);
       const known = annotatedBytes(claim, usedBytesAnnotation);
       if (known === undefined || Math.abs(used - known) >= bytesOf(volume) * notableShare) {
         const body = { metadata: { annotations: { [usedBytesAnnotation]: `${used}` } } };

@@ -21,12 +21,13 @@ import {
   type ControllerDefinition,
   controller,
   type ReconcileContext,
+  type Result,
 } from '../../../../client/controller.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { ignoringChanges } from '../../../toolkit/ignoring-changes.ts';
-import { fileSystem, pools } from '../ceph-config.ts';
-import { query } from './ceph.ts';
+import { pools } from '../ceph-config.ts';
 import type { Operator } from './cluster.ts';
+import { radosNamespaceOf } from './subvolumes.ts';
 import {
   secretOf,
   sharedVolume,
@@ -51,7 +52,7 @@ export function sharedVolumeController(operator: Operator): ControllerDefinition
   return controller(PersistentVolume)
     .when(({ object }) => isSharedVolume(object))
     .options({ name: 'shared-volumes', concurrency: 1, backoff })
-    .reconcile((volume, context) => ignoringChanges(() => reclaim(volume, operator, context)));
+    .reconcile((volume, context) => reclaim(volume, operator, context));
 }
 
 async function reconcileClaim(
@@ -155,15 +156,11 @@ async function provision(
   operator: Operator,
   context: ReconcileContext,
 ): Promise<void> {
-  const { ceph } = operator;
+  const { ceph, subvolumes } = operator;
   const [name, bytes] = [volumeNameOf(claim), requestedBytes(claim)];
   const { monitors } = await requireRoom({ name, bytes }, operator, context);
-  const options = ['--size', `${bytes}`, '--namespace-isolated', '--mode', '777'];
-  await ceph('fs', 'subvolume', 'create', fileSystem, name, ...options);
-  const { path, pool_namespace: namespace } = await query<{ path: string; pool_namespace: string }>(
-    ceph,
-    ...['fs', 'subvolume', 'info', fileSystem, name],
-  );
+  const path = await subvolumes.create(name, bytes);
+  const namespace = radosNamespaceOf(name);
   // Without the flags `p` and `s`, the key can neither change the quota nor take snapshots.
   const key = await ceph(
     ...['auth', 'get-or-create-key', `client.${name}`, 'mon', 'allow r'],
@@ -188,7 +185,7 @@ async function expand(
 ): Promise<void> {
   const [{ name }, bytes] = [volume.metadata, requestedBytes(claim)];
   await requireRoom({ name, bytes }, operator, context);
-  await operator.ceph('fs', 'subvolume', 'resize', fileSystem, name, `${bytes}`);
+  await operator.subvolumes.resize(name, bytes);
   const body = { spec: { capacity: { storage: claim.spec.resources.requests['storage'] } } };
   await context.client.patch(PersistentVolume, { name }, { type: 'merge', body });
 }
@@ -196,25 +193,30 @@ async function expand(
 /** Applies the reclaim policy. Deletes the object before the data, so a concurrent change to it stops the deletion. */
 async function reclaim(
   volume: PersistentVolume,
-  { ceph }: Operator,
+  { ceph, subvolumes }: Operator,
   { client, events }: ReconcileContext,
-): Promise<void> {
+): Promise<Result | undefined> {
   const { name, uid, resourceVersion, deletionTimestamp, finalizers = [] } = volume.metadata;
   const deletesData = volume.spec.persistentVolumeReclaimPolicy === 'Delete';
   if (deletionTimestamp === undefined) {
     if (deletesData && volume.status.phase === 'Released')
-      await client.delete(PersistentVolume, { name }, { preconditions: { uid, resourceVersion } });
-    return;
+      await ignoringChanges(() =>
+        client.delete(PersistentVolume, { name }, { preconditions: { uid, resourceVersion } }),
+      );
+    return undefined;
   }
-  if (finalizers.includes(volumeProtection) || !finalizers.includes(sharedVolumeFinalizer)) return;
+  if (finalizers.includes(volumeProtection) || !finalizers.includes(sharedVolumeFinalizer)) return undefined;
   if (deletesData)
     try {
       await ceph('auth', 'rm', `client.${name}`);
-      await ceph('fs', 'subvolume', 'rm', fileSystem, name, '--force');
+      // The volume counts against the capacity until its last file is gone. Other volumes get a turn meanwhile.
+      if (!(await subvolumes.remove(name))) return { requeueAfterMs: 100 };
       await ignoringChanges(() => client.delete(Secret, secretOf(name)));
     } catch (error) {
       events.record(volume, { type: 'Warning', reason: 'VolumeFailedDelete', message: messageOf(error) });
       throw error;
     }
-  await client.update(PersistentVolume, withoutFinalizer(volume, sharedVolumeFinalizer));
+  return ignoringChanges(() =>
+    client.update(PersistentVolume, withoutFinalizer(volume, sharedVolumeFinalizer)),
+  );
 }

@@ -250,6 +250,38 @@ describe('the nodes of shared storage', () => {
   });
 });
 
+describe('the placement of data', () => {
+  beforeEach(start);
+  const changes = () => cluster.ceph.commands.filter((command) => /pg_num|upmap/.test(command));
+  const twoMinutes = (): Promise<unknown> => {
+    const endMs = cluster.api.clock.now() + 120_000;
+    return cluster.api.until(() => cluster.api.clock.now() > endMs, { limitMs: 130_000, stepMs: 1000 });
+  };
+
+  it('is left to the modules of the manager, unless they cannot load', async () => {
+    const { ceph } = cluster;
+    for (const node of ['n4', 'n5']) {
+      await cluster.addNode(node);
+      ceph.osds.set(node, { status: 'up', reweight: 1, pgs: 1 });
+    }
+    await twoMinutes();
+    ceph.checks = {
+      MGR_MODULE_DEPENDENCY: { summary: { message: '10 mgr modules have failed dependencies' } },
+      MON_DISK_LOW: { summary: { message: 'low on space' } },
+    };
+    ceph.groupState = 'active+undersized+degraded';
+    await twoMinutes();
+    expect(changes()).toEqual([]);
+    expect((await health()).status?.warnings).toEqual(['low on space']);
+
+    ceph.groupState = 'active+clean';
+    await twoMinutes();
+    expect(changes()).toEqual(['osd pool set shared-data pg_num 128']);
+    Object.assign(ceph.pool, { pg_num: 128, pg_placement_num: 128 });
+    await untilCommand('osd pg-upmap-items 2.0 0 3');
+  });
+});
+
 describe('a shared claim', () => {
   beforeEach(start);
   const data = { namespace: 'default', name: 'data' };
@@ -340,11 +372,16 @@ describe('a shared claim', () => {
     await cluster.createClaim('data', '1Gi');
     const name = (await cluster.untilBound('data')).spec.volumeName ?? '';
     const volume = () => client.get(PersistentVolume, { name }).catch(undefinedIfNotFound);
-    ceph.failing = 'fs subvolume rm';
+    ceph.failing = 'subvolume remove';
     await client.delete(PersistentVolumeClaim, data);
     await untilRetried(ceph.failing);
     expect(await volume()).toBeDefined();
     ceph.failing = undefined;
+    ceph.hasManyFiles = true;
+    ceph.commands.length = 0;
+    await untilRetried('subvolume remove');
+    expect(await volume()).toBeDefined();
+    ceph.hasManyFiles = false;
     await api.until(async () => !(await volume()));
     expect([...ceph.subvolumes.keys()]).toEqual(['pvc-newer-than-the-backup']);
   });

@@ -9,7 +9,9 @@ import { serviceAccountUser } from '../../../../api/server/user.ts';
 import type { Client } from '../../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import type { CephStatus, TreeEntry } from '../../../../controllers/storage/shared-storage/operator/ceph.ts';
+import type { CephTools } from '../../../../controllers/storage/shared-storage/operator/cluster.ts';
 import type { Session } from '../../../../controllers/storage/shared-storage/operator/mounts.ts';
+import type { Pool } from '../../../../controllers/storage/shared-storage/operator/placement.ts';
 import { operatorRuntime } from '../../../../controllers/storage/shared-storage/operator/runtime.ts';
 import { readSharedHealth } from '../../../../controllers/storage/shared-storage/spare-nodes.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
@@ -23,6 +25,10 @@ export class CephStandIn {
   osds = new Map(['n1', 'n2', 'n3'].map((node) => [node, { status: 'up', reweight: 1, pgs: 49 }]));
   /** The quota of each subvolume. */
   readonly subvolumes = new Map<string, number>();
+  /** Whether the removal of a subvolume leaves files for the next call. */
+  hasManyFiles = false;
+  pool: Pool = { pool_name: 'shared-data', pg_num: 32, pg_placement_num: 32, pg_num_target: 32 };
+  checks: CephStatus['health']['checks'] = {};
   serverState = 'up:active';
   sessions: Session[] = [];
   /** The start of the commands that fail. */
@@ -32,20 +38,39 @@ export class CephStandIn {
   readonly run = async (...args: string[]): Promise<string> => {
     if (!this.isResponding) throw new Error('no response');
     const command = args.join(' ');
-    const [, , verb, , name = '', ...options] = args;
     this.commands.push(command);
     if (this.failing && command.startsWith(this.failing)) throw new Error('refused');
     if (command.startsWith('status')) return JSON.stringify(this.#status());
     if (command.startsWith('osd df')) return JSON.stringify({ nodes: this.#tree() });
     if (command.includes('client ls')) return JSON.stringify(this.sessions);
     if (command.includes('client evict'))
-      this.sessions = this.sessions.filter(({ id }) => name !== `id=${id}`);
+      this.sessions = this.sessions.filter(({ id }) => args[4] !== `id=${id}`);
     if (command.startsWith('mon dump')) return JSON.stringify({ mons: [] });
     if (command.startsWith('auth get')) return 'a2V5\n';
-    if (verb === 'create') this.subvolumes.set(name, Number(options[1]));
-    if (verb === 'resize') this.subvolumes.set(name, Number(options[0]));
-    if (verb === 'rm') this.subvolumes.delete(name);
-    return JSON.stringify({ path: `/volumes/${name}`, pool_namespace: name, bytes_used: 4096 });
+    if (command.startsWith('osd pool ls')) return JSON.stringify([this.pool]);
+    if (command.startsWith('osd pool set')) this.pool.pg_num_target = Number(args[5]);
+    return '';
+  };
+
+  readonly tools: CephTools = {
+    ceph: this.run,
+    planBalance: async () => [['osd', 'pg-upmap-items', '2.0', '0', '3']],
+    subvolumes: {
+      create: async (name, bytes) => {
+        await this.tools.subvolumes.resize(name, bytes);
+        return `/volumes/${name}`;
+      },
+      resize: async (name, bytes) => {
+        await this.run('subvolume', 'resize', name);
+        this.subvolumes.set(name, bytes);
+      },
+      usedBytes: (name) => this.run('subvolume', 'usage', name).then(() => 4096),
+      remove: async (name) => {
+        await this.run('subvolume', 'remove', name);
+        if (!this.hasManyFiles) this.subvolumes.delete(name);
+        return !this.hasManyFiles;
+      },
+    },
   };
 
   mount(id: number, node: string, volume = ''): void {
@@ -55,7 +80,7 @@ export class CephStandIn {
 
   #status(): CephStatus {
     return {
-      health: { checks: {} },
+      health: { checks: this.checks },
       quorum_names: this.quorum,
       monmap: { num_mons: 3 },
       pgmap: { pgs_by_state: [{ state_name: this.groupState, count: 49 }] },
@@ -105,7 +130,7 @@ export class StorageCluster {
   async startOperator(client = this.operatorClient()): Promise<void> {
     this.ceph.quorum = (await this.settings()).monitors.map(({ id }) => id);
     const abort = new AbortController();
-    const runtime = operatorRuntime(this.ceph.run, { client, clock: this.api.clock, logger: silentLogger });
+    const runtime = operatorRuntime(this.ceph.tools, { client, clock: this.api.clock, logger: silentLogger });
     this.#operator = { abort, work: runtime.run(abort.signal) };
   }
 
