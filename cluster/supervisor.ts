@@ -12,6 +12,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ExecaMethod } from 'execa';
 import type { Clock } from '../lib/clock.ts';
+import { systemPath } from '../lib/engines.ts';
 import { readHeartbeat } from '../lib/heartbeat.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
@@ -35,6 +36,8 @@ export interface SupervisorIdentity extends ProcessIdentity {
    * `--foreground`. If so, it runs inside the user's `gantry` command and exits with that command.
    */
   inForeground?: boolean;
+  /** Whether the supervisor starts the `programs` of machine.json, which builds before 0.2.0 do not. */
+  readsPrograms?: boolean;
 }
 
 /**
@@ -343,6 +346,5 @@ function digestOf(part: Component): string {
  * Returns a minimal environment for components, so that variables such as NODE_OPTIONS cannot affect them.
  */
 function componentEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const path = `${from['PATH'] ?? ''}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
-  return { PATH: path, HOME: from['HOME'], LANG: 'C.UTF-8' };
+  return { PATH: `${from['PATH'] ?? ''}:${systemPath}`, HOME: from['HOME'], LANG: 'C.UTF-8' };
 }

@@ -24,11 +24,14 @@ list=""
 if [ "${1:-}" = --list ]; then list=1; shift; fi
 [ $# -gt 0 ] || set -- node cri etcd build test
 
+# A release archive brings its programs (lib/engines.ts), so nothing is installed for it.
+engines=${0%/*}/../dist/engines
+
 # Keep the CNI directories in step with nodeagent/network/cni-plugins.ts.
 installed() {
   case "$1" in
     cni/*)
-      for directory in /usr/lib/cni /usr/libexec/cni /opt/cni/bin; do
+      for directory in "$engines/cni" /usr/lib/cni /usr/libexec/cni /opt/cni/bin; do
         if [ -x "$directory/${1#cni/}" ]; then return 0; fi
       done
       return 1
@@ -54,7 +57,7 @@ prefer() { # prefer PROGRAM PACKAGE [SERVICE]
   if [ -z "$list" ] && command -v apt-get >/dev/null 2>&1 && [ "$(id -u)" = 0 ]; then need "$@"; fi
 }
 
-PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin"
+PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin:$engines/bin:$engines/fallback"
 for set in "$@"; do
   case "$set" in
     node | local-node)

@@ -5,9 +5,10 @@
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { systemClock } from '../lib/clock.ts';
+import { ownEngines, withEngines } from '../lib/engines.ts';
 
 export const toolEnvironment = {
-  PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+  PATH: withEngines(ownEngines),
   LC_ALL: 'C',
 };
 

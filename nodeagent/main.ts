@@ -11,6 +11,7 @@ import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
 import { multiplexed } from '../client/transport/multiplexed-transport.ts';
 import { systemClock } from '../lib/clock.ts';
+import { ownEngines } from '../lib/engines.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { startHeartbeat } from '../lib/work-tracer.ts';
@@ -63,7 +64,11 @@ import { VolumeRequests } from './volumes/volume-requests.ts';
  * The paths needed to run helper programs such as `gantry-fetch`. `node` is the Node.js binary, and
  * `directory` is where this Gantry build is installed.
  */
-const programs = { node: process.execPath, directory: fileURLToPath(new URL('..', import.meta.url)) };
+const programs = {
+  node: process.execPath,
+  directory: fileURLToPath(new URL('..', import.meta.url)),
+  engines: ownEngines,
+};
 
 async function main(): Promise<void> {
   const flags = processFlags();

@@ -5,7 +5,7 @@ import { toolEnvironment } from '../../nodeagent/command.ts';
 
 /**
  * Returns the path of the program, or undefined if it is not installed. By default, this function searches the
- * system directories, which are the only ones that the node agent and systemd search.
+ * engines and the system directories, which are the only ones that the node agent searches.
  */
 export function findProgram(name: string, path: string = toolEnvironment.PATH): string | undefined {
   return path

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
+import { enginePath, ownEngines } from '../../lib/engines.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import {
   agentProgram,
@@ -97,7 +98,7 @@ function etcdComponents(home: ClusterHome, record: ClusterRecord): Component[] {
   const bootstrap = { members: storeMembers(record), token: `gantry-${home.name}` };
   return bootstrap.members.map((member) => ({
     name: member.name,
-    command: 'etcd',
+    command: enginePath(ownEngines, 'etcd') ?? 'etcd',
     args: memberArgs(member, { directory: home.path(member.name), pki: home.storePki, bootstrap }),
   }));
 }

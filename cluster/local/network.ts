@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { toolEnvironment } from '../../nodeagent/command.ts';
 
 export interface Bridge {
   device: string;
@@ -203,7 +204,7 @@ export async function ipBatch(args: string[], lines: string): Promise<void> {
 
 async function run(args: string[], input?: string): Promise<{ stdout: string }> {
   const options = {
-    env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' },
+    env: toolEnvironment,
     extendEnv: false,
     ...(input === undefined ? {} : { input }),
   };

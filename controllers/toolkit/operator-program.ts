@@ -9,6 +9,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { systemClock } from '../../lib/clock.ts';
+import { systemPath } from '../../lib/engines.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { inBothCases, outboundVariables } from '../../lib/outbound/environment.ts';
 import { succeeds } from '../../lib/succeeds.ts';
@@ -37,7 +38,6 @@ const graceMs = 3_000;
  * How long to wait for remaining output after the program exits. Its child processes may keep the pipes open.
  */
 const outputDrainMs = 500;
-const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
  * Checks that a program supplied by the cluster administrator can be run. If it cannot, returns a message
@@ -75,7 +75,7 @@ export function runProgram({
   const [program = '', ...args] = command;
   return new Promise((resolve) => {
     const env = {
-      PATH: path,
+      PATH: systemPath,
       HOME: homedir(),
       LANG: 'C.UTF-8',
       ...inBothCases(outboundVariables()),

@@ -17,16 +17,15 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { hasApiAccess } from '../volumes/api-access.ts';
 import { referredValue, variablesFrom } from './config-variables.ts';
 import { fieldValue, resourceValue } from './downward-values.ts';
+import { defaultPathOf } from './engines.ts';
 import type { Start, StartHook } from './hook.ts';
 import { outputVariables } from './outputs.ts';
 import { serviceVariables, variableName } from './service-variables.ts';
 import { TextBudget, withVariables } from './variable-references.ts';
 
-const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
-
 export const environmentHook: StartHook = async (start) => {
   const { container, imageConfig, record, node, spec, volumes } = start;
-  const variables = new Map<string, string>([['PATH', defaultPath]]);
+  const variables = new Map<string, string>([['PATH', defaultPathOf(start)]]);
   if (container.tty) variables.set('TERM', 'xterm');
   for (const entry of imageConfig.Env ?? []) {
     const at = entry.indexOf('=');

@@ -14,6 +14,7 @@ import { argumentsHook } from './arguments.ts';
 import { cgroupHook } from './cgroup.ts';
 import { cpusHook } from './cpus.ts';
 import { devicesHook } from './devices.ts';
+import { enginesHook } from './engines.ts';
 import { environmentHook } from './environment.ts';
 import { executorHook } from './executor.ts';
 import { fenceHook } from './fence.ts';
@@ -67,6 +68,7 @@ export const startHooks: readonly StartHook[] = [
   pointInTimeHook,
   populateVolumesHook,
   sharedDirectoriesHook,
+  enginesHook,
   fetchHook,
   blockCopyHook,
   launcherHook,

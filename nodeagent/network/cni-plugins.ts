@@ -1,6 +1,7 @@
 /** Finds the CNI plugins, which each distribution installs in another directory. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { ownEngines } from '../../lib/engines.ts';
 
 /** The version of the CNI specification in which the agent calls the plugins. */
 export const cniVersion = '1.0.0';
@@ -9,10 +10,14 @@ export const cniVersion = '1.0.0';
 export const cniPlugins = ['bridge', 'host-local', 'portmap', 'bandwidth'];
 
 /**
- * The directories of Debian and Ubuntu, of Fedora and its relatives, and of the plugins' own release archive.
- * cluster/system-packages.sh has the same list.
+ * Returns the directories of the engines, of Debian and Ubuntu, of Fedora and its relatives, and of the plugins' own
+ * release archive. cluster/system-packages.sh has the same list.
  */
-export const cniDirectories = ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin'];
+export function cniDirectoriesWith(engines: string | undefined): string[] {
+  return [...(engines ? [join(engines, 'cni')] : []), '/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin'];
+}
+
+export const cniDirectories = cniDirectoriesWith(ownEngines);
 
 /** Returns the path of a plugin in the first directory that has it, or undefined if it is not installed. */
 export function findCniPlugin(name: string, directories = cniDirectories): string | undefined {

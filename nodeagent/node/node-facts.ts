@@ -29,6 +29,8 @@ export interface AgentPrograms {
   node: string;
   /** The directory that contains Gantry's helper programs and their dependencies. */
   directory: string;
+  /** The directory of the build's engines (lib/engines.ts), if it has any. */
+  engines?: string | undefined;
 }
 
 export interface NodeFacts {

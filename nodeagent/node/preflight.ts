@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { type Cgroups, detectCgroups } from '../cgroup/cgroups.ts';
-import { tryCommand } from '../command.ts';
+import { toolEnvironment, tryCommand } from '../command.ts';
 import { idMappingProblem } from '../runtime/oci/id-mapping.ts';
 import { rootlessProblem } from '../runtime/rootless-container.ts';
 import type { DriverName } from '../runtime/runtime.ts';
@@ -108,7 +108,7 @@ async function containerProblem(
 }
 
 async function missingTools(wanted: readonly string[]): Promise<string[]> {
-  const directories = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+  const directories = toolEnvironment.PATH.split(':');
   const isThere = async (tool: string): Promise<boolean> => {
     const tries = await Promise.allSettled(
       directories.map((directory) => access(join(directory, tool), constants.X_OK)),

@@ -6,6 +6,7 @@ import { buildah, type Runner } from './build-tools.ts';
 import { type GuardedStage, sourcesOf } from './buildah-differences.ts';
 import { changedImage } from './local-images.ts';
 import { linksContext, mountTargetsOf, protectTargets } from './mount-targets.ts';
+import { limitFlags } from './process-limits.ts';
 import { isStage, type LocalImage, type Stage, type Step, triggersOf } from './stage.ts';
 import { passedArguments, stepText } from './stage-text.ts';
 import { emptyContext } from './workarounds.ts';
@@ -141,6 +142,7 @@ function buildFlags({ triggers, steps }: Part, request: StageRequest): string[] 
     '--force-rm',
     '--pull=never',
     `--network=${network}`,
+    ...limitFlags(),
     ...passed.map(([name, value]) => `--build-arg=${name}=${value}`),
     ...passedArguments(steps).map((assignment) => `--build-arg=${assignment}`),
     ...secretFlags.map((secret) => `--secret=${secret}`),

@@ -6,6 +6,7 @@ import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
+import { policyFlags } from '../../lib/engines.ts';
 
 export interface BuildTools {
   client: Client;
@@ -34,16 +35,22 @@ export interface ToolRun {
 
 export type Runner = Pick<ToolRequest, 'env' | 'cacheDirectory' | 'signal'>;
 
+const commandsWithPolicy = ['build', 'commit', 'copy', 'from', 'pull', 'push'];
+
 /** Returns the last line of standard output. Throws ApiError BadRequest with buildah's own error. */
 export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
   const path = (name: string): string => join(runner.cacheDirectory, name);
   await mkdir(path('tmp'), { recursive: true, mode: 0o700 });
   const store = ['--root', path('storage'), '--runroot', path('run')];
+  const [command = '', ...rest] = run.args;
+  const policy = commandsWithPolicy.includes(command)
+    ? policyFlags('--signature-policy', runner.env['HOME'])
+    : [];
   try {
     // buildah keeps the directories of `RUN --mount=type=cache` under TMPDIR.
     return await runTool('buildah', runner, {
       ...run,
-      args: [...store, ...run.args],
+      args: [...store, command, ...policy, ...rest],
       env: { TMPDIR: path('tmp'), ...run.env },
     });
   } finally {
@@ -54,7 +61,10 @@ export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
 }
 
 export function skopeo(runner: Runner, run: ToolRun): Promise<string> {
-  return runTool('skopeo', runner, run);
+  return runTool('skopeo', runner, {
+    ...run,
+    args: [...policyFlags('--policy', runner.env['HOME']), ...run.args],
+  });
 }
 
 async function runTool(program: string, { env, signal }: Runner, run: ToolRun): Promise<string> {

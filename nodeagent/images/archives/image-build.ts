@@ -1,7 +1,9 @@
 /** Builds a single-layer image from a directory and writes it as an OCI archive. */
+
 import { copyFile, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { policyFlags } from '../../../lib/engines.ts';
 import { runCommand } from '../../command.ts';
 import { architecture } from '../../node/machine.ts';
 
@@ -27,7 +29,13 @@ export async function buildImage(root: string, { archive, name, config }: BuildO
     const platform = ['--os', 'linux', '--architecture', architecture()];
     await runCommand('umoci', ['config', ...image, ...platform, ...config]);
     const target = `oci-archive:${scratch}/image.tar:${name}`;
-    await runCommand('skopeo', ['copy', '--quiet', `oci:${layout}:image`, target]);
+    await runCommand('skopeo', [
+      ...policyFlags('--policy'),
+      'copy',
+      '--quiet',
+      `oci:${layout}:image`,
+      target,
+    ]);
     await rename(join(scratch, 'image.tar'), archive).catch(() =>
       copyFile(join(scratch, 'image.tar'), archive),
     );

@@ -1,8 +1,10 @@
 /** Exports an image from the node's image store as an archive. */
+
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { policyFlags } from '../../../lib/engines.ts';
 import { runCommand } from '../../command.ts';
 import { timeoutFor } from '../disk-space.ts';
 import { ociManifest } from '../image-manifest.ts';
@@ -54,7 +56,7 @@ export async function withArchive(
     await linkLayout(directory, layout, { manifest });
     const archive = join(scratch, 'archive.tar');
     const copy = ['copy', '--quiet', `oci:${layout}:image`, `${format}:${archive}:${name}`];
-    await runCommand('skopeo', copy, {
+    await runCommand('skopeo', [...policyFlags('--policy'), ...copy], {
       timeoutMs: timeoutFor((await imageSizeBytes(directory, digest)) ?? 0),
     });
     await use(archive);

@@ -2,10 +2,12 @@
  * Loads images from `docker save` archives and OCI archives (optionally compressed), and from OCI layout
  * directories.
  */
+
 import { link, mkdir, readdir, readFile, stat, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import { maxManifestBytes } from '../../../api/registry/digests.ts';
+import { policyFlags } from '../../../lib/engines.ts';
 import { runCommand } from '../../command.ts';
 import { reusableBlobs } from '../blob-access.ts';
 import { pinBlobs } from '../blob-removal.ts';
@@ -72,7 +74,7 @@ async function copyIn(
 ): Promise<string> {
   await linkLayers(directory, layout);
   const copy = ['copy', '--quiet', '--dest-oci-accept-uncompressed-layers', source, `oci:${layout}:image`];
-  await runCommand('skopeo', copy, { timeoutMs: timeoutFor(sizeBytes) });
+  await runCommand('skopeo', [...policyFlags('--policy'), ...copy], { timeoutMs: timeoutFor(sizeBytes) });
   const { manifests } = JSON.parse(await readFile(join(layout, 'index.json'), 'utf8'));
   const blobs = await readdir(join(layout, 'blobs', 'sha256'));
   await pinBlobs(

@@ -18,7 +18,7 @@ it('installPackages runs the install script only if packages are needed', async 
 });
 
 it('the script and the node agent look for CNI plugins in the same directories', () => {
-  expect(readFileSync(packagesScript, 'utf8')).toContain(`in ${cniDirectories.join(' ')};`);
+  expect(readFileSync(packagesScript, 'utf8')).toContain(`in "$engines/cni" ${cniDirectories.join(' ')};`);
 });
 
 describe('the script, on a machine without etcd,', () => {

@@ -159,7 +159,7 @@ export function runInContainer(
 /** Returns the absolute path of a program, or its name if it is not installed. */
 export async function findTool(name: string): Promise<string> {
   if (name.startsWith('/')) return name;
-  for (const directory of ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin']) {
+  for (const directory of toolEnvironment.PATH.split(':')) {
     const path = join(directory, name);
     if (await canExecute(path)) return path;
   }
