@@ -308,12 +308,14 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'upgrade',
+    // Windows would drop the file modes of the build that the command unpacks and uploads.
+    requires: 'Linux or macOS',
     summary: 'perform a rolling upgrade of all machines to another Gantry build while tasks keep running',
     flags: [
       {
         flags: '--to <path>',
         description:
-          'the Gantry build to install: a Gantry source checkout, an installed package or a package archive (default: the build running this command)',
+          'the Gantry build to install: a release archive, a source checkout, or the npm package or its archive (default: the build running this command)',
       },
       {
         flags: '--at-once <count>',
@@ -322,12 +324,16 @@ export const machineRows: readonly CommandRow[] = [
         default: '1',
       },
       {
+        flags: '--dry-run',
+        description: 'make the checks and print the upgrade notes, but change no machine',
+      },
+      {
         flags: '--force',
         description: 'install the build even if it lacks kinds or fields that stored objects use',
       },
       ...directoryFlags,
     ],
-    examples: '  gantry upgrade\n  gantry upgrade --to ./gantry-0.2.0.tgz --at-once 20',
+    examples: '  gantry upgrade\n  gantry upgrade --to ./gantry-0.2.0-linux-x64.tar.gz --at-once 20',
     load: async () => (await import('./commands/machine.ts')).upgrade,
   },
   {

@@ -3,16 +3,18 @@
  * to a separate upgrade program. That program checks that the new build runs. It then restarts all Gantry
  * processes on the machine with the new build, including this agent.
  *
- *   PUT /release?version=0.1.0+1a2b3c4   uploads the build archive
+ *   PUT /release?version=0.2.0+1a2b3c4   uploads the build archive
  *   GET /release                         returns the result (ReleaseOutcome)
  */
-import { closeSync, openSync } from 'node:fs';
-import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { chmod, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { ApiError } from '../api/meta/api-error.ts';
 import { type HttpServer, queryOf } from '../client/transport/http-server.ts';
+import { enginesIn } from '../lib/engines.ts';
 import { outputTo } from '../lib/output-to.ts';
+import { runCommand } from './command.ts';
 
 /** The result of an upgrade, stored as `outcome.json` in the releases directory. */
 export interface ReleaseOutcome {
@@ -20,6 +22,11 @@ export interface ReleaseOutcome {
   state: 'trying' | 'runs' | 'went-back';
   /** The reason why the upgrade was rolled back. */
   message?: string;
+  /**
+   * Whether the machine has also switched to the Node.js and the etcd of the release. A machine that ran a build before
+   * 0.2.0 needs a second upgrade to the same release for that.
+   */
+  usesEngines?: boolean;
 }
 
 export interface ReleaseRequestsOptions {
@@ -81,38 +88,63 @@ export class ReleaseRequests {
 export const releasesIn = (data: string): string => join(data, 'releases');
 export const outcomeFile = (data: string): string => join(releasesIn(data), 'outcome.json');
 
+interface ReleasePlace {
+  directory: string;
+  version: string;
+}
+
 /**
  * Unpacks the archive of a Gantry build into a subdirectory of `directory`, and returns the subdirectory's
- * path. Throws ApiError BadRequest if the archive is incomplete.
+ * path. Throws ApiError BadRequest if the archive is incomplete, and InsufficientStorage if the disk is full.
  */
-export async function takeRelease(
-  archive: Readable,
-  { directory, version }: { directory: string; version: string },
-): Promise<string> {
-  if (!/^[\d.]+\+\w+$/.test(version))
-    throw new ApiError(
-      'BadRequest',
-      'version: must be a Gantry version followed by + and a build ID, such as 0.1.0+1a2b3c4',
-    );
-  const release = join(directory, version);
-  const draft = `${release}.part`;
-  await rm(draft, { recursive: true, force: true });
-  await mkdir(draft, { recursive: true, mode: 0o755 });
-  const { execa } = await import('execa');
-  const { exitCode, stderr } = await execa('tar', ['-xzf', '-', '-C', draft, '--no-same-owner'], {
-    input: archive,
-    reject: false,
-  });
-  if (exitCode !== 0) {
-    await rm(draft, { recursive: true, force: true });
+export function takeRelease(archive: Readable, place: ReleasePlace): Promise<string> {
+  return placeRelease(place, async (draft) => {
+    const { execa } = await import('execa');
+    const args = ['-xzf', '-', '-C', draft, '--no-same-owner'];
+    const { exitCode, stderr } = await execa('tar', args, {
+      input: archive,
+      env: { LC_ALL: 'C' },
+      reject: false,
+    });
+    if (exitCode === 0) return;
+    if (/No space left on device|Wrote only/.test(stderr))
+      throw new ApiError(
+        'InsufficientStorage',
+        `cannot unpack the uploaded Gantry release, because the disk of ${place.directory} is full; free some space and try again`,
+      );
     throw new ApiError(
       'BadRequest',
       `cannot unpack the uploaded Gantry release, because the archive is incomplete or corrupt: ${stderr.trim()}`,
     );
+  });
+}
+
+/** Creates the directory of a release, which `fill` writes. The directory gets its name only when it is complete. */
+export async function placeRelease(
+  { directory, version }: ReleasePlace,
+  fill: (draft: string) => Promise<void>,
+): Promise<string> {
+  if (!/^[\d.]+\+\w+$/.test(version))
+    throw new ApiError(
+      'BadRequest',
+      'version: must be a Gantry version followed by + and a build ID, such as 0.2.0+1a2b3c4',
+    );
+  const release = join(directory, version);
+  const draft = `${release}.part`;
+  await rm(draft, { recursive: true, force: true });
+  await mkdir(draft, { recursive: true });
+  try {
+    await chmod(draft, 0o755);
+    await fill(draft);
+    // Without this, a power failure could leave the machine's record naming files that are empty.
+    if (process.platform === 'linux') await runCommand('sync', ['--file-system', draft], { timeoutMs: 0 });
+    // If the same build is there already, keep its files, because processes may be running from them.
+    const engines = enginesIn(join(draft, 'dist'));
+    if (!existsSync(release)) await rename(draft, release);
+    else if (engines && !enginesIn(join(release, 'dist')))
+      await rename(engines, join(release, 'dist/engines'));
+  } finally {
+    await rm(draft, { recursive: true, force: true });
   }
-  // If the same Gantry build was uploaded before, keep its directory and discard the files just unpacked.
-  // They are identical, and processes may be running from the existing directory.
-  const isThere = (await readdir(directory)).includes(version);
-  await (isThere ? rm(draft, { recursive: true }) : rename(draft, release));
   return release;
 }

@@ -1,7 +1,10 @@
 /** Checks that the programs that the machine's components run are installed, and are recent enough. */
+import { join } from 'node:path';
+import { enginePath, enginesIn, ownEngines, withEngines } from '../../lib/engines.ts';
 import { runCommand, toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import {
   cniDirectories,
+  cniDirectoriesWith,
   cniPlugins,
   cniVersion,
   findCniPlugin,
@@ -47,16 +50,21 @@ export async function checkPrograms(host: Host): Promise<Finding[]> {
   });
 }
 
-async function examine(name: string, { home, userPath }: Host): Promise<ProgramFacts> {
+async function examine(name: string, { home, userPath, machine }: Host): Promise<ProgramFacts> {
+  const engines = machine.release === undefined ? ownEngines : enginesIn(join(machine.release, 'dist'));
   if (name.startsWith('cni/')) {
-    const path = findCniPlugin(name.slice('cni/'.length));
+    const path = findCniPlugin(name.slice('cni/'.length), cniDirectoriesWith(engines));
     if (path === undefined || name !== 'cni/bridge') return { name, path };
     const env = { ...toolEnvironment, CNI_COMMAND: 'VERSION' };
     return { name, path, versionText: (await tryCommand(path, [], { env, timeoutMs: 10_000 })).stdout };
   }
-  const [inSystem, forUser] = [findProgram(name), findProgram(name, userPath)];
+  // An installed server runs the etcd that its record names, which can be another one than that of its release.
+  const isRecorded = name === 'etcd' && machine.release !== undefined;
+  const own = name === 'etcd' ? (isRecorded ? machine.programs?.etcd : enginePath(engines, name)) : undefined;
+  const inSystem = own ?? findProgram(name, withEngines(isRecorded ? undefined : engines));
+  const forUser = findProgram(name, userPath);
   // A supervisor that systemd does not start inherits the user's PATH, and finds etcd in it.
-  const inheritsPath = name === 'etcd' && !usesSystemd(home);
+  const inheritsPath = name === 'etcd' && own === undefined && !usesSystemd(home);
   const path = inheritsPath ? (forUser ?? inSystem) : (inSystem ?? forUser);
   const flag = versionArguments[name];
   const versionText = path && flag && (await query(path, flag)).stdout;

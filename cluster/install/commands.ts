@@ -18,6 +18,7 @@ import type { MachineContext } from './machine-context.ts';
 import type { JoinFlags, MachineFlags, ServerFlags } from './machine-flags.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { homeOfFlags } from './machine-home.ts';
+import { adoptRelease } from './own-release.ts';
 import { startServer } from './server.ts';
 import { startMachine } from './start-supervisor.ts';
 
@@ -65,8 +66,12 @@ async function onMachine(
     },
   };
   const setting = { installation, isRoot, clock };
+  const prepare = async (): Promise<void> => {
+    await saveOutboundSettings(home, caller.env);
+    await adoptRelease(home, packageRoot);
+  };
   const run = (start: () => Promise<string>): Promise<number> =>
-    body({ ...context, start: () => saveOutboundSettings(home, caller.env).then(start) });
+    body({ ...context, start: () => prepare().then(start) });
   try {
     if (flags.foreground) return await inForeground(home, { ...setting, signal: caller.signal }, run);
     return await run(() => startMachine(home, setting));

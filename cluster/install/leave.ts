@@ -18,6 +18,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { poll } from '../../lib/poll.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
+import { releasesIn } from '../../nodeagent/release-requests.ts';
 import {
   holdsSharedData,
   persistentDirectoryIn,
@@ -203,7 +204,16 @@ async function removeMachineFiles(
   // Find the kubeconfigs that Gantry wrote, in order to delete them. This deliberately includes temporary
   // files left by an interrupted write.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
-  const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki, outboundFile(home)];
+  const own = [
+    home.store,
+    ...ofNode,
+    releasesIn(home.data),
+    home.logs,
+    home.nodeRun,
+    home.partsFile,
+    home.pki,
+    outboundFile(home),
+  ];
   await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));
   await removeFiles(home.recordFile);
   // Remove the directories only if they are empty, because the user may store other files there.

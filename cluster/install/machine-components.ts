@@ -1,5 +1,6 @@
 /** Describes an installed machine's components, based on machine.json. */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import {
@@ -35,7 +36,19 @@ export interface ComponentOptions {
  * process.
  */
 export function installationOf(machine: MachineRecord | undefined, own: Installation): Installation {
-  return machine?.release === undefined ? own : { ...own, dist: join(machine.release, 'dist') };
+  if (machine?.release === undefined) return own;
+  return { node: programOf(machine, 'node') ?? own.node, dist: join(machine.release, 'dist') };
+}
+
+/** Returns the program that the machine's etcd member runs. */
+export function etcdOf(machine: MachineRecord): string {
+  return programOf(machine, 'etcd') ?? 'etcd';
+}
+
+/** After a downgrade, a build that does not know `programs` may have deleted their release. */
+function programOf({ programs }: MachineRecord, name: 'node' | 'etcd'): string | undefined {
+  const path = programs?.[name];
+  return path !== undefined && existsSync(path) ? path : undefined;
 }
 
 /**
@@ -63,11 +76,12 @@ export function machineComponents(
   );
 }
 
-function storeMember(home: MachineHome, { name, address, server }: MachineRecord): Component[] {
+function storeMember(home: MachineHome, machine: MachineRecord): Component[] {
+  const { name, address, server } = machine;
   if (!server?.member) return [];
   const { joining } = server.member;
   const args = memberArgs({ name, address }, { directory: home.store, pki: home.storePki, joining });
-  return [{ name: 'etcd', command: 'etcd', args }];
+  return [{ name: 'etcd', command: etcdOf(machine), args }];
 }
 
 export function controlPlanePlan(

@@ -34,10 +34,15 @@ export interface MachineRecord {
   /** The node agent configuration. Unset on a server that runs no tasks. */
   agent?: AgentRecord;
   /**
-   * The release directory that components run from, set by `gantry upgrade`. If unset, they run from the
-   * supervisor's own installation.
+   * The release directory that components run from, set by `gantry upgrade` and by an installation from the release
+   * archive. If unset, they run from the supervisor's own installation.
    */
   release?: string;
+  /**
+   * The paths of the engines that the supervisor itself starts, in place of the system's programs. They can belong to
+   * an earlier release, if a later one had no engines or an unsuitable etcd.
+   */
+  programs?: { node?: string | undefined; etcd?: string | undefined };
   /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
 }

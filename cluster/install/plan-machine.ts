@@ -70,7 +70,7 @@ export function planServer(
       ...planApiServer(options, known?.server),
     },
     ...(hasAgent ? { agent: own.agent } : {}),
-    ...(known?.release ? { release: known.release } : {}),
+    ...buildOf(known),
     ...(known?.kubeconfigs ? { kubeconfigs: known.kubeconfigs } : {}),
   };
 }
@@ -137,7 +137,7 @@ export function planNode(
     ...place,
     ...(ranges ? { ranges } : {}),
     agent,
-    ...(known?.release ? { release: known.release } : {}),
+    ...buildOf(known),
   };
 }
 
@@ -236,4 +236,10 @@ function hostNameError(name: string): string | undefined {
 
 function refuse(flag: string, problem: string | undefined): void {
   if (problem !== undefined) throw new ApiError('BadRequest', `${flag} ${problem}`);
+}
+
+/** Returns the fields that select the machine's build, which planning must keep. */
+function buildOf(known: MachineRecord | undefined): Pick<MachineRecord, 'release' | 'programs'> {
+  const { release, programs } = known ?? {};
+  return { ...(release && { release }), ...(programs && { programs }) };
 }

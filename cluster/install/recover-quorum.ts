@@ -37,6 +37,7 @@ import {
 import { readJson, writeJson } from '../host/json-file.ts';
 import { Steps } from '../steps.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
+import { etcdOf } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { readSavedMembers, saveMembers } from './saved-members.ts';
@@ -196,18 +197,18 @@ async function copyData(context: OnMachine): Promise<string> {
  * that no other server can use etcd's data before the data is ready.
  */
 async function forceNewCluster(
-  { name }: MachineRecord,
+  machine: MachineRecord,
   { copy }: Recovery,
   context: OnMachine,
 ): Promise<void> {
   const { home, clock } = context;
-  const member = { name, address: '127.0.0.1' };
+  const member = { name: machine.name, address: '127.0.0.1' };
   const args = memberArgs(member, { directory: home.store, pki: home.storePki, forceNewCluster: true });
   const logFile = logFileOf(home, 'etcd');
   const { execa } = await import('execa');
   const log = openSync(logFile, 'a');
   // `--pdeathsig` makes etcd exit with this command, even if the command is killed.
-  const etcd = execa('setpriv', ['--pdeathsig', 'KILL', 'etcd', ...args], {
+  const etcd = execa('setpriv', ['--pdeathsig', 'KILL', etcdOf(machine), ...args], {
     stdio: outputTo(log),
     reject: false,
     cleanup: false,

@@ -69,7 +69,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const supervisor = new Supervisor(home, {
     clock,
     logger,
-    self: { ...ownIdentity(), ...(inForeground ? { inForeground } : {}) },
+    self: { ...ownIdentity(), readsPrograms: true, ...(inForeground ? { inForeground } : {}) },
   });
   const renewals = new Loop({
     name: 'own-certificates',

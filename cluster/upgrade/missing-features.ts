@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { KindNames } from '../../api/kinds/names.ts';
 import { builtinResources, CustomResourceDefinition, Job, type Resource } from '../../api/kinds/resources.ts';
-import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
@@ -58,7 +58,9 @@ export async function schemasOfBuild(directory: string): Promise<ApiSchemas> {
 
 /** Returns the objects that the `target` build cannot serve. Objects without an owner come first. */
 export async function missingFeatures(client: Client, target: ApiSchemas): Promise<MissingFeature[]> {
-  const current = (await client.raw('/openapi/v2')) as ApiSchemas;
+  // A slow server can seem unresponsive while it first builds this document. It then has the document ready.
+  const read = () => client.raw('/openapi/v2');
+  const current = ((await read().catch(undefinedIf('ServiceUnavailable'))) ?? (await read())) as ApiSchemas;
   const [unowned, owned]: [MissingFeature[], MissingFeature[]] = [[], []];
   for (const resource of [...builtinResources, ...(await newerResources(client))]) {
     const [own, other] = [schemaOf(current, resource), schemaOf(target, resource)];

@@ -22,7 +22,7 @@ export async function packRelease(directory: string, file: string): Promise<void
   const { exitCode, stderr } = await execa(
     'tar',
     [
-      ...['-czf', file, '--exclude=*.map', '--exclude=dist/types'],
+      ...['-czf', file, '--exclude=*.map', '--exclude=dist/types', '--exclude=dist/release'],
       ...(existsSync(leftovers) ? [`--exclude-from=${leftovers}`] : []),
       ...['-C', directory, 'package.json', 'dist', 'cluster/system-packages.sh'],
       ...packages,
@@ -51,7 +51,7 @@ async function dependenciesOf(directory: string): Promise<string[]> {
  * Finds the runtime packages of the build and their transitive dependencies. Omits a package inside another
  * package's node_modules directory, because it is packed together with that package.
  */
-async function findPackages(build: string): Promise<PackageLocations> {
+export async function findPackages(build: string): Promise<PackageLocations> {
   const places: PackageLocations = new Map();
   const directories = new Set([build]);
   for (const directory of directories) {

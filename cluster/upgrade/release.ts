@@ -1,6 +1,6 @@
 /**
- * Prepares the Gantry build that a cluster is upgraded to, from a source checkout, an installed package, or
- * an archive of either.
+ * Prepares the Gantry build that a cluster is upgraded to, from the release archive, a source checkout, an installed
+ * package, or an archive of these.
  */
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import type { Output } from '../output.ts';
 export interface Release {
   /** The directory that contains dist/ and its dependencies. */
   directory: string;
-  /** The version, such as `0.1.0+1a2b3c4`. */
+  /** The version, such as `0.2.0+1a2b3c4`. */
   version: string;
 }
 
@@ -63,17 +63,17 @@ async function buildIn(directory: string, output: Pick<Output, 'err'>): Promise<
  * Returns the version of the Gantry build in `directory`, by running that build's CLI. Throws ApiError
  * BadRequest if the build does not run on this machine.
  */
-export async function versionOf(directory: string): Promise<string> {
+export async function versionOf(directory: string, node: string = process.execPath): Promise<string> {
   const main = join(directory, 'dist/cli/main.js');
   if (!existsSync(main)) throw new ApiError('BadRequest', `there is no build of Gantry in ${directory}`);
-  const { exitCode, stdout, stderr } = await execa(
-    process.execPath,
+  const { exitCode, stdout, stderr, shortMessage } = await execa(
+    node,
     [main, 'version', '--client', '-o', 'json'],
     { reject: false },
   );
   const problem = (why: string): ApiError =>
     new ApiError('BadRequest', `the Gantry build in ${directory} does not run: ${why}`);
-  if (exitCode !== 0) throw problem(stderr.trim().split('\n').slice(-8).join('\n'));
+  if (exitCode !== 0) throw problem(stderr.trim().split('\n').slice(-8).join('\n') || `${shortMessage}`);
   const { gitVersion } = (JSON.parse(stdout) as { clientVersion: { gitVersion: string } }).clientVersion;
   if (!/^v[\d.]+\+\w+$/.test(gitVersion))
     throw problem(

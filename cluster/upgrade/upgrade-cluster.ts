@@ -5,29 +5,29 @@
  */
 
 import { createReadStream } from 'node:fs';
-import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Endpoints, Node } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { readBody } from '../../api/meta/bounded-body.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
-import type { requestNode } from '../../client/transport/node-request.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { enginesIn, manifestOf } from '../../lib/engines.ts';
+import { messageOf, undefinedIfCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
-import { growingInterval, poll } from '../../lib/poll.ts';
+import { counted } from '../../lib/plural.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
 import type { Output } from '../output.ts';
 import { missingFeatures, schemasOfBuild } from './missing-features.ts';
+import { type AgentAccess, outcomeOn, type PackedRelease, upgradeNode } from './node-requests.ts';
 import { packRelease } from './pack-release.ts';
 import { type Release, withRelease } from './release.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
-import { type UpgradeOrder, upgradeOrder } from './upgrade-order.ts';
+import { notesForCluster } from './upgrade-notes.ts';
+import { isLater, type UpgradeOrder, type UpgradeTarget, upgradeOrder } from './upgrade-order.ts';
 
 export interface UpgradeFlags extends DirectoryFlags {
   /**
@@ -39,11 +39,11 @@ export interface UpgradeFlags extends DirectoryFlags {
   atOnce: string;
   /** Whether to install a build that lacks features which stored objects use. */
   force?: boolean;
+  dryRun?: boolean;
 }
 
-export interface UpgradeContext {
+export interface UpgradeContext extends AgentAccess {
   client: Client;
-  requestAgent: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
   /**
    * The paths of Gantry's configuration and data on the machine that runs this command. They are needed to
    * upgrade this machine directly if it is a server without a node agent. Other machines are upgraded through
@@ -53,15 +53,7 @@ export interface UpgradeContext {
   /** The directory of the Gantry build that is running this command. */
   own: string;
   output: Output;
-  clock: Clock;
 }
-
-const pollMs = 500;
-/**
- * How long to wait for a machine to report the result of its upgrade. This is longer than a machine needs to
- * try the new build and then roll back (upgrade-machine.ts).
- */
-const outcomeTimeoutMs = 240_000;
 
 export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContext): Promise<number> {
   const { output, own } = context;
@@ -69,22 +61,30 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
   if (!Number.isInteger(atOnce) || atOnce < 1)
     throw new ApiError('BadRequest', `--at-once must be a whole number of at least 1, not ${flags.atOnce}`);
   return withRelease(flags.to ?? own, output, async (release) => {
-    const order = await orderFor(release.version, context);
-    if (order.servers.length + order.others.length + order.serversWithoutAgent.length > 0)
+    const engines = enginesIn(join(release.directory, 'dist'));
+    const architecture = engines && manifestOf(engines).architecture;
+    const order = await orderFor({ version: release.version, architecture }, context);
+    const count = order.servers.length + order.others.length + order.serversWithoutAgent.length;
+    if (count > 0) {
       await checkStoredObjects(release, flags, context);
+      await printNotes(release, order, context);
+    }
+    for (const { metadata, status } of order.foreign)
+      output.err(
+        `Warning: node ${metadata.name} (${status.nodeInfo?.architecture}) will not be upgraded; run the command again with the archive of each architecture\n`,
+      );
     for (const { metadata } of order.lost)
       output.err(`Warning: node ${metadata.name} is not Ready, so it will not be upgraded\n`);
-    const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
-    try {
-      const archive = join(scratch, 'release.tar.gz');
-      await packRelease(release.directory, archive);
-      const { size } = await stat(archive);
-      output.out(`build ${release.version}, ${formatMebibytes(size)}\n`);
-      await rollOut(order, { release, archive, size, atOnce }, context);
-    } finally {
-      await rm(scratch, { recursive: true, force: true });
+    if (flags.dryRun) {
+      output.out(`${counted(count, 'machine')} would get ${release.version} (dry run)\n`);
+      return 0;
     }
-    const left = order.lost.length + order.serversWithoutAgent.length;
+    if (count > 0)
+      await withArchive(release, (packed) => {
+        output.out(`build ${release.version}, ${formatMebibytes(packed.size)}\n`);
+        return rollOut(order, { ...packed, atOnce, hasEngines: engines !== undefined }, context);
+      });
+    const left = order.lost.length + order.foreign.length + order.serversWithoutAgent.length;
     output.out(
       left === 0
         ? `all machines run ${release.version}\n`
@@ -92,6 +92,34 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     );
     return left === 0 ? 0 : 1;
   });
+}
+
+async function withArchive(
+  { directory, version }: Release,
+  use: (packed: PackedRelease) => Promise<void>,
+): Promise<void> {
+  const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
+  try {
+    const archive = join(scratch, 'release.tar.gz');
+    await packRelease(directory, archive);
+    await use({ version, archive, size: (await stat(archive)).size });
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** Prints the upgrade notes that apply to the cluster. The newer of the two builds has the notes of both. */
+async function printNotes(
+  { directory, version }: Release,
+  { from }: UpgradeOrder,
+  { client, own, output }: UpgradeContext,
+): Promise<void> {
+  const [to = ''] = version.split('+');
+  if (from === undefined || from === to) return;
+  const newer = isLater(to, from) ? directory : own;
+  const text = await readFile(join(newer, 'dist/upgrade-notes.md'), 'utf8').catch(undefinedIfCode('ENOENT'));
+  const notes = text === undefined ? '' : await notesForCluster(client, { text, from, to });
+  if (notes !== '') output.out(`${notes}\n`);
 }
 
 const maxNamedObjects = 20;
@@ -102,6 +130,9 @@ async function checkStoredObjects(
   { force }: UpgradeFlags,
   { client, output }: UpgradeContext,
 ): Promise<void> {
+  // A later version has every feature of an earlier one. The check would stall each API server for a second or more.
+  const { gitVersion = '' } = (await client.raw('/version')) as { gitVersion?: string };
+  if (isLater(version, /gantry\.(\d+\.\d+\.\d+)/.exec(gitVersion)?.[1] ?? version)) return;
   const schemas = await schemasOfBuild(directory).catch((error: unknown) => {
     output.err(
       `Warning: cannot check whether build ${version} supports the stored objects: ${messageOf(error)}\n`,
@@ -124,24 +155,40 @@ async function checkStoredObjects(
     );
 }
 
-async function orderFor(version: string, { client }: UpgradeContext): Promise<UpgradeOrder> {
+const parallelQueries = 20;
+
+async function orderFor(
+  target: Pick<UpgradeTarget, 'version' | 'architecture'>,
+  context: UpgradeContext,
+): Promise<UpgradeOrder> {
+  const { client } = context;
   const [{ items }, { subsets = [] }] = await Promise.all([
     client.list(Node),
     client.get(Endpoints, { namespace: defaultNamespace, name: 'kubernetes' }),
   ]);
   const servers = subsets.flatMap(({ addresses = [] }) => addresses.map(({ ip }) => ip));
-  return upgradeOrder(items, { servers, version });
+  const order = upgradeOrder(items, { ...target, servers });
+  if (target.architecture === undefined) return order;
+  const unfinished = new Set<string>();
+  const slots = new InFlightLimit(parallelQueries);
+  const check = async (node: Node): Promise<void> => {
+    const isConcerned = node.status.nodeInfo?.architecture === target.architecture;
+    if (isConcerned && !(await outcomeOn(node, context))?.usesEngines) unfinished.add(node.metadata.name);
+  };
+  await Promise.all(order.done.map((node) => slots.run(() => check(node))));
+  return upgradeOrder(items, { ...target, servers, unfinished });
 }
 
-interface Delivery {
-  release: Release;
-  archive: string;
-  size: number;
+interface Delivery extends PackedRelease {
   atOnce: number;
+  hasEngines: boolean;
 }
 
 async function rollOut(order: UpgradeOrder, delivery: Delivery, context: UpgradeContext): Promise<void> {
   const { home, output, clock } = context;
+  const setting = { hasEngines: delivery.hasEngines, output };
+  const remotely = (node: Node): Promise<void> =>
+    upgradeOne(node.metadata.name, () => upgradeNode(node, delivery, context), setting);
   const machine = await readMachine(home).catch(() => undefined);
   for (const address of [...order.serversWithoutAgent]) {
     if (machine?.address !== address) {
@@ -150,23 +197,22 @@ async function rollOut(order: UpgradeOrder, delivery: Delivery, context: Upgrade
       );
       continue;
     }
-    const { version } = delivery.release;
-    const place = { directory: releasesIn(home.data), version };
+    const place = { directory: releasesIn(home.data), version: delivery.version };
     const release = await takeRelease(createReadStream(delivery.archive), place);
-    report(machine.name, await upgradeMachine({ home, release, clock }), output);
+    await upgradeOne(machine.name, () => upgradeMachine({ home, release, clock }), setting);
     order.serversWithoutAgent.splice(order.serversWithoutAgent.indexOf(address), 1);
   }
-  for (const node of order.servers) await upgradeNode(node, delivery, context);
+  for (const node of order.servers) await remotely(node);
   // Upgrade the first node alone, as a canary.
   const [first, ...others] = order.others;
-  if (first) await upgradeNode(first, delivery, context);
+  if (first) await remotely(first);
   const slots = new InFlightLimit(delivery.atOnce);
   let failure: unknown;
   await Promise.all(
     others.map((node) =>
       slots.run(async () => {
         if (failure === undefined)
-          await upgradeNode(node, delivery, context).catch((error: unknown) => {
+          await remotely(node).catch((error: unknown) => {
             failure ??= error;
           });
       }),
@@ -176,50 +222,23 @@ async function rollOut(order: UpgradeOrder, delivery: Delivery, context: Upgrade
 }
 
 /**
- * Uploads the release to a node and waits for the node's upgrade to finish. Throws ApiError Conflict if the
- * node rolled the upgrade back.
+ * Upgrades one machine by calling `upgrade`, and prints the result. Throws ApiError Conflict if the machine rolled
+ * back.
  */
-async function upgradeNode(
-  node: Node,
-  { release: { version }, archive, size }: Delivery,
-  { requestAgent, clock, output }: UpgradeContext,
+async function upgradeOne(
+  name: string,
+  upgrade: () => Promise<ReleaseOutcome>,
+  { hasEngines, output }: { hasEngines: boolean; output: Output },
 ): Promise<void> {
-  const path = `/release?version=${encodeURIComponent(version)}`;
-  const body = createReadStream(archive);
-  (await requestAgent(node, { method: 'PUT', path, length: size, body })).resume();
-  const finalOutcome = async (): Promise<ReleaseOutcome | false> => {
-    const outcome = await outcomeOn(node, requestAgent);
-    return outcome?.version === version && outcome.state !== 'trying' && outcome;
-  };
-  const outcome = await poll(finalOutcome, {
-    clock,
-    intervalMs: growingInterval(pollMs),
-    timeoutMs: outcomeTimeoutMs,
-  });
-  if (!outcome)
-    throw new ApiError(
-      'Timeout',
-      `node ${node.metadata.name} did not report the result of its upgrade; check the node before you continue`,
-    );
-  report(node.metadata.name, outcome, output);
-}
-
-/** Returns the node's latest upgrade result, or undefined while its agent is restarting. */
-async function outcomeOn(
-  node: Node,
-  ask: UpgradeContext['requestAgent'],
-): Promise<ReleaseOutcome | undefined> {
-  try {
-    const answer = await ask(node, { method: 'GET', path: '/release' });
-    return JSON.parse((await readBody(answer, 1024 * 1024)).toString()) as ReleaseOutcome;
-  } catch (error) {
-    if (hasReason(error, 'ServiceUnavailable')) return undefined;
-    throw error;
-  }
-}
-
-function report(name: string, { version, state, message = '' }: ReleaseOutcome, output: Output): void {
+  let outcome = await upgrade();
+  // A machine that ran a build before 0.2.0 knew nothing of engines. Its new build can now switch to them.
+  if (hasEngines && outcome.state === 'runs' && !outcome.usesEngines) outcome = await upgrade();
+  const { version, state, message = '', usesEngines } = outcome;
   if (state !== 'runs')
     throw new ApiError('Conflict', `${name} rolled back to the previous build: ${message}`);
   output.out(`${name} runs ${version}\n`);
+  if (hasEngines && !usesEngines)
+    output.err(
+      `Warning: ${name} still uses the system's Node.js and etcd; restart the command that runs there with --foreground, and upgrade again\n`,
+    );
 }

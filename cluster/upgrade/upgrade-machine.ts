@@ -5,28 +5,34 @@
  *   set the build in machine.json ──▶ supervisor restarts components ──▶ healthy: replace the supervisor too
  *                                                                    └─▶ unhealthy: roll back
  */
-import { readdir, rm } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { hasQuorum } from '../../api/store/etcd-members.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { enginePath, enginesIn, manifestOf } from '../../lib/engines.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/release-requests.ts';
 import { agentComponentName } from '../component.ts';
+import { localEndpoint } from '../etcd/store-member.ts';
 import { writeJson } from '../host/json-file.ts';
 import { isAlive } from '../host/process-identity.ts';
 import { installPackages } from '../host/system-packages.ts';
-import { packagesOf } from '../install/machine-components.ts';
+import { type OnMachine, withEtcd } from '../install/etcd-access.ts';
+import { etcdOf, packagesOf } from '../install/machine-components.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from '../install/machine-home.ts';
 import { replaceSupervisor } from '../install/start-supervisor.ts';
 import { ComponentFailure, waitFor } from '../readiness.ts';
 import { readComponents } from '../supervisor.ts';
 import { reloadSupervisor } from '../supervisor-control.ts';
+import { canReplace, checkSystemEtcd, examineEtcd } from './etcd-version.ts';
 import { versionOf } from './release.ts';
+import { removeUnusedReleases } from './unused-releases.ts';
 
 /** Long enough for a slow machine with one core. A component that crashes fails the upgrade without this wait. */
 const timeoutMs = 120_000;
@@ -57,20 +63,72 @@ export async function upgradeMachine({ home, release, clock }: Upgrade): Promise
       `this machine is not part of a cluster: ${home.recordFile} does not exist`,
     );
   await recordOutcome({ state: 'trying' });
+  // A supervisor from before 0.2.0 would ignore the paths of the engines.
+  const { supervisor } = await readComponents(home);
+  const engines = supervisor?.readsPrograms ? enginesIn(join(release, 'dist')) : undefined;
+  const programs = { ...machine.programs, node: enginePath(engines, 'node') ?? machine.programs?.node };
+  let upgraded: MachineRecord = { ...machine, release, programs };
   try {
-    await versionOf(release);
-    const packages = process.getuid?.() === 0 ? packagesOf(machine) : [];
-    await installPackages(join(release, 'cluster/system-packages.sh'), packages);
-    await runFrom(home, { ...machine, release });
-    await waitUntilHealthy(home, { machine, version, clock });
+    await prepareFor(machine, { release, node: enginePath(engines, 'node') });
+    await runFrom(home, upgraded);
+    await waitUntilHealthy(home, { machine: upgraded, version, clock });
+    // etcd comes last, because its older version may be unable to start once the newer one has run.
+    upgraded = await switchEtcd(upgraded, enginePath(engines, 'etcd'), { home, clock });
   } catch (error) {
     await runFrom(home, machine);
     const log = error instanceof ComponentFailure && error.logTail ? `\n${error.logTail}` : '';
     return recordOutcome({ state: 'went-back', message: `${messageOf(error)}${log}` });
   }
   await replaceSupervisor(home, clock);
-  await removeOthers(home, [release, machine.release]);
-  return recordOutcome({ state: 'runs' });
+  // The previous release stays, for a rollback.
+  const needed = [release, machine.release, ...Object.values(upgraded.programs ?? {})];
+  await removeUnusedReleases(releasesIn(home.data), needed);
+  return recordOutcome({ state: 'runs', usesEngines: engines !== undefined });
+}
+
+/** Installs the system packages of the release. Throws ApiError if the release cannot run on this machine. */
+async function prepareFor(
+  machine: MachineRecord,
+  { release, node }: { release: string; node: string | undefined },
+): Promise<void> {
+  checkGlibc(enginesIn(join(release, 'dist')));
+  const version = await versionOf(release, node);
+  const packages = process.getuid?.() === 0 ? packagesOf(machine) : [];
+  await installPackages(join(release, 'cluster/system-packages.sh'), packages);
+  if (version.startsWith('0.1.') && machine.server?.member && etcdOf(machine) !== 'etcd')
+    checkSystemEtcd(await examineEtcd(etcdOf(machine)), await examineEtcd('etcd'));
+}
+
+function checkGlibc(engines: string | undefined): void {
+  if (engines === undefined) return;
+  const { glibc } = manifestOf(engines);
+  const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+  const found = header.glibcVersionRuntime;
+  if (found === undefined || found.localeCompare(glibc, 'en', { numeric: true }) < 0)
+    throw new ApiError(
+      'BadRequest',
+      `the engines of this release need glibc ${glibc} or newer, and this machine has ${found ?? 'none'}; upgrade its system, or use the npm package`,
+    );
+}
+
+/** Restarts the machine's etcd member with the program `etcd`, if that can open its data. Returns the new record. */
+async function switchEtcd(
+  machine: MachineRecord,
+  etcd: string | undefined,
+  { home, clock }: OnMachine,
+): Promise<MachineRecord> {
+  const member = machine.server?.member;
+  if (etcd === undefined || !member || member.isRemoved || etcd === etcdOf(machine)) return machine;
+  const running = async () => (await readComponents(home)).parts['etcd'];
+  const before = await running();
+  if (!canReplace(await examineEtcd(`/proc/${before?.pid}/exe`), await examineEtcd(etcd))) return machine;
+  const switched = { ...machine, programs: { ...machine.programs, etcd } };
+  await runFrom(home, switched);
+  const isServing = async (): Promise<boolean> =>
+    (await running())?.pid !== before?.pid && (await withEtcd({ home, clock }, [localEndpoint], hasQuorum));
+  const waiting = { home: { ...home, name: machine.cluster }, clock, timeoutMs };
+  await waitFor('etcd', waiting, async () => ((await isServing()) ? undefined : 'etcd'));
+  return switched;
 }
 
 async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void> {
@@ -104,7 +162,8 @@ async function waitUntilHealthy(home: MachineHome, { machine, version, clock }: 
     const dead = Object.entries(parts).find(([, part]) => !isAlive(part))?.[0];
     const now = JSON.stringify(Object.values(parts).map(({ pid }) => pid));
     if (dead !== undefined || now !== pids) [pids, sinceMs] = [now, clock.monotonicMs()];
-    const outdated = dead ?? (await outdatedComponent(client, machine, build));
+    const outdated =
+      dead ?? (await onOtherNodejs(parts, machine)) ?? (await outdatedComponent(client, machine, build));
     if (outdated !== undefined) return outdated;
     return clock.monotonicMs() - sinceMs < steadyMs ? Object.keys(parts)[0] : undefined;
   };
@@ -135,14 +194,14 @@ async function outdatedComponent(
   return isHealthy ? undefined : agentComponentName(machine.name);
 }
 
-/**
- * Deletes all Gantry releases installed on this machine, except those in `kept`. `kept` lists the new
- * release, and the previous release, which is needed for rollback.
- */
-async function removeOthers(home: MachineHome, kept: readonly (string | undefined)[]): Promise<void> {
-  const directory = releasesIn(home.data);
-  for (const name of await readdir(directory)) {
-    const path = join(directory, name);
-    if (path !== outcomeFile(home.data) && !kept.includes(path)) await rm(path, { recursive: true });
-  }
+/** Returns the name of a component that has not been restarted with the Node.js that the machine's record names. */
+async function onOtherNodejs(
+  parts: Readonly<Record<string, { pid: number }>>,
+  { programs }: MachineRecord,
+): Promise<string | undefined> {
+  const wanted = programs?.node && (await realpath(programs.node).catch(() => undefined));
+  if (!wanted) return undefined;
+  for (const [name, { pid }] of Object.entries(parts))
+    if (name !== 'etcd' && (await realpath(`/proc/${pid}/exe`).catch(() => '')) !== wanted) return name;
+  return undefined;
 }

@@ -139,4 +139,4 @@ export const loginCommands = ['login', 'credential'];
 export const buildCommands = ['build', 'image copy shop:1', 'image prune --build-cache'];
 
 /** These work on this machine or on a cluster, depending on their flags and on what they find. */
-export const mixedCommands = ['doctor', 'upgrade'];
+export const mixedCommands = ['doctor'];

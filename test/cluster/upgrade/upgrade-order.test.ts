@@ -2,14 +2,18 @@ import { expect, it } from 'vitest';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { upgradeOrder } from '../../../cluster/upgrade/upgrade-order.ts';
 
-const node = (name: string, build: string, { address = name, ready = 'True', gantry = '0.1.0' } = {}): Node =>
+const node = (
+  name: string,
+  build: string,
+  { address = name, ready = 'True', gantry = '0.1.0', architecture = 'amd64' } = {},
+): Node =>
   ({
     metadata: { name },
     status: {
       addresses: [{ type: 'InternalIP', address }],
       daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
       conditions: [{ type: 'Ready', status: ready }],
-      nodeInfo: { kubeletVersion: `v1.34.0-gantry.${gantry}+${build}` },
+      nodeInfo: { architecture, kubeletVersion: `v1.34.0-gantry.${gantry}+${build}` },
     },
   }) as unknown as Node;
 
@@ -31,6 +35,28 @@ it('upgrades servers first and skips nodes that are up to date or unreachable', 
     ['d'],
   ]);
   expect(order.serversWithoutAgent).toEqual(['10.0.0.2']);
+});
+
+it('upgrades a node again that runs the build without its engines, and names the oldest version', () => {
+  const nodes = [
+    node('a', 'new', { gantry: '0.2.0' }),
+    node('b', 'new', { gantry: '0.2.0' }),
+    node('c', 'old'),
+  ];
+  const order = upgradeOrder(nodes, { servers: [], version: '0.2.0+new', unfinished: new Set(['a']) });
+  expect([order.others, order.done].map(names)).toEqual([['a', 'c'], ['b']]);
+  expect(order.from).toBe('0.1.0');
+});
+
+it('skips nodes of another architecture, and upgrades no node before every server', () => {
+  const nodes = [node('x', 'old'), node('y', 'old'), node('arm', 'old', { architecture: 'arm64' })];
+  const plan = (...servers: string[]) => {
+    const order = upgradeOrder(nodes, { servers, version: '0.2.0+new', architecture: 'amd64' });
+    return [order.servers, order.others, order.foreign].map(names);
+  };
+  expect(plan('x')).toEqual([['x'], ['y'], ['arm']]);
+  expect(plan('x', 'arm')).toEqual([['x'], [], ['arm', 'y']]);
+  expect(() => plan('arm')).toThrow('server arm is arm64, and this release is for amd64');
 });
 
 it.each([
