@@ -124,9 +124,21 @@ const fastSpread = {
  */
 const maximumOldChunks = 1000;
 
+/** Each build has a copy of this page, from which `gantry upgrade` prints the notes. */
+const upgradeNotes = 'docs/operations/upgrade-notes.md';
+
 /** Whether to also generate type declarations for the npm package. This requires the dev dependencies. */
 const withTypes = process.argv.includes('--types');
 const hasDevelopersTools = existsSync('node_modules/vitest');
+const commit = commitOfCheckout();
+
+/** Returns the value of GANTRY_COMMIT (api/kinds/version.ts). */
+function commitOfCheckout() {
+  const git = (...args) => spawnSync('git', args, { encoding: 'utf8' }).stdout?.trim() ?? '';
+  // Sources without a repository can lie inside that of another project.
+  const head = existsSync('.git') ? git('rev-parse', '--verify', '--quiet', 'HEAD') : '';
+  return head && git('--no-optional-locks', 'status', '--porcelain') ? `${head}-dirty` : head;
+}
 
 /** Returns whether the installed packages match the lockfile. Optional and dev packages may be missing. */
 function dependenciesAreInstalled() {
@@ -216,10 +228,11 @@ function digestOfSources() {
     'cli',
     'cluster',
     'dashboard',
+    'release/locks',
   ])
     for (const path of readdirSync(folder, { recursive: true }).filter(isSource).sort())
       digest.update(`${folder}/${path}\0`).update(readFileSync(`${folder}/${path}`));
-  for (const file of ['package-lock.json', 'build.mjs']) digest.update(readFileSync(file));
+  for (const file of ['package-lock.json', 'build.mjs', upgradeNotes]) digest.update(readFileSync(file));
   return digest.digest('hex').slice(0, 7);
 }
 
@@ -245,6 +258,7 @@ async function buildAll(digest) {
     await buildDashboard(build, draft);
     keepOldChunks(draft);
     writeFileSync(`${draft}/runtime-packages.json`, JSON.stringify(runtimePackages));
+    copyFileSync(upgradeNotes, `${draft}/upgrade-notes.md`);
     writeFileSync(`${draft}/.built`, digest);
     replaceDirectory(draft, 'dist');
   } finally {
@@ -316,7 +330,7 @@ function nodeOptions(digest) {
     target: 'node20',
     // Prefer a package's ES module build, whose named exports survive bundling.
     mainFields: ['module', 'main'],
-    define: { GANTRY_BUILD: JSON.stringify(digest) },
+    define: { GANTRY_BUILD: JSON.stringify(digest), GANTRY_COMMIT: JSON.stringify(commit) },
     // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
     alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
     plugins: [sharedRxjs, fastSpread],

@@ -6,7 +6,10 @@
 /** The digest of this build's sources. Undefined if Gantry runs directly from source, without a build. */
 declare const GANTRY_BUILD: string | undefined;
 
-export const gantryVersion = '0.1.0';
+/** The commit of the checkout when it was built, followed by `-dirty` if files had been changed. Empty without Git. */
+declare const GANTRY_COMMIT: string | undefined;
+
+export const gantryVersion = '0.2.0';
 
 /**
  * The Kubernetes minor version that Gantry is compatible with. Gantry serves all API kinds and versions of
@@ -16,6 +19,12 @@ export const gantryVersion = '0.1.0';
 export const kubernetesMinor = 34;
 
 export const build: string = typeof GANTRY_BUILD === 'undefined' ? '' : GANTRY_BUILD;
+
+const [gitCommit = '', gitTreeState = 'clean'] =
+  typeof GANTRY_COMMIT === 'undefined' ? [] : GANTRY_COMMIT.split('-');
+
+/** The fields of a Kubernetes version that identify this build's commit. */
+export const commitInfo = { gitCommit, gitTreeState };
 
 /**
  * Appends the build digest to `version` as semver build metadata, which does not affect version precedence.

@@ -1,13 +1,12 @@
 /** Returns the response to `GET /version`. */
-import { build, gantryVersion, kubernetesMinor, withBuildMetadata } from '../../kinds/version.ts';
+import { commitInfo, gantryVersion, kubernetesMinor, withBuildMetadata } from '../../kinds/version.ts';
 
 export function versionInfo(): Record<string, string> {
   return {
     major: '1',
     minor: String(kubernetesMinor),
     gitVersion: withBuildMetadata(`v1.${kubernetesMinor}.0+gantry.${gantryVersion}`),
-    gitCommit: build,
-    gitTreeState: 'clean',
+    ...commitInfo,
     buildDate: '1970-01-01T00:00:00Z',
     goVersion: `node${process.versions.node}`,
     compiler: 'v8',

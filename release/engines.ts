@@ -1,0 +1,110 @@
+/** Lists the programs that the release archive brings, and the packages that they come from (design 0113). */
+
+export const platforms = {
+  x64: { debian: 'amd64', conda: 'linux-64', triplet: 'x86_64-linux-gnu' },
+  arm64: { debian: 'arm64', conda: 'linux-aarch64', triplet: 'aarch64-linux-gnu' },
+} as const;
+
+export type Platform = keyof typeof platforms;
+
+/** conda-forge, Debian 12 or Debian 13. A program gets its shared libraries from its own source. */
+export type Source = 'conda-forge' | 'bookworm' | 'trixie';
+
+export interface Engine {
+  source: Source;
+  /** The package's name. One of conda-forge can have a version constraint, as in `nodejs=24`. */
+  package: string;
+  /** Maps a path in dist/engines (see lib/engines.ts) to the path of a file or a directory in the package. */
+  files: Record<string, string>;
+  /** Functions that the program imports but never calls, and that a system's library may lack. */
+  unusedImports?: string[];
+}
+
+const cniPlugins = ['bridge', 'host-local', 'portmap', 'bandwidth'];
+
+/** Describes a package whose `paths` all go into the directory `target`. */
+function engine(source: Source, name: string, [target, ...paths]: readonly string[]): Engine {
+  const files = paths.map((path) => [`${target}/${path.split('/').at(-1)}`, path]);
+  return { source, package: name, files: Object.fromEntries(files) };
+}
+
+/** conda-forge has the newest versions, and they run on old systems. */
+const currentPrograms: Record<Platform, Engine[]> = {
+  x64: [
+    engine('conda-forge', 'nodejs=24', ['bin', 'bin/node']),
+    // runc starts each container from a sealed copy of itself, which has no path, and so loads the system's libseccomp.
+    // Debian 12's version lacks these functions. Check runc's source for calls to them before you allow a later version.
+    {
+      ...engine('conda-forge', 'runc=1.4', ['bin', 'bin/runc']),
+      unusedImports: [
+        'export_bpf_mem',
+        'precompute',
+        'transaction_commit',
+        'transaction_reject',
+        'transaction_start',
+      ].map((name) => `seccomp_${name}`),
+    },
+    ...['conmon', 'buildah', 'skopeo', 'restic'].map((name) =>
+      engine('conda-forge', name, ['bin', `bin/${name}`]),
+    ),
+    engine('conda-forge', 'cni-plugins', ['cni', ...cniPlugins.map((name) => `lib/cni/${name}`)]),
+  ],
+  // This archive has no Node.js, because Debian's cannot be moved to another directory.
+  arm64: [
+    ...['conmon', 'buildah', 'skopeo', 'restic'].map((name) =>
+      engine('trixie', name, ['bin', `usr/bin/${name}`]),
+    ),
+    engine('trixie', 'runc', ['bin', 'usr/bin/runc']),
+    engine('trixie', 'containernetworking-plugins', [
+      'cni',
+      ...cniPlugins.map((name) => `usr/lib/cni/${name}`),
+    ]),
+  ],
+};
+
+export function enginesOf(platform: Platform): Engine[] {
+  const xtables = `usr/lib/${platforms[platform].triplet}/xtables`;
+  return [
+    ...currentPrograms[platform],
+    // conda-forge's etcd is older than that of any supported system, and could not open their data.
+    engine('trixie', 'etcd-server', ['bin', 'usr/bin/etcd']),
+    engine('bookworm', 'haproxy', ['bin', 'usr/sbin/haproxy']),
+    engine('bookworm', 'docker-registry', ['bin', 'usr/bin/docker-registry']),
+    // buildah refuses to work without netavark, although Gantry's builds use no network that needs it.
+    engine('bookworm', 'netavark', ['bin', 'usr/lib/podman/netavark']),
+    engine('bookworm', 'umoci', ['bin', 'usr/bin/umoci']),
+    engine('bookworm', 'busybox-static', ['bin', 'bin/busybox']),
+    engine('bookworm', 'cgroup-tools', ['fallback', 'usr/bin/cgcreate']),
+    engine('bookworm', 'conntrack', ['fallback', 'usr/sbin/conntrack']),
+    engine('bookworm', 'iproute2', ['fallback', 'bin/ip', 'sbin/tc']),
+    engine('bookworm', 'nftables', ['fallback', 'usr/sbin/nft']),
+    engine('bookworm', 'procps', ['fallback', 'sbin/sysctl']),
+    engine('bookworm', 'rclone', ['fallback', 'usr/bin/rclone']),
+    engine('bookworm', 'rsync', ['fallback', 'usr/bin/rsync']),
+    engine('bookworm', 'socat', ['fallback', 'usr/bin/socat']),
+    engine('bookworm', 'xfsprogs', ['fallback', 'sbin/mkfs.xfs', 'usr/sbin/xfs_growfs', 'usr/sbin/xfs_io']),
+    engine('bookworm', 'xz-utils', ['fallback', 'usr/bin/xz']),
+    engine('bookworm', 'zstd', ['fallback', 'usr/bin/zstd']),
+    {
+      source: 'bookworm',
+      package: 'iptables',
+      files: { 'fallback/xtables-nft-multi': 'usr/sbin/xtables-nft-multi', 'lib/xtables': xtables },
+    },
+  ];
+}
+
+/** iptables is one program with several names, and needs a variable to find its extensions. */
+const iptablesScript = `#!/bin/sh
+XTABLES_LIBDIR="\${0%/*}/../lib/xtables" exec "\${0%/*}/xtables-nft-multi" "\${0##*/}" "$@"
+`;
+
+/** The files in dist/engines that no package has. */
+export const ownFiles: Record<string, string> = {
+  // This is also the policy that the distributions install. Gantry's own ImagePolicy checks signatures.
+  'policy.json': '{ "default": [{ "type": "insecureAcceptAnything" }] }\n',
+  ...Object.fromEntries(
+    ['iptables', 'ip6tables'].flatMap((family) =>
+      ['', '-save', '-restore'].map((verb) => [`fallback/${family}${verb}`, iptablesScript]),
+    ),
+  ),
+};

@@ -1,0 +1,103 @@
+/**
+ * `npm run release` builds the artifacts into dist/release. `-- x64` or `-- arm64` builds one architecture, and
+ * `-- pin` writes the locks again with the current packages.
+ *
+ * Invariant: the same commit gives the same bytes. No artifact has a time, a path or an owner of this machine.
+ */
+import { copyFile, cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { execa } from 'execa';
+import { gantryVersion } from '../api/kinds/version.ts';
+import { messageOf } from '../lib/errors.ts';
+import { bundleEngines } from './bundle-engines.ts';
+import { installPatchelf } from './conda-packages.ts';
+import { buildDeb } from './deb.ts';
+import { pinPackages, unpackPackages } from './engine-packages.ts';
+import { type Platform, platforms } from './engines.ts';
+import { engineComponent, npmComponents, writeLicenses } from './licenses.ts';
+import { readLock, sha256Of } from './lock.ts';
+import { writeProgramTree } from './program-tree.ts';
+
+const root = resolve(import.meta.dirname, '..');
+const scratch = join(root, `release-${process.pid}.tmp`);
+const output = join(scratch, 'release');
+const say = (text: string): void => void process.stderr.write(`release: ${text}\n`);
+
+async function buildRelease(selected: readonly Platform[]): Promise<void> {
+  const time =
+    process.env['SOURCE_DATE_EPOCH'] ??
+    (await execa('git', ['log', '-1', '--format=%ct'], { cwd: root })).stdout;
+  await mkdir(output, { recursive: true });
+  say('building Gantry and the npm package');
+  // An earlier build of the same sources can name another commit.
+  await rm(join(root, 'dist/.built'), { force: true });
+  await execa('npm', ['pack', '--silent', '--pack-destination', output], { cwd: root, stderr: 'inherit' });
+  await writeProgramTree(root, join(scratch, 'program'));
+  for (const platform of selected) await buildPlatform(platform, time);
+  await copyFile(join(root, 'release/install.sh'), join(output, 'install.sh'));
+  const names = (await readdir(output)).sort();
+  const sums = await Promise.all(
+    names.map(async (name) => `${await sha256Of(join(output, name))}  ${name}\n`),
+  );
+  await writeFile(join(output, 'SHA256SUMS'), sums.join(''));
+  await rename(output, join(root, 'dist/release'));
+  say(`dist/release has ${names.join(', ')} and SHA256SUMS`);
+}
+
+async function buildPlatform(platform: Platform, time: string): Promise<void> {
+  const name = `gantry-${gantryVersion}-linux-${platform}`;
+  const tree = join(scratch, name);
+  say(`collecting the engines for ${platform}`);
+  await cp(join(scratch, 'program'), tree, { recursive: true });
+  const packages = await unpackPackages(await readLock(platform), platform);
+  const target = join(tree, 'dist/engines');
+  const { manifest, used } = await bundleEngines({
+    platform,
+    packages,
+    target,
+    patchelf: await installPatchelf(),
+  });
+  const components = [...used.map((each) => engineComponent(each, packages)), ...npmComponents(root)];
+  await writeLicenses(components, { target: tree, version: gantryVersion });
+  await copyFile(join(tree, 'sbom.cdx.json'), join(output, `${name}.cdx.json`));
+  await execa('chmod', ['-R', 'u=rwX,go=rX', tree]);
+  say(`packing ${name}, which needs glibc ${manifest.glibc}`);
+  await packTree(tree, { file: join(output, `${name}.tar.gz`), time });
+  const file = join(output, `gantry_${gantryVersion}_${manifest.architecture}.deb`);
+  await buildDeb({ tree, manifest, version: gantryVersion, time, file });
+}
+
+async function packTree(tree: string, { file, time }: { file: string; time: string }): Promise<void> {
+  const fixed = [
+    '--format=gnu',
+    '--sort=name',
+    `--mtime=@${time}`,
+    '--owner=0',
+    '--group=0',
+    '--numeric-owner',
+  ];
+  await execa('tar', ['-cf', file, '-I', 'gzip -n', ...fixed, '-C', dirname(tree), basename(tree)]);
+}
+
+async function main(args: readonly string[]): Promise<void> {
+  const all = Object.keys(platforms) as Platform[];
+  const unknown = args.find((arg) => ![...all, 'pin'].includes(arg));
+  if (unknown !== undefined) throw new Error(`unknown argument "${unknown}"; give pin, x64 or arm64`);
+  const named = all.filter((platform) => args.includes(platform));
+  const selected = named.length > 0 ? named : all;
+  if (!args.includes('pin')) return buildRelease(selected);
+  for (const platform of selected) {
+    say(`pinning the packages for ${platform}`);
+    await pinPackages(platform, join(scratch, platform));
+  }
+}
+
+process.umask(0o022);
+try {
+  await main(process.argv.slice(2));
+} catch (error) {
+  say(messageOf(error));
+  process.exitCode = 1;
+} finally {
+  await rm(scratch, { recursive: true, force: true });
+}
