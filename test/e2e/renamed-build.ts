@@ -1,4 +1,4 @@
-/** Copies the current build under another build ID, to imitate a later release. */
+/** Copies the current build under another build ID, so that a test can damage it and upgrade to it. */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -23,7 +23,7 @@ export function copyBuildAs(name: string, scratch: string): string {
   const list = join(root, 'dist/chunks/.npmignore');
   const leftovers = new Set(existsSync(list) ? readFileSync(list, 'utf8').split('\n') : []);
   const filter = (source: string): boolean =>
-    !source.endsWith('.map') && !leftovers.has(source.slice(source.lastIndexOf('/') + 1));
+    !/(\.map|dist\/release)$/.test(source) && !leftovers.has(source.slice(source.lastIndexOf('/') + 1));
   cpSync(join(root, 'dist'), join(directory, 'dist'), { recursive: true, filter });
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
   const version = execFileSync('node', [join(directory, 'dist/cli/main.js'), 'version', '--client'], {

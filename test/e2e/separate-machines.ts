@@ -29,6 +29,8 @@ const ipv6Prefix = '2001:db8:7::';
 export class SeparateMachine {
   /** Additional environment variables for `gantry` commands. */
   variables: Record<string, string> = {};
+  /** The command line of another build's `gantry`, to use in place of this checkout's. */
+  command: string[] | undefined;
   readonly name: string;
   address: string;
   /** The machine's IPv6 address, on the same interface as `address`. */
@@ -81,7 +83,7 @@ export class SeparateMachine {
   }
 
   async tryGantry(...args: string[]): Promise<CommandResult> {
-    const words = this.#inside(...this.#withBootId, ...builtCommand(...args));
+    const words = this.#inside(...this.#withBootId, ...(this.command ?? builtCommand()), ...args);
     const env = {
       HOME: this.directory,
       KUBECONFIG: join(this.directory, 'kubeconfig'),
@@ -92,7 +94,11 @@ export class SeparateMachine {
       exitCode = 1,
       stdout,
       stderr,
-    } = await execa('nsenter', words, { reject: false, timeout: 120_000, env });
+    } = await execa('nsenter', words, {
+      reject: false,
+      timeout: args[0] === 'upgrade' ? 900_000 : 120_000,
+      env,
+    });
     return { exitCode, stdout, stderr };
   }
 

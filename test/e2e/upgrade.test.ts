@@ -1,10 +1,13 @@
 // @module-tag ci
-/** Tests `gantry upgrade` on separate machines, with a working build and a broken one. */
+/** Tests `gantry upgrade` on separate machines, from the released 0.1.0 to this checkout, and to broken builds. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
+import { needs } from '../kit/prerequisites.ts';
+import { root } from '../structure/source-tree.ts';
+import { hasHistory, previousRelease } from './previous-release.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
@@ -13,14 +16,19 @@ let server: SeparateMachine;
 let node: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
+let current: string;
+
 beforeAll(async () => {
   const made = await separateMachines('up1', 'up2');
   ({ up1: server, up2: node } = made.machines);
   remove = made.remove;
+  if (hasHistory.isMet) server.command = node.command = await previousRelease();
   const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   await node.run('join', server.address, '--token', token, '--node-name', 'up2');
-});
+  server.command = node.command = undefined;
+  [, current = ''] = /\+(\w+)/.exec((await server.gantry('version', '--client')).stdout) ?? [];
+}, 600_000);
 afterAll(async () => {
   await remove?.();
   rmSync(scratch, { recursive: true, force: true });
@@ -36,7 +44,7 @@ const versions = async (): Promise<string[]> => {
   return stdout.split(' ').map((version) => version.replace(/.*\+/, ''));
 };
 
-it('an upgrade moves all machines to the new build while tasks keep running', async () => {
+it('an upgrade moves all machines to the new build while tasks keep running', needs(hasHistory), async () => {
   const container = { name: 'main', command: ['sh', '-c', 'echo $$; sleep 1000'] };
   await server.apply({
     apiVersion: 'gantry.dev/v1',
@@ -52,16 +60,18 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
     [...(await tasks()).matchAll(/"pid": (\d+)/g)].map(([, pid]) => Number(pid));
   const before = await pids();
   expect(before).toHaveLength(2);
+  expect((await server.run('upgrade', '--dry-run')).stdout).toMatch(/2 machines would get .* \(dry run\)$/);
+  expect(await versions()).not.toContain(current);
   const supervisors = [server.supervisor, node.supervisor];
-  const { stdout, stderr } = await server.run('upgrade', '--to', copyBuildAs('aaaaaaa', scratch));
+  const { stdout, stderr } = await server.run('upgrade', '--to', root);
   expect(stderr).not.toContain('cannot check');
-  expect(stdout).toMatch(/up1 runs .*\+aaaaaaa\nup2 runs .*\+aaaaaaa\nall machines run/);
-  expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
-  expect((await server.gantry('version')).stdout).toContain('.aaaaaaa');
+  expect(stdout).toMatch(/ \(0\.2\.0\)\n[\s\S]*up1 runs .*\nup2 runs .*\nall machines run/);
+  expect(await versions()).toEqual([current, current]);
+  expect((await server.gantry('version')).stdout).toContain(`.${current} (commit `);
   expect(await pids()).toEqual(before);
   for (const [at, machine] of [server, node].entries()) {
     expect(machine.supervisor).not.toBe(supervisors[at]);
-    expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain('aaaaaaa/dist');
+    expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain(`${current}/dist`);
   }
 });
 
@@ -79,7 +89,7 @@ it('a build that lacks a field of a stored object is refused', { tags: ['release
   await expect(server.run('upgrade', '--to', older)).rejects.toThrow(
     /lacks features that these objects use:\s+Workflow default\/gated: spec.steps\[0\].approval\s+No machine was changed/,
   );
-  expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
+  expect(await versions()).toEqual([current, current]);
 });
 
 it('an upgrade to a broken build is rolled back', { tags: ['release'] }, async () => {
@@ -88,7 +98,7 @@ it('an upgrade to a broken build is rolled back', { tags: ['release'] }, async (
   const failed = server.run('upgrade', '--to', broken);
   await expect(failed).rejects.toThrow(/up1 rolled back to the previous build[\s\S]*not today/);
   await eventually('both run the build before', async () =>
-    (await versions()).every((build) => build === 'aaaaaaa'),
+    (await versions()).every((build) => build === current),
   );
   await server.gantry('wait', 'node', '--all', '--for=condition=Ready', '--timeout=30s');
   await expect(server.run('upgrade', '--to', scratch)).rejects.toThrow('there is no build of Gantry in');

@@ -1,13 +1,46 @@
 /**
- * Prepares what the page on air-gapped installation says to bring to a machine: Node.js, the installed package,
- * and an image. They go on a disk of their own, because the guest is slow at unpacking many files.
+ * Prepares the disks of a guest. What a user would bring to the machine, such as Gantry and an image, goes on a disk
+ * of its own, because the guest is slow at unpacking many files.
  */
-import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join, normalize } from 'node:path';
 import { execa } from 'execa';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { sharedLibrariesOf } from '../../../nodeagent/shared-libraries.ts';
 import { root } from '../../structure/source-tree.ts';
+
+/** Returns the kernel and the root disk of a guest, and builds them on first use. */
+export async function guestImages(release: string): Promise<{ kernel: string; disk: string }> {
+  const images = process.env['GANTRY_GUEST_IMAGES'] ?? join(root, 'node_modules/.cache/guest-images');
+  const [kernel, disk] = [join(images, 'linux'), join(images, `${release}.img`)];
+  mkdirSync(images, { recursive: true });
+  // Several test files need the same files, and may run at once.
+  const build = (file: string, script: string, ...args: string[]) =>
+    execa('flock', [
+      `${file}.lock`,
+      'sh',
+      '-c',
+      '[ -e "$0" ] || sh "$@" "$0"',
+      file,
+      join(import.meta.dirname, script),
+      ...args,
+    ]);
+  if (!existsSync(kernel)) await build(kernel, 'build-kernel.sh');
+  if (!existsSync(disk)) await build(disk, 'build-image.sh', release);
+  return { kernel, disk };
+}
+
+/** Returns the path of a disk with the files of a release, and an image. */
+export async function buildReleaseDisk(artifacts: string, scratch: string): Promise<string> {
+  const [tree, disk] = [join(scratch, 'files'), join(scratch, 'files.img')];
+  mkdirSync(tree);
+  for (const name of readdirSync(artifacts).filter((each) => !each.includes('arm64')))
+    copyFileSync(join(artifacts, name), join(tree, name));
+  await buildBusyboxImage({ binary: '/bin/busybox', archive: join(tree, 'busybox.tar') });
+  await execa('/sbin/mke2fs', ['-q', '-t', 'ext4', '-d', tree, disk, '1G']);
+  rmSync(tree, { recursive: true });
+  return disk;
+}
 
 /** Mounts the disk at /opt, also after a reboot, and puts its programs on the PATH. */
 export const mountFiles = `
@@ -15,7 +48,7 @@ export const mountFiles = `
   mount /opt
   ln -s /opt/bin/* /usr/local/bin/`;
 
-/** Returns the path of the disk. The guest gets the Node.js that runs the test. */
+/** Returns the path of a disk with the installed npm package, an image, and the Node.js that runs the test. */
 export async function buildFilesDisk(scratch: string): Promise<string> {
   const [tree, disk] = [join(scratch, 'files'), join(scratch, 'files.img')];
   mkdirSync(tree);

@@ -1,55 +1,24 @@
 // @module-tag release
 /**
- * Follows the installation page on a freshly installed machine that really boots. Containers hide what this
+ * Follows the installation of the npm package on a freshly installed machine that really boots. Containers hide what this
  * test finds: services that packages start, udev, and the order of a boot.
  */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { Diagnosis } from '../../../cluster/doctor/commands.ts';
 import type { Finding } from '../../../cluster/doctor/finding.ts';
 import { root as asRoot, needs } from '../../kit/prerequisites.ts';
-import { root } from '../../structure/source-tree.ts';
 import { BootedMachine, guestPatienceMs } from './booted-machine.ts';
-import { buildFilesDisk, mountFiles } from './guest-files.ts';
+import { buildFilesDisk, guestImages, mountFiles } from './guest-files.ts';
+import { container, curl, webApp } from './web-app.ts';
 
 const release = process.env['GANTRY_GUEST_RELEASE'] ?? 'bookworm';
-const images = process.env['GANTRY_GUEST_IMAGES'] ?? join(root, 'node_modules/.cache/guest-images');
-const [kernel, disk] = [join(images, 'linux'), join(images, `${release}.img`)];
 const patience = { timeout: 180_000, interval: 2000 };
 
-const curl = "ip netns exec outside curl -fsS --max-time 10 -H 'Host: web.example' http://198.51.100.10/";
 /** The guest has no time server. */
 const isProblem = ({ check, status }: Finding): boolean => status !== 'ok' && check !== 'clock';
-
-const labels = { app: 'web' };
-const container = {
-  name: 'web',
-  image: 'busybox',
-  imagePullPolicy: 'Never',
-  resources: { requests: { cpu: '10m' }, limits: { cpu: '500m', memory: '64Mi' } },
-  command: ['sh', '-c', 'echo hello > /tmp/index.html && exec httpd -f -p 8080 -h /tmp'],
-};
-const backend = { service: { name: 'web', port: { number: 80 } } };
-const items = [
-  {
-    apiVersion: 'apps/v1',
-    kind: 'Deployment',
-    spec: {
-      replicas: 2,
-      selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { terminationGracePeriodSeconds: 1, containers: [container] } },
-    },
-  },
-  { apiVersion: 'v1', kind: 'Service', spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } },
-  {
-    apiVersion: 'networking.k8s.io/v1',
-    kind: 'Ingress',
-    spec: { rules: [{ host: 'web.example', http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }] },
-  },
-].map((item) => ({ ...item, metadata: { name: 'web' } }));
 
 const options = { ...needs(asRoot), timeout: 2 * guestPatienceMs };
 
@@ -58,11 +27,11 @@ describe(`a freshly installed ${release} machine`, options, () => {
   let machine: BootedMachine;
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), 'gantry-test-booted-'));
-    const build = (script: string, ...args: string[]) =>
-      execa('sh', [join(import.meta.dirname, script), ...args]);
-    if (!existsSync(kernel)) await build('build-kernel.sh', kernel);
-    if (!existsSync(disk)) await build('build-image.sh', release, disk);
-    machine = new BootedMachine({ kernel, disk, files: await buildFilesDisk(scratch), scratch });
+    machine = new BootedMachine({
+      ...(await guestImages(release)),
+      files: await buildFilesDisk(scratch),
+      scratch,
+    });
     await machine.boot();
     await machine.run(mountFiles);
   }, 6 * guestPatienceMs);
@@ -122,7 +91,7 @@ describe(`a freshly installed ${release} machine`, options, () => {
 
   it('serves a Deployment behind an Ingress', async () => {
     await machine.run('gantry image load /opt/busybox.tar');
-    await apply({ apiVersion: 'v1', kind: 'List', items });
+    await apply(webApp({ replicas: 2 }));
     await machine.run('gantry rollout status deployment/web --timeout 5m');
     await isServed();
   });

@@ -1,0 +1,148 @@
+// @module-tag release
+/** Upgrades three servers from the released 0.1.0 to the release archive, while clients use the cluster. */
+import { mkdtempSync, readlinkSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { succeeds } from '../../../lib/succeeds.ts';
+import { eventuallyPasses } from '../../kit/eventually.ts';
+import { needs, root } from '../../kit/prerequisites.ts';
+import { hasHistory, previousRelease } from '../previous-release.ts';
+import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
+import { archiveName, releaseArtifacts } from './artifacts.ts';
+
+const labels = { app: 'web' };
+const server = {
+  name: 'main',
+  command: ['sh', '-c', 'echo hello > /tmp/index.html; exec busybox httpd -f -p 8080 -h /tmp'],
+  readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1, timeoutSeconds: 30 },
+};
+const backend = { service: { name: 'web', port: { number: 80 } } };
+const items = [
+  {
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Job',
+    spec: {
+      type: 'PerNode',
+      template: { metadata: { labels }, spec: { terminationGracePeriodSeconds: 1, containers: [server] } },
+    },
+  },
+  { apiVersion: 'v1', kind: 'Service', spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } },
+  { apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', spec: { defaultBackend: backend } },
+].map((item) => ({ ...item, metadata: { name: 'web' } }));
+
+describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_000 }, () => {
+  let servers: [SeparateMachine, SeparateMachine, SeparateMachine];
+  let remove: (() => Promise<void>) | undefined;
+  let scratch: string;
+  let archive: string;
+  let previous: string[];
+
+  beforeAll(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'gantry-test-archive-'));
+    const artifacts = await releaseArtifacts();
+    archive = join(artifacts, archiveName);
+    previous = await previousRelease();
+    const made = await separateMachines('ra1', 'ra2', 'ra3');
+    remove = made.remove;
+    servers = [made.machines.ra1, made.machines.ra2, made.machines.ra3];
+    for (const machine of servers) machine.command = previous;
+    const [first, ...others] = servers;
+    await first.run('server', '--node-name', first.name);
+    for (const machine of others) {
+      const [token = ''] =
+        /[\w-]+\.[\w-]+\.[\w-]+/.exec((await first.gantry('token', 'create', '--server')).stdout) ?? [];
+      await machine.run('join', first.address, '--server', '--token', token, '--node-name', machine.name);
+    }
+    await first.apply({ apiVersion: 'v1', kind: 'List', items });
+    await execa('sh', [join(artifacts, 'install.sh'), '--prefix', scratch]);
+    for (const machine of servers) machine.command = [join(scratch, 'bin/gantry')];
+  }, 1_800_000);
+  afterAll(async () => {
+    await remove?.();
+    rmSync(scratch, { recursive: true, force: true });
+  }, 300_000);
+
+  const tasks = async (): Promise<string> => {
+    const row =
+      '{.metadata.uid} {.status.containerStatuses[*].pid} {.status.containerStatuses[*].restartCount}';
+    return (
+      await servers[0].gantry('get', 'tasks', '-A', '-o', `jsonpath={range .items[*]}${row}{"\\n"}{end}`)
+    ).stdout;
+  };
+  const page = (from: SeparateMachine, to: SeparateMachine) =>
+    from.ask(`http://${to.address}/`, '--max-time', '30');
+  const programsOf = (machine: SeparateMachine): string[] =>
+    [machine.supervisor, ...Object.values(machine.parts)].map((pid) => readlinkSync(`/proc/${pid}/exe`));
+
+  it('upgrade to the archive under load, and restart no task', async () => {
+    const [first, second] = servers;
+    for (const machine of servers)
+      await eventuallyPasses(async () => expect(await page(second, machine)).toBe('hello'));
+    const before = await tasks();
+    expect(before.trim().split('\n')).toHaveLength(6);
+
+    let [isUpgrading, refused] = [true, 0];
+    const [pages, written] = [[] as (string | undefined)[], [] as string[]];
+    const requests = async (): Promise<void> => {
+      while (isUpgrading) pages.push(await page(second, servers[pages.length % 3]!));
+    };
+    const writes = async (): Promise<void> => {
+      for (let at = 0; isUpgrading; at++) {
+        const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: `load-${at}` } };
+        if (await succeeds(first.apply(object))) written.push(`configmap/load-${at}`);
+        else refused++;
+      }
+    };
+    const load = Promise.all([requests(), writes()]);
+    const { stdout, stderr } = await first.run('upgrade', '--to', archive).finally(() => {
+      isUpgrading = false;
+      return load;
+    });
+
+    console.log(
+      `during the upgrade: ${pages.length} requests, ${written.length} writes, ${refused} failed writes`,
+    );
+    expect(stderr).toBe('');
+    expect(stdout).toMatch(
+      / \(0\.2\.0\)\n[\s\S]*ra1 runs .*\nra2 runs .*\nra3 runs .*\nall machines run 0\.2\.0/,
+    );
+    expect(await tasks()).toBe(before);
+    expect(new Set(pages)).toEqual(new Set(['hello']));
+    expect(written.length).toBeGreaterThan(10);
+    const stored = (await first.gantry('get', 'configmaps', '-o', 'name')).stdout.split('\n');
+    expect(stored).toEqual(expect.arrayContaining(written));
+    for (const machine of servers)
+      for (const program of programsOf(machine))
+        expect(program).toMatch(/releases\/0\.2\.0\+\w+\/dist\/engines\/bin\/(node|etcd)$/);
+  });
+
+  it('have nothing to do when the command runs again', async () => {
+    const before = servers.map(({ parts }) => parts);
+    expect((await servers[0].run('upgrade')).stdout).toMatch(/^all machines run/);
+    expect(servers.map(({ parts }) => parts)).toEqual(before);
+  });
+
+  it('replace the tasks of the earlier runtime with those of their own', async () => {
+    const [first, second] = servers;
+    await first.gantry('exec', 'job/web', '--', 'true');
+    await first.gantry('rollout', 'restart', 'job/web');
+    await first.gantry('rollout', 'status', 'job/web', '--timeout', '100s');
+    expect(await page(second, first)).toBe('hello');
+    const runtimes = 'jsonpath={.items[*].status.nodeInfo.containerRuntimeVersion}';
+    expect((await first.gantry('get', 'nodes', '-o', runtimes)).stdout).toMatch(
+      /^(runc:\/\/1\.4\.\d+ ?){3}$/,
+    );
+  });
+
+  it("refuse to go back while the system's etcd cannot open the data", async ({ skip }) => {
+    const { stdout } = await execa('etcd', ['--version']);
+    skip(!stdout.includes('Version: 3.4.'), "the system's etcd is new enough");
+    const before = servers.map(({ parts }) => parts);
+    await expect(
+      servers[0].run('upgrade', '--force', '--to', join(previous[1]!, '../../..')),
+    ).rejects.toThrow(/needs etcd 3\.5, but the build runs the system's etcd, which has the version 3\.4/);
+    expect(servers.map(({ parts }) => parts)).toEqual(before);
+  });
+});
