@@ -188,7 +188,8 @@ export class ControllerBuilder<T extends KubeObject> {
   /** Adds an index to the shared cache of a kind: `context.cache(Task).by('node', name)`. */
   index<O extends KubeObject>(resource: Resource<O>, name: string, valuesOf: IndexFunction<O>): this {
     this.reads(resource);
-    this.#sources.push((informers) => informers.informer(resource).addIndex(name, valuesOf));
+    // Indexes come before the watches, because a watch gets the objects of a running informer at once, and may use them.
+    this.#sources.unshift((informers) => informers.informer(resource).addIndex(name, valuesOf));
     return this;
   }
 

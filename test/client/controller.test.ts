@@ -57,6 +57,25 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
   const create = (name: string, data: Record<string, string> = {}) =>
     client.create(ConfigMap, { metadata: { namespace, name }, data });
 
+  test('a watch can use an index that is declared after it, also if the informer already runs', async () => {
+    await create('a', { group: 'x' });
+    const runtime = await run(recorder().definition);
+    const found: string[] = [];
+    const late = controller(Secret)
+      .watches(ConfigMap, (_map, { cache }) => {
+        found.push(
+          ...cache(ConfigMap)
+            .by('group', 'x')
+            .map(({ metadata }) => metadata.name),
+        );
+        return [];
+      })
+      .index(ConfigMap, 'group', ({ data }) => [data?.['group'] ?? ''])
+      .reconcile(async () => {});
+    runtime.add(late);
+    expect(found).toEqual(['a']);
+  });
+
   /** Returns a controller definition that records the names of reconciled objects, in order. */
   function recorder(
     reconcile: (object: ConfigMap, context: ReconcileContext) => Promise<void> = async () => {},
