@@ -46,11 +46,12 @@ export async function adoptRelease(
 
 async function copy(root: string, draft: string): Promise<void> {
   const sources = parts.map((part) => join(root, part));
-  const cp = (...flags: string[]) => tryCommand('cp', [...flags, '--', ...sources, draft], { timeoutMs: 0 });
+  const cp = (flag: string) =>
+    tryCommand('cp', ['-R', '--preserve=mode', flag, '--', ...sources, draft], { timeoutMs: 0 });
   // Hard links cost no space, but would let another owner change programs that run as root.
   const [source, target] = await Promise.all([stat(root), stat(draft)]);
-  if (source.uid === target.uid && source.dev === target.dev && (await cp('-Rl')).exitCode === 0) return;
-  const { exitCode, stderr } = await cp('-R', '--preserve=mode', '--remove-destination');
+  if (source.uid === target.uid && source.dev === target.dev && (await cp('--link')).exitCode === 0) return;
+  const { exitCode, stderr } = await cp('--remove-destination');
   if (exitCode !== 0)
     throw new ApiError('InternalError', `cannot copy Gantry to ${draft}: ${stderr.split('\n')[0]}`);
 }
