@@ -47,7 +47,7 @@ export function engineComponent(used: UnpackedPackage, packages: readonly Unpack
       ...common,
       purl,
       licenses: [license],
-      texts: [join(directory, 'info/licenses')].filter(existsSync),
+      texts: ['info/licenses', 'share/licenses'].map((path) => join(directory, path)).filter(existsSync),
     };
   }
   const [owner, base] = licenseHolders(used, packages) as [UnpackedPackage, UnpackedPackage];

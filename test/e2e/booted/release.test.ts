@@ -87,9 +87,9 @@ describe.each(cases)(
 
     it('keeps the data of the volume when Gantry is removed', async () => {
       await machine.run(`gantry leave --force; ${remove}`);
-      expect(await machine.run("find /usr /etc /var/lib/gantry/* -name '*gantry*' -o -name releases")).toBe(
-        '',
-      );
+      expect(
+        await machine.run("find /usr /etc /var/lib/gantry/* -name '*gantry*' -o -path '*gantry/releases'"),
+      ).toBe('');
       const read = `image=$(find /var/lib/gantry -name '*.img'); directory=/var/lib/gantry
       if [ -n "$image" ]; then mount -o loop,ro "$image" /media; directory=/media; fi
       find $directory -name index.html -exec cat {} +`;

@@ -32,6 +32,9 @@ const items = [
   { apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', spec: { defaultBackend: backend } },
 ].map((item) => ({ ...item, metadata: { name: 'web' } }));
 
+const programsOf = (machine: SeparateMachine): string[] =>
+  [machine.supervisor, ...Object.values(machine.parts)].map((pid) => readlinkSync(`/proc/${pid}/exe`));
+
 describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_000 }, () => {
   let servers: [SeparateMachine, SeparateMachine, SeparateMachine];
   let remove: (() => Promise<void>) | undefined;
@@ -73,8 +76,6 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
   };
   const page = (from: SeparateMachine, to: SeparateMachine) =>
     from.ask(`http://${to.address}/`, '--max-time', '30');
-  const programsOf = (machine: SeparateMachine): string[] =>
-    [machine.supervisor, ...Object.values(machine.parts)].map((pid) => readlinkSync(`/proc/${pid}/exe`));
 
   it('upgrade to the archive under load, and restart no task', async () => {
     const [first, second] = servers;
@@ -145,4 +146,26 @@ describe('three servers of 0.1.0', { ...needs(root, hasHistory), timeout: 1_200_
     ).rejects.toThrow(/needs etcd 3\.5, but the build runs the system's etcd, which has the version 3\.4/);
     expect(servers.map(({ parts }) => parts)).toEqual(before);
   });
+});
+
+it("the command of 0.1.0 upgrades to the archive, and the archive's command then switches the engines", {
+  ...needs(root, hasHistory),
+  timeout: 1_800_000,
+}, async ({ onTestFinished }) => {
+  const artifacts = await releaseArtifacts();
+  const { machines, remove } = await separateMachines('ra4');
+  onTestFinished(remove, 300_000);
+  const machine = machines.ra4;
+  machine.command = await previousRelease();
+  await machine.run('server', '--node-name', machine.name);
+  expect((await machine.run('upgrade', '--to', join(artifacts, archiveName))).stdout).toContain(
+    'all machines run 0.2.0',
+  );
+  expect(programsOf(machine).join()).not.toContain('engines');
+
+  await execa('sh', [join(artifacts, 'install.sh'), '--prefix', machine.directory]);
+  machine.command = [join(machine.directory, 'bin/gantry')];
+  expect((await machine.run('upgrade')).stdout).toContain('ra4 runs 0.2.0');
+  for (const program of programsOf(machine)) expect(program).toContain('/dist/engines/bin/');
+  await machine.gantry('doctor', '--test');
 });
