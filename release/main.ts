@@ -48,7 +48,7 @@ async function buildPlatform(platform: Platform, time: string): Promise<void> {
   const name = `gantry-${gantryVersion}-linux-${platform}`;
   const tree = join(scratch, name);
   say(`collecting the engines for ${platform}`);
-  await cp(join(scratch, 'program'), tree, { recursive: true });
+  await cp(join(scratch, 'program'), tree, { recursive: true, verbatimSymlinks: true });
   const packages = await unpackPackages(await readLock(platform), platform);
   const target = join(tree, 'dist/engines');
   const { manifest, used } = await bundleEngines({
