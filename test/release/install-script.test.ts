@@ -1,4 +1,4 @@
-/** Tests the logic of release/install.sh with tiny archives. test/e2e/booted/release.test.ts installs the real one. */
+/** Tests the logic of release/install.sh with tiny archives. test/e2e/booted/release-suite.ts installs the real one. */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import {

@@ -1,4 +1,3 @@
-// @module-tag release
 /** Installs the release on freshly installed machines that really boot, and have neither Node.js nor a network. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,75 +24,76 @@ const methods = {
   },
 };
 
-const cases = ['bookworm', 'trixie'].flatMap((release) =>
-  (['archive', 'package'] as const).map((method) => [release, method] as const),
-);
+/** Each Debian release has a test file of its own, because both together would exceed the time of a shard. */
+export function describeRelease(release: string): void {
+  let scratch: string;
+  let files: string | undefined;
+  beforeAll(() => {
+    scratch = mkdtempSync(join(tmpdir(), 'gantry-test-booted-'));
+  });
+  afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-let scratch: string;
-let files: string | undefined;
-beforeAll(() => {
-  scratch = mkdtempSync(join(tmpdir(), 'gantry-test-booted-'));
-});
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+  describe.each(['archive', 'package'] as const)(
+    `a fresh ${release} machine with the %s`,
+    { ...needs(root), timeout: 2 * guestPatienceMs },
+    (method) => {
+      const { install, share, remove } = methods[method];
+      let machine: BootedMachine;
+      let page: string;
 
-describe.each(cases)(
-  'a fresh %s machine with the %s',
-  { ...needs(root), timeout: 2 * guestPatienceMs },
-  (release, method) => {
-    const { install, share, remove } = methods[method];
-    let machine: BootedMachine;
-    let page: string;
+      beforeAll(async () => {
+        files ??= await buildReleaseDisk(await releaseArtifacts(), scratch);
+        const own = join(scratch, method);
+        mkdirSync(own);
+        machine = new BootedMachine({ ...(await guestImages(release)), files, scratch: own });
+        await machine.boot();
+        await machine.run(
+          "echo '/dev/ubdb /opt ext4 ro 0 0' >>/etc/fstab; mount /opt; : >/etc/apt/sources.list",
+        );
+      }, 6 * guestPatienceMs);
+      afterEach(async ({ task }) => {
+        const report = 'journalctl -u gantry -n 60 --no-pager -o cat; gantry get tasks,events -A';
+        if (task.result?.state === 'fail') console.error((await machine.try(report)).stdout);
+      });
+      afterAll(() => machine?.powerOff());
 
-    beforeAll(async () => {
-      files ??= await buildReleaseDisk(await releaseArtifacts(), scratch);
-      const own = join(scratch, `${release}-${method}`);
-      mkdirSync(own);
-      machine = new BootedMachine({ ...(await guestImages(release)), files, scratch: own });
-      await machine.boot();
-      await machine.run(
-        "echo '/dev/ubdb /opt ext4 ro 0 0' >>/etc/fstab; mount /opt; : >/etc/apt/sources.list",
-      );
-    }, 6 * guestPatienceMs);
-    afterEach(async ({ task }) => {
-      const report = 'journalctl -u gantry -n 60 --no-pager -o cat; gantry get tasks,events -A';
-      if (task.result?.state === 'fail') console.error((await machine.try(report)).stdout);
-    });
-    afterAll(() => machine?.powerOff());
+      const served = (): Promise<string> => vi.waitFor(() => machine.run(curl), patience);
 
-    const served = (): Promise<string> => vi.waitFor(() => machine.run(curl), patience);
+      it('becomes a cluster, and needs no other package', async () => {
+        const packages = 'dpkg --get-selections | cut -f1 | grep -vx gantry';
+        const before = await machine.run(packages);
+        expect(before).not.toMatch(/^(nodejs|runc|etcd-server|haproxy)$/m);
+        expect(await machine.run(install)).toContain('web1 is Ready');
+        expect(await machine.run(packages)).toBe(before);
+        await machine.run(
+          `ls ${share}/man/man1/gantry-server.1* ${share}/bash-completion/completions/gantry`,
+        );
+      });
 
-    it('becomes a cluster, and needs no other package', async () => {
-      const packages = 'dpkg --get-selections | cut -f1 | grep -vx gantry';
-      const before = await machine.run(packages);
-      expect(before).not.toMatch(/^(nodejs|runc|etcd-server|haproxy)$/m);
-      expect(await machine.run(install)).toContain('web1 is Ready');
-      expect(await machine.run(packages)).toBe(before);
-      await machine.run(`ls ${share}/man/man1/gantry-server.1* ${share}/bash-completion/completions/gantry`);
-    });
+      it('serves a Deployment with a volume behind an Ingress', async () => {
+        await machine.run('gantry image load /opt/busybox.tar');
+        await machine.run(
+          `gantry apply -f - <<'END'\n${JSON.stringify(webApp({ replicas: 1, hasVolume: true }))}\nEND`,
+        );
+        page = await served();
+        expect(page).toMatch(/^\d{10}$/);
+      });
 
-    it('serves a Deployment with a volume behind an Ingress', async () => {
-      await machine.run('gantry image load /opt/busybox.tar');
-      await machine.run(
-        `gantry apply -f - <<'END'\n${JSON.stringify(webApp({ replicas: 1, hasVolume: true }))}\nEND`,
-      );
-      page = await served();
-      expect(page).toMatch(/^\d{10}$/);
-    });
+      it('serves the same data after a reboot', async () => {
+        await machine.reboot();
+        expect(await served()).toBe(page);
+      });
 
-    it('serves the same data after a reboot', async () => {
-      await machine.reboot();
-      expect(await served()).toBe(page);
-    });
-
-    it('keeps the data of the volume when Gantry is removed', async () => {
-      await machine.run(`gantry leave --force; ${remove}`);
-      expect(
-        await machine.run("find /usr /etc /var/lib/gantry/* -name '*gantry*' -o -path '*gantry/releases'"),
-      ).toBe('');
-      const read = `image=$(find /var/lib/gantry -name '*.img'); directory=/var/lib/gantry
+      it('keeps the data of the volume when Gantry is removed', async () => {
+        await machine.run(`gantry leave --force; ${remove}`);
+        expect(
+          await machine.run("find /usr /etc /var/lib/gantry/* -name '*gantry*' -o -path '*gantry/releases'"),
+        ).toBe('');
+        const read = `image=$(find /var/lib/gantry -name '*.img'); directory=/var/lib/gantry
       if [ -n "$image" ]; then mount -o loop,ro "$image" /media; directory=/media; fi
       find $directory -name index.html -exec cat {} +`;
-      expect(await machine.run(read)).toBe(page);
-    });
-  },
-);
+        expect(await machine.run(read)).toBe(page);
+      });
+    },
+  );
+}

@@ -1,0 +1,4 @@
+// @module-tag release
+import { describeRelease } from './release-suite.ts';
+
+describeRelease('trixie');
