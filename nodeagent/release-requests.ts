@@ -19,8 +19,9 @@ import { runCommand } from './command.ts';
 /** The result of an upgrade, stored as `outcome.json` in the releases directory. */
 export interface ReleaseOutcome {
   version: string;
-  state: 'trying' | 'runs' | 'went-back';
-  /** The reason why the upgrade was rolled back. */
+  /** `failed` means that the new build is unhealthy, and that the machine has no earlier release to go back to. */
+  state: 'trying' | 'runs' | 'went-back' | 'failed';
+  /** The reason why the upgrade did not succeed. */
   message?: string;
   /**
    * Whether the machine has also switched to the Node.js and the etcd of the release. A machine that ran a build before

@@ -3,6 +3,7 @@
  * Once all members run a newer minor version, the older one can no longer start.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
+import { systemPath } from '../../lib/engines.ts';
 import { tryCommand } from '../../nodeagent/command.ts';
 
 export interface EtcdProgram {
@@ -11,8 +12,10 @@ export interface EtcdProgram {
   minor: number | undefined;
 }
 
+/** A bare name is looked up as the supervisor does it, and so never among the engines. */
 export async function examineEtcd(path: string): Promise<EtcdProgram> {
-  const { stdout } = await tryCommand(path, ['--version']);
+  const env = { PATH: `${process.env['PATH'] ?? ''}:${systemPath}` };
+  const { stdout } = await tryCommand(path, ['--version'], { env });
   const minor = /^etcd Version: 3\.(\d+)\./.exec(stdout)?.[1];
   return { path, minor: minor === undefined ? undefined : Number(minor) };
 }

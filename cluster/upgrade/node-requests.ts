@@ -22,9 +22,9 @@ export interface PackedRelease {
 const pollMs = 500;
 /**
  * How long to wait for a machine to report the result of its upgrade. This is longer than a machine needs to
- * try the new build and its etcd, and then roll back (upgrade-machine.ts).
+ * try the new build, its etcd and its supervisor, and then roll back (upgrade-machine.ts).
  */
-const outcomeTimeoutMs = 360_000;
+const outcomeTimeoutMs = 480_000;
 
 /** Uploads the release to a node, and returns the result once the node's upgrade has finished. */
 export async function upgradeNode(

@@ -234,6 +234,8 @@ async function upgradeOne(
   // A machine that ran a build before 0.2.0 knew nothing of engines. Its new build can now switch to them.
   if (hasEngines && outcome.state === 'runs' && !outcome.usesEngines) outcome = await upgrade();
   const { version, state, message = '', usesEngines } = outcome;
+  if (state === 'failed')
+    throw new ApiError('Conflict', `${name} is unhealthy after its upgrade: ${message}`);
   if (state !== 'runs')
     throw new ApiError('Conflict', `${name} rolled back to the previous build: ${message}`);
   output.out(`${name} runs ${version}\n`);

@@ -2,7 +2,7 @@
  * Switches all components of this machine to another build, and rolls them all back if any does not become
  * healthy.
  *
- *   set the build in machine.json ──▶ supervisor restarts components ──▶ healthy: replace the supervisor too
+ *   set the build in machine.json ──▶ supervisor restarts components ──▶ healthy: switch etcd, then the supervisor
  *                                                                    └─▶ unhealthy: roll back
  */
 import { realpath } from 'node:fs/promises';
@@ -76,14 +76,28 @@ export async function upgradeMachine({ home, release, clock }: Upgrade): Promise
     upgraded = await switchEtcd(upgraded, enginePath(engines, 'etcd'), { home, clock });
   } catch (error) {
     await runFrom(home, machine);
-    const log = error instanceof ComponentFailure && error.logTail ? `\n${error.logTail}` : '';
-    return recordOutcome({ state: 'went-back', message: `${messageOf(error)}${log}` });
+    return recordOutcome({ state: 'went-back', message: problemOf(error) });
   }
-  await replaceSupervisor(home, clock);
+  try {
+    await replaceSupervisor(home, clock);
+    // The new supervisor restarts each component to which it gives another command line.
+    await waitUntilHealthy(home, { machine: upgraded, version, clock });
+  } catch (error) {
+    if (machine.release === undefined) return recordOutcome({ state: 'failed', message: problemOf(error) });
+    await runFrom(home, { ...machine, programs: { ...machine.programs, etcd: upgraded.programs?.etcd } });
+    await replaceSupervisor(home, clock);
+    return recordOutcome({ state: 'went-back', message: problemOf(error) });
+  }
   // The previous release stays, for a rollback.
   const needed = [release, machine.release, ...Object.values(upgraded.programs ?? {})];
   await removeUnusedReleases(releasesIn(home.data), needed);
   return recordOutcome({ state: 'runs', usesEngines: engines !== undefined });
+}
+
+function problemOf(error: unknown): string {
+  return error instanceof ComponentFailure && error.logTail
+    ? `${messageOf(error)}\n${error.logTail}`
+    : messageOf(error);
 }
 
 /** Installs the system packages of the release. Throws ApiError if the release cannot run on this machine. */
