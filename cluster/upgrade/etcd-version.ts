@@ -12,10 +12,9 @@ export interface EtcdProgram {
   minor: number | undefined;
 }
 
-/** A bare name is looked up as the supervisor does it, and so never among the engines. */
+/** A bare name is looked up in the system's directories only, because the supervisor does not search the engines. */
 export async function examineEtcd(path: string): Promise<EtcdProgram> {
-  const env = { PATH: `${process.env['PATH'] ?? ''}:${systemPath}` };
-  const { stdout } = await tryCommand(path, ['--version'], { env });
+  const { stdout } = await tryCommand(path, ['--version'], { env: { PATH: systemPath } });
   const minor = /^etcd Version: 3\.(\d+)\./.exec(stdout)?.[1];
   return { path, minor: minor === undefined ? undefined : Number(minor) };
 }
