@@ -2,6 +2,7 @@
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { ownEngines } from '../../lib/engines.ts';
 import { buildah, type Runner } from './build-tools.ts';
 import { type GuardedStage, sourcesOf } from './buildah-differences.ts';
 import { changedImage } from './local-images.ts';
@@ -142,7 +143,8 @@ function buildFlags({ triggers, steps }: Part, request: StageRequest): string[] 
     '--force-rm',
     '--pull=never',
     `--network=${network}`,
-    ...limitFlags(),
+    // Only the buildah of the release needs these flags, and builds with that of Debian 12 fail with them.
+    ...(ownEngines ? limitFlags() : []),
     ...passed.map(([name, value]) => `--build-arg=${name}=${value}`),
     ...passedArguments(steps).map((assignment) => `--build-arg=${assignment}`),
     ...secretFlags.map((secret) => `--secret=${secret}`),
