@@ -2,7 +2,6 @@
  * DaemonSet (apps/v1): runs a pod on every eligible node. Its controller (controllers/workloads/daemon-set) maintains a
  * Gantry Job of type PerNode for it.
  */
-
 import { sameJson } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';
@@ -21,7 +20,6 @@ import {
   selectorCauses,
   selectorShape,
 } from './pod-template.ts';
-import { templateGenerationAnnotation } from './revision-labels.ts';
 import { isZero, percentageCauses } from './rolling-update.ts';
 import { defaultPodTemplate } from './template-defaults.ts';
 
@@ -167,13 +165,15 @@ export const daemonSetKind = defineKind<DaemonSet>({
   },
 });
 
+const templateGeneration = 'deprecated.daemonset.template.generation';
+
 /** Maintains Kubernetes' count of a DaemonSet's templates. A DaemonSet that lacks it gets it with its next template. */
 function countTemplates({ metadata, spec }: DaemonSet, old: DaemonSet | undefined): void {
-  const before = (old ?? { metadata }).metadata.annotations?.[templateGenerationAnnotation];
+  const before = (old ?? { metadata }).metadata.annotations?.[templateGeneration];
   const isChanged = old !== undefined && !sameJson(spec.template, old.spec.template);
   if (old && !isChanged && before === undefined) return;
   const count = Math.max(1, Math.trunc(Number(before)) || 0) + Number(isChanged);
-  metadata.annotations = { ...metadata.annotations, [templateGenerationAnnotation]: String(count) };
+  metadata.annotations = { ...metadata.annotations, [templateGeneration]: String(count) };
 }
 
 /**

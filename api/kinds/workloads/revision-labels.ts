@@ -11,7 +11,3 @@ export const podHashLabel = 'pod-template-hash';
 
 /** The annotation in which users describe the change that produced a revision. */
 export const changeCauseAnnotation = 'kubernetes.io/change-cause';
-
-/** The annotation that counts the templates of a DaemonSet, and the label that has this count on its pods. */
-export const templateGenerationAnnotation = 'deprecated.daemonset.template.generation';
-export const templateGenerationLabel = 'pod-template-generation';

@@ -4,10 +4,6 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job, Node } from '../../../api/kinds/resources.ts';
-import {
-  templateGenerationAnnotation,
-  templateGenerationLabel,
-} from '../../../api/kinds/workloads/revision-labels.ts';
 import type { Draft } from '../../../client/client.ts';
 import { asKnownTo, jobSpecOf, revisionLabel } from '../kubernetes/job-of.ts';
 import { dropOldRevisions, newestRevision } from '../kubernetes/revisions.ts';
@@ -58,12 +54,7 @@ function desiredJobSpec(
   const onDelete = updateStrategy.type === 'OnDelete';
   const update = { ...updateStrategy.rollingUpdate, minReadySeconds, onDelete };
   if (job?.spec.template.metadata.labels?.[revisionLabel] !== hash) {
-    const count = set.metadata.annotations?.[templateGenerationAnnotation];
-    const labels = {
-      ...template.metadata.labels,
-      [revisionLabel]: hash,
-      ...(count && { [templateGenerationLabel]: count }),
-    };
+    const labels = { ...template.metadata.labels, [revisionLabel]: hash };
     const labelled = { ...template, metadata: { ...template.metadata, labels } };
     return jobSpecOf({ workload: asKnownTo(job, set), update, template: labelled, haveNetworks });
   }

@@ -107,7 +107,10 @@ function podOf({ metadata, spec, status }: AnyObject): unknown {
     phase: string;
     conditions?: { type: string; status: string }[];
   };
-  const labels = Object.entries(metadata.labels ?? {}).filter(([name]) => !name.startsWith('gantry.dev/'));
+  // Gantry does not set Kubernetes' deprecated count of a DaemonSet's templates (docs/reference/kubernetes-differences.md).
+  const labels = Object.entries(metadata.labels ?? {}).filter(
+    ([name]) => !name.startsWith('gantry.dev/') && name !== 'pod-template-generation',
+  );
   return {
     labels: Object.fromEntries(labels.sort()),
     image: containers[0]?.image,

@@ -91,7 +91,6 @@ test("pods are labeled with their template's revision, and a rollback makes that
     expect(spec.containers[0]?.image).toBe('v1');
     expect(metadata.labels).toMatchObject({
       app: 'eyes',
-      'pod-template-generation': '3',
       'controller-revision-hash': newest?.metadata.labels?.['controller-revision-hash'],
     });
   }
