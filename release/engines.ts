@@ -1,4 +1,5 @@
 /** Lists the programs that the release archive brings, and the packages that they come from (design 0113). */
+import { cniPlugins } from '../nodeagent/network/cni-plugins.ts';
 
 export const platforms = {
   x64: { debian: 'amd64', conda: 'linux-64', triplet: 'x86_64-linux-gnu' },
@@ -19,8 +20,6 @@ export interface Engine {
   /** Functions that the program imports but never calls, and that a system's library may lack. */
   unusedImports?: string[];
 }
-
-const cniPlugins = ['bridge', 'host-local', 'portmap', 'bandwidth'];
 
 /** Describes a package whose `paths` all go into the directory `target`. */
 function engine(source: Source, name: string, [target, ...paths]: readonly string[]): Engine {

@@ -1,6 +1,8 @@
 /** Checks that the programs that the machine's components run are installed, and are recent enough. */
+
 import { join } from 'node:path';
 import { enginePath, enginesIn, ownEngines, withEngines } from '../../lib/engines.ts';
+import { isOlder } from '../../lib/versions.ts';
 import { runCommand, toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import {
   cniDirectories,
@@ -58,17 +60,21 @@ async function examine(name: string, { home, userPath, machine }: Host): Promise
     const env = { ...toolEnvironment, CNI_COMMAND: 'VERSION' };
     return { name, path, versionText: (await tryCommand(path, [], { env, timeoutMs: 10_000 })).stdout };
   }
-  // An installed server runs the etcd that its record names, which can be another one than that of its release.
-  const isRecorded = name === 'etcd' && machine.release !== undefined;
-  const own = name === 'etcd' ? (isRecorded ? machine.programs?.etcd : enginePath(engines, name)) : undefined;
-  const inSystem = own ?? findProgram(name, withEngines(isRecorded ? undefined : engines));
+  const isEtcd = name === 'etcd';
+  const own = isEtcd ? ownEtcd(machine) : undefined;
+  const inSystem = own ?? findProgram(name, withEngines(isEtcd ? undefined : engines));
   const forUser = findProgram(name, userPath);
   // A supervisor that systemd does not start inherits the user's PATH, and finds etcd in it.
-  const inheritsPath = name === 'etcd' && own === undefined && !usesSystemd(home);
+  const inheritsPath = isEtcd && own === undefined && !usesSystemd(home);
   const path = inheritsPath ? (forUser ?? inSystem) : (inSystem ?? forUser);
   const flag = versionArguments[name];
   const versionText = path && flag && (await query(path, flag)).stdout;
   return { name, path, versionText, isOutOfReach: !inheritsPath && path !== inSystem };
+}
+
+/** An installed server runs the etcd that its record names, which can differ from that of its release. */
+function ownEtcd({ release, programs }: Host['machine']): string | undefined {
+  return release === undefined ? enginePath(ownEngines, 'etcd') : programs?.etcd;
 }
 
 /** Reports programs that are missing, too old or outside the system directories. `node` is Node.js's version. */
@@ -154,8 +160,4 @@ function ageOf({ name, versionText = '' }: ProgramFacts): Finding[] {
 
 function versionIn(text = ''): string | undefined {
   return /\d+\.\d+(\.\d+)?/.exec(text)?.[0];
-}
-
-function isOlder(version: string, least: string): boolean {
-  return version.localeCompare(least, 'en', { numeric: true }) < 0;
 }

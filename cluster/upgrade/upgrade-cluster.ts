@@ -17,6 +17,7 @@ import { enginesIn, manifestOf } from '../../lib/engines.ts';
 import { messageOf, undefinedIfCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { counted } from '../../lib/plural.ts';
+import { isOlder } from '../../lib/versions.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
@@ -27,7 +28,7 @@ import { packRelease } from './pack-release.ts';
 import { type Release, withRelease } from './release.ts';
 import { upgradeMachine } from './upgrade-machine.ts';
 import { notesForCluster } from './upgrade-notes.ts';
-import { isLater, type UpgradeOrder, type UpgradeTarget, upgradeOrder } from './upgrade-order.ts';
+import { type UpgradeOrder, type UpgradeTarget, upgradeOrder } from './upgrade-order.ts';
 
 export interface UpgradeFlags extends DirectoryFlags {
   /**
@@ -116,7 +117,7 @@ async function printNotes(
 ): Promise<void> {
   const [to = ''] = version.split('+');
   if (from === undefined || from === to) return;
-  const newer = isLater(to, from) ? directory : own;
+  const newer = isOlder(from, to) ? directory : own;
   const text = await readFile(join(newer, 'dist/upgrade-notes.md'), 'utf8').catch(undefinedIfCode('ENOENT'));
   const notes = text === undefined ? '' : await notesForCluster(client, { text, from, to });
   if (notes !== '') output.out(`${notes}\n`);
@@ -132,7 +133,7 @@ async function checkStoredObjects(
 ): Promise<void> {
   // A later version has every feature of an earlier one. The check would stall each API server for a second or more.
   const { gitVersion = '' } = (await client.raw('/version')) as { gitVersion?: string };
-  if (isLater(version, /gantry\.(\d+\.\d+\.\d+)/.exec(gitVersion)?.[1] ?? version)) return;
+  if (isOlder(/gantry\.(\d+\.\d+\.\d+)/.exec(gitVersion)?.[1] ?? version, version)) return;
   const schemas = await schemasOfBuild(directory).catch((error: unknown) => {
     output.err(
       `Warning: cannot check whether build ${version} supports the stored objects: ${messageOf(error)}\n`,

@@ -5,6 +5,7 @@
  *   set the build in machine.json ──▶ supervisor restarts components ──▶ healthy: switch etcd, then the supervisor
  *                                                                    └─▶ unhealthy: roll back
  */
+
 import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { Node } from '../../api/kinds/resources.ts';
@@ -17,6 +18,7 @@ import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { enginePath, enginesIn, manifestOf } from '../../lib/engines.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { isOlder } from '../../lib/versions.ts';
 import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/release-requests.ts';
 import { agentComponentName } from '../component.ts';
 import { localEndpoint } from '../etcd/store-member.ts';
@@ -118,7 +120,7 @@ function checkGlibc(engines: string | undefined): void {
   const { glibc } = manifestOf(engines);
   const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
   const found = header.glibcVersionRuntime;
-  if (found === undefined || found.localeCompare(glibc, 'en', { numeric: true }) < 0)
+  if (found === undefined || isOlder(found, glibc))
     throw new ApiError(
       'BadRequest',
       `the engines of this release need glibc ${glibc} or newer, and this machine has ${found ?? 'none'}; upgrade its system, or use the npm package`,

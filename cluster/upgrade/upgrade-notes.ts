@@ -3,11 +3,13 @@
  * comments that say when a note applies. The page can come from a later build than this code, so a note is shown
  * whenever its condition cannot be understood or checked.
  */
+
 import { type KindNames, names, systemNamespace } from '../../api/kinds/names.ts';
 import { resource } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { listPages } from '../../client/list-pages.ts';
+import { isOlder } from '../../lib/versions.ts';
 
 export interface UpgradeNote {
   version: string;
@@ -44,10 +46,10 @@ export async function notesForCluster(
   client: Pick<Client, 'list'>,
   { text, from, to }: { text: string; from: string; to: string },
 ): Promise<string> {
-  const isDowngrade = compareVersions(from, to) > 0;
+  const isDowngrade = isOlder(to, from);
   const [earlier, later] = isDowngrade ? [to, from] : [from, to];
   const candidates = parseUpgradeNotes(text)
-    .filter(({ version }) => compareVersions(version, earlier) > 0 && compareVersions(version, later) <= 0)
+    .filter(({ version }) => isOlder(earlier, version) && !isOlder(later, version))
     .filter(({ isForDowngrade }) => isForDowngrade === isDowngrade);
   const met = new Set<string>();
   for (const condition of new Set(candidates.flatMap(({ conditions }) => conditions)))
@@ -107,11 +109,6 @@ async function hasObject(
   for await (const { items } of listPages(client, resource(kind), parameters))
     if (items.length > 0) return true;
   return false;
-}
-
-function compareVersions(a: string, b: string): number {
-  const release = (version: string): string => /\d+(\.\d+)*/.exec(version)?.[0] ?? '';
-  return release(a).localeCompare(release(b), 'en', { numeric: true });
 }
 
 /** Splits Markdown at the headings with `prefix`, and drops the text before the first. */

@@ -1,7 +1,9 @@
 /** Determines which machines to upgrade, and in which order: servers first, one at a time. Pure functions. */
+
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { isOlder } from '../../lib/versions.ts';
 
 export interface UpgradeOrder {
   servers: Node[];
@@ -56,7 +58,7 @@ export function upgradeOrder(
     else {
       checkVersionSkew(node, version);
       const runs = gantryVersionOf(node);
-      if (order.from === undefined || isLater(order.from, runs)) order.from = runs;
+      if (order.from === undefined || isOlder(runs, order.from)) order.from = runs;
       order[servers.includes(addressOf(node)) ? 'servers' : 'others'].push(node);
     }
   }
@@ -70,12 +72,6 @@ export function upgradeOrder(
   if (server) order.foreign.push(...order.others.splice(0));
   order.serversWithoutAgent = servers.filter((address) => !real.some((node) => addressOf(node) === address));
   return order;
-}
-
-/** Compares versions such as `0.2.0` or `0.2.0+1a2b3c4`. The build ID does not count. */
-export function isLater(version: string, other: string): boolean {
-  const [left = '', right = ''] = [version, other].map((each) => each.split('+')[0]);
-  return left.localeCompare(right, 'en', { numeric: true }) > 0;
 }
 
 function checkVersionSkew(node: Node, version: string): void {

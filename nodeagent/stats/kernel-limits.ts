@@ -2,9 +2,11 @@
  * Reads the kernel limits that all tasks of a machine share, for `gantry doctor`. The agent serves the result at
  * /stats/limits. Nothing here changes a setting.
  */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { totalmem } from 'node:os';
+import { hardLimit } from '../../lib/hard-limit.ts';
 import { tryCommand } from '../command.ts';
 
 export interface KernelLimit {
@@ -53,9 +55,7 @@ export async function readKernelLimits(pid: number | 'self' = 'self', proc = '/p
     inotifyWatches: { max: await setting('fs/inotify/max_user_watches') },
     files: { max: await setting('fs/file-max'), used: await setting('fs/file-nr') },
     filesPerProcess: { max: await setting('fs/nr_open') },
-    ownFiles: {
-      max: numberIn(/^Max open files\s+\S+\s+(\S+)/m.exec(await read(`${pid}/limits`))?.[1] ?? ''),
-    },
+    ownFiles: { max: hardLimit(await read(`${pid}/limits`), 'open files') },
     memoryBytes: totalmem(),
     hasSystemd: existsSync('/run/systemd/system'),
   };

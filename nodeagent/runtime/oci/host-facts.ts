@@ -1,6 +1,8 @@
 /** Detects the limits that the host and the agent's own privileges place on containers. */
+
 import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
+import { hardLimit } from '../../../lib/hard-limit.ts';
 import { hasSwapAccounting } from '../../cgroup/cgroup-files.ts';
 import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
@@ -41,11 +43,10 @@ export async function readHostFacts(): Promise<HostFacts> {
     readFile('/proc/self/oom_score_adj', 'utf8'),
     Promise.all(hostMounts.map(existing)),
   ]);
-  const openFiles = /^Max open files\s+\S+\s+(\S+)/m.exec(limits)?.[1];
   const capabilities = BigInt(`0x${/^CapEff:\s*(\S+)/m.exec(status)?.[1] ?? '0'}`);
   const mayLowerScore = (capabilities >> capSysResource) & 1n;
   return {
-    maxOpenFiles: openFiles === 'unlimited' ? Number.MAX_SAFE_INTEGER : Number(openFiles),
+    maxOpenFiles: hardLimit(limits, 'open files') ?? Number.MAX_SAFE_INTEGER,
     minOomScoreAdj: mayLowerScore ? -1000 : Number(score),
     capabilities: capabilityNames
       .filter((_name, bit) => (capabilities >> BigInt(bit)) & 1n)
