@@ -1,7 +1,7 @@
 /**
  * Builds the objects that `gantry doctor --test` creates. Pure functions.
  *
- * Invariant: one Job owns all other objects, and expires by itself, so a run that is killed is cleaned up too.
+ * Invariant: one Job owns all other objects and has a deadline, so the cluster also cleans up after a killed run.
  */
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import type { Job, Node, Service, Task } from '../../api/kinds/resources.ts';

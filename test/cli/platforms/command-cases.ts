@@ -135,7 +135,7 @@ export const clientCases: Record<string, Case> = {
 /** The client commands that have a test of their own. */
 export const loginCommands = ['login', 'credential'];
 
-/** These refuse by themselves, with advice that is specific to builds. */
+/** These commands check the platform in their own code, and give advice that is specific to builds. */
 export const buildCommands = ['build', 'image copy shop:1', 'image prune --build-cache'];
 
 /** These work on this machine or on a cluster, depending on their flags and on what they find. */
