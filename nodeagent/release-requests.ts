@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { ApiError } from '../api/meta/api-error.ts';
 import { type HttpServer, queryOf } from '../client/transport/http-server.ts';
+import { firstErrors, isDiskFull, tarEnvironment } from '../lib/archive/tar-failure.ts';
 import { enginesIn } from '../lib/engines.ts';
 import { outputTo } from '../lib/output-to.ts';
 import { runCommand } from './command.ts';
@@ -104,18 +105,18 @@ export function takeRelease(archive: Readable, place: ReleasePlace): Promise<str
     const args = ['-xzf', '-', '-C', draft, '--no-same-owner'];
     const { exitCode, stderr } = await execa('tar', args, {
       input: archive,
-      env: { LC_ALL: 'C' },
+      env: tarEnvironment,
       reject: false,
     });
     if (exitCode === 0) return;
-    if (/No space left on device|Wrote only/.test(stderr))
+    if (isDiskFull(stderr))
       throw new ApiError(
         'InsufficientStorage',
         `cannot unpack the uploaded Gantry release, because the disk of ${place.directory} is full; free some space and try again`,
       );
     throw new ApiError(
       'BadRequest',
-      `cannot unpack the uploaded Gantry release, because the archive is incomplete or corrupt: ${stderr.trim()}`,
+      `cannot unpack the uploaded Gantry release, because the archive is incomplete or corrupt: ${firstErrors(stderr)}`,
     );
   });
 }

@@ -3,15 +3,18 @@
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { firstErrors, isDiskFull, tarEnvironment } from '../../lib/archive/tar-failure.ts';
 
 /** Maps each package name to the directory whose node_modules contains the package. */
 type PackageLocations = Map<string, string>;
 
 /**
- * Writes the release archive of `directory` to `file`. Throws ApiError BadRequest if a dependency is missing.
+ * Writes the release archive of `directory` to `file`. Throws ApiError BadRequest if a dependency is missing, and
+ * InsufficientStorage if the disk is full.
  */
 export async function packRelease(directory: string, file: string): Promise<void> {
   const places = await findPackages(directory);
@@ -27,9 +30,18 @@ export async function packRelease(directory: string, file: string): Promise<void
       ...['-C', directory, 'package.json', 'dist', 'cluster/system-packages.sh'],
       ...packages,
     ],
-    { reject: false },
+    { env: tarEnvironment, reject: false },
   );
-  if (exitCode !== 0) throw new ApiError('BadRequest', `${directory} cannot be packed: ${stderr.trim()}`);
+  if (isDiskFull(stderr)) throw fullTemporaryDirectory();
+  if (exitCode !== 0)
+    throw new ApiError('BadRequest', `${directory} cannot be packed: ${firstErrors(stderr)}`);
+}
+
+export function fullTemporaryDirectory(): ApiError {
+  return new ApiError(
+    'InsufficientStorage',
+    `the disk of ${tmpdir()} is full, and preparing a release needs about 700 MB; free some space, or set TMPDIR to another directory. No machine was changed`,
+  );
 }
 
 /** Returns the packages that the build loads at run time. Earlier builds have no list, and get all dependencies. */

@@ -8,7 +8,9 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { firstErrors, isDiskFull, tarEnvironment } from '../../lib/archive/tar-failure.ts';
 import type { Output } from '../output.ts';
+import { fullTemporaryDirectory } from './pack-release.ts';
 
 export interface Release {
   /** The directory that contains dist/ and its dependencies. */
@@ -33,10 +35,12 @@ export async function withRelease<T>(
   const scratch = await mkdtemp(join(tmpdir(), 'gantry-release-'));
   try {
     const { exitCode, stderr } = await execa('tar', ['-xf', path, '-C', scratch, '--no-same-owner'], {
+      env: tarEnvironment,
       reject: false,
     });
+    if (isDiskFull(stderr)) throw fullTemporaryDirectory();
     if (exitCode !== 0)
-      throw new ApiError('BadRequest', `--to ${path} is not a valid archive: ${stderr.trim()}`);
+      throw new ApiError('BadRequest', `--to ${path} is not a valid archive: ${firstErrors(stderr)}`);
     const names = await readdir(scratch);
     const directory = names.length === 1 ? join(scratch, names[0]!) : scratch;
     if (!existsSync(join(directory, 'build.mjs')) && !existsSync(join(directory, 'node_modules')))

@@ -80,11 +80,13 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
       output.out(`${counted(count, 'machine')} would get ${release.version} (dry run)\n`);
       return 0;
     }
-    if (count > 0)
+    if (count > 0) {
+      if (engines) output.out('packing the build and its engines\n');
       await withArchive(release, (packed) => {
         output.out(`build ${release.version}, ${formatMebibytes(packed.size)}\n`);
         return rollOut(order, { ...packed, atOnce, hasEngines: engines !== undefined }, context);
       });
+    }
     const left = order.lost.length + order.foreign.length + order.serversWithoutAgent.length;
     output.out(
       left === 0
