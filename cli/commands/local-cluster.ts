@@ -19,7 +19,8 @@ export const up: CommandFunction<Omit<UpOptions, 'name'> & FileOptions> = async 
       "'gantry up' cannot read manifests from standard input; run 'gantry apply -f -' after it",
     );
   // Report unreadable manifests before starting anything.
-  const sources = filename.length > 0 ? await convertSources(context, options) : undefined;
+  const sources =
+    filename.length > 0 ? await convertSources(context, { ...options, local: true }) : undefined;
   const commands = objectCommands(context);
   const again = clusterNameFlag(name);
   const hint = `run 'gantry up${again}' to continue, or 'gantry down${again}' to remove what was started`;

@@ -3,8 +3,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { Namespace } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import { type ClusterRecord, readRecord } from '../../cluster/local/cluster-home.ts';
-import { existingHome } from '../../cluster/local/commands.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
 import { type PublishedPort, publishedPorts } from '../../operations/compose/addresses.ts';
 import { deployedImages, provideImages } from '../../operations/compose/images.ts';
@@ -22,6 +20,7 @@ import type { CommandContext } from '../command.ts';
 import { buildTools } from '../images/build-tools.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 import { warnOfOrphans } from './leftovers.ts';
+import { localClusterOf } from './local-target.ts';
 
 /** Returns the manifests that a deployment would apply if no image changed. Builds and writes nothing. */
 export async function previewProject(context: CommandContext, conversion: Conversion): Promise<Manifest[]> {
@@ -91,13 +90,6 @@ export async function deployProject(
   const ports = wait ? await publishedPorts(conversion, { client, namespace, isLocal, clock, signal }) : [];
   if (ports.length > 0) print(`\n${portLines(ports, session.namespaceFlag).join('\n')}`);
   return code;
-}
-
-async function localClusterOf(context: CommandContext): Promise<ClusterRecord | undefined> {
-  const { contextName } = await context.session();
-  if (contextName === undefined) return undefined;
-  const home = await existingHome({ context: contextName }, context).catch(undefinedIfNotFound);
-  return home && readRecord(home);
 }
 
 async function imagesOf(

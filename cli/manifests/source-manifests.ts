@@ -10,15 +10,20 @@ export interface ConvertedSources {
   conversion?: Conversion;
 }
 
-/** Reads the files and converts a Compose project. Throws for the errors that can be found without a cluster. */
+/**
+ * Reads the files and converts a Compose project. Throws for the errors that can be found without a cluster. Unless
+ * `local` is given, the kubeconfig context decides whether the project is converted for a local cluster.
+ */
 export async function convertSources(
   context: CommandContext,
-  options: FileOptions,
+  options: FileOptions & { local?: boolean },
 ): Promise<ConvertedSources> {
   const { manifests, project } = await readSources(context, options);
   if (!project) return { manifests };
   const { convertProject } = await import('../../operations/compose/objects/convert.ts');
-  return { manifests, conversion: await convertProject(project) };
+  const { localClusterOf } = await import('../compose/local-target.ts');
+  const local = options.local ?? (await localClusterOf(context)) !== undefined;
+  return { manifests, conversion: await convertProject(project, { local }) };
 }
 
 /** Returns the manifests for a command that changes nothing, such as `diff`. Builds no Compose images. */

@@ -4,15 +4,22 @@ import type { PackedUpload } from '../../run/pack-upload.ts';
 import { buildGroups, imageNameOf } from '../build-groups.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
-import { type BindSources, readBindSources } from './bind-sources.ts';
+import { readBindSources } from './bind-sources.ts';
 import { claimsOf } from './claims.ts';
 import type { ComposeObject } from './compose-object.ts';
 import { type ConvertedJob, convertJob } from './job.ts';
 import { runsOnce } from './job-policy.ts';
 import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
+import type { ProjectStorage } from './task-volumes.ts';
+
+export interface ConvertOptions {
+  /** Whether the target is a local cluster on this machine, whose nodes share the machine's files and ports. */
+  local?: boolean;
+}
 
 export interface Conversion {
   project: Project;
+  local: boolean;
   /** Each object comes after the objects that it needs. Built images are named by tag, not yet by digest. */
   objects: ComposeObject[];
   uploads: PackedUpload[];
@@ -21,22 +28,26 @@ export interface Conversion {
 }
 
 /** Needs no cluster. Throws ApiError BadRequest, with the file and line, for the first error. */
-export async function convertProject(project: Project): Promise<Conversion> {
+export async function convertProject(
+  project: Project,
+  { local = false }: ConvertOptions = {},
+): Promise<Conversion> {
   const binds = await readBindSources(project);
+  const inputs = { project, binds, local };
   warnOfSeparateNetworks(project);
-  const objects = objectsOf(project, binds, new Map());
+  const objects = objectsOf(inputs, new Map());
   requireUniqueNames(objects);
   return {
     project,
+    local,
     objects,
     uploads: [...binds.values()].flatMap((bind) => (bind.type === 'upload' ? [bind.upload] : [])),
-    withImages: (images) => (images.size === 0 ? objects : objectsOf(project, binds, images)),
+    withImages: (images) => (images.size === 0 ? objects : objectsOf(inputs, images)),
   };
 }
 
 function objectsOf(
-  project: Project,
-  binds: BindSources,
+  { project, binds, local }: Omit<ProjectStorage, 'claims'>,
   images: ReadonlyMap<string, string>,
 ): ComposeObject[] {
   const claims = claimsOf(project, binds);
@@ -48,7 +59,7 @@ function objectsOf(
   const converted = new Map<string, ConvertedJob>();
   const objects = [...claims.objects];
   for (const service of project.services) {
-    const result = convertJob(service, { project, binds, claims, imageOf, converted });
+    const result = convertJob(service, { project, local, binds, claims, imageOf, converted });
     converted.set(service.name, result);
     const services = serviceObjects(service, project);
     const needsName = !runsOnce(service, project) || service.ports.length + service.exposed.length > 0;

@@ -11,6 +11,8 @@ import { FileSet, unusedName } from './file-set.ts';
 
 export interface ProjectStorage {
   project: Project;
+  /** Whether the target is a local cluster on this machine. */
+  local: boolean;
   binds: BindSources;
   claims: Claims;
 }
