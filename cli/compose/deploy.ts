@@ -10,7 +10,7 @@ import {
   fitToNamespace,
   lacksNamespace,
   listProjectObjects,
-  staleServices,
+  staleObjects,
 } from '../../operations/compose/live-objects.ts';
 import { asManifest } from '../../operations/compose/manifests.ts';
 import { composeObject } from '../../operations/compose/objects/compose-object.ts';
@@ -38,8 +38,8 @@ export async function previewProject(context: CommandContext, conversion: Conver
       'this command builds no images, so it does not show changes to their sources',
     );
   await warnOfOrphans(context, project, live);
-  for (const { object } of staleServices(live, objects))
-    context.io.err(`service/${object.metadata.name} would be deleted\n`);
+  for (const { resource, object } of staleObjects(live, objects))
+    context.io.err(`${resource.kind.toLowerCase()}/${object.metadata.name} would be deleted\n`);
   const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: session.namespace } };
   if (objects[0] && (await lacksNamespace(session))) objects.unshift(composeObject(objects[0].at, namespace));
   return objects.map(asManifest);
@@ -82,9 +82,9 @@ export async function deployProject(
   const code = await write(objects.map(asManifest));
   if (code !== 0 || signal.aborted) return code;
   const live = await listProjectObjects(project, session);
-  for (const { resource, object } of staleServices(live, objects)) {
+  for (const { resource, object } of staleObjects(live, objects)) {
     await client.delete(resource, object.metadata).catch(undefinedIfNotFound);
-    print(`service/${object.metadata.name} deleted`);
+    print(`${resource.kind.toLowerCase()}/${object.metadata.name} deleted`);
   }
   await warnOfOrphans(context, project, live);
   const ports = wait ? await publishedPorts(conversion, { client, namespace, isLocal, clock, signal }) : [];

@@ -2,6 +2,7 @@
 import {
   acmeRecord,
   automatic,
+  automaticSecret,
   certificateAnnotation,
 } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, Ingress, Secret, Service } from '../../api/kinds/resources.ts';
@@ -13,7 +14,7 @@ import { type Located, namedObjects } from '../../operations/objects/object-sour
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
-import { automaticSecret, type ExposeOptions, ingressSpec, serviceFor, serviceOf } from './plan-exposure.ts';
+import { type ExposeOptions, ingressSpec, serviceFor, serviceOf } from './plan-exposure.ts';
 
 const fieldManager = 'gantry';
 

@@ -131,14 +131,6 @@ export function ingressSpec(
   };
 }
 
-/**
- * Returns the name of the Secret for a host's automatically issued certificate. Each host has its own Secret,
- * so that issuing one certificate does not block another.
- */
-export function automaticSecret(host: string): string {
-  return `${host.toLowerCase().replace(/^\*\.(.*)/, '$1-any')}-tls`;
-}
-
 type Tls = NonNullable<Spec<Ingress>['tls']>[number];
 
 /**

@@ -2,6 +2,7 @@
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   ConfigMap,
+  Ingress,
   Job,
   Namespace,
   PersistentVolumeClaim,
@@ -9,6 +10,7 @@ import {
   Secret,
   Service,
   Task,
+  VolumeBackupSchedule,
 } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
@@ -30,7 +32,15 @@ export interface LiveObject {
   object: KubeObject;
 }
 
-const resources: readonly Resource<KubeObject>[] = [Job, Service, ConfigMap, Secret, PersistentVolumeClaim];
+/** The kinds that only some projects have. A project without them needs no permission to list them. */
+const optionalResources: readonly Resource<KubeObject>[] = [Secret, Ingress, VolumeBackupSchedule];
+const resources: readonly Resource<KubeObject>[] = [
+  Job,
+  Service,
+  ConfigMap,
+  ...optionalResources,
+  PersistentVolumeClaim,
+];
 
 /**
  * Adapts the objects to the namespace: an existing claim keeps its size if that is larger, and a claim that belongs
@@ -136,8 +146,7 @@ export async function listProjectObjects(
         });
         return items.map((object) => ({ resource, object }));
       } catch (error) {
-        // Ignore Forbidden for Secrets, so that a project without secrets needs no permission to list them.
-        if (resource === Secret && hasReason(error, 'Forbidden')) return [];
+        if (optionalResources.includes(resource) && hasReason(error, 'Forbidden')) return [];
         throw error;
       }
     }),
@@ -155,16 +164,18 @@ export function serviceOf({ metadata }: KubeObject): string {
 }
 
 /**
- * Returns the Services for ports and aliases that an active service no longer has. Unused ConfigMaps and Secrets
- * stay until the service is deleted, because its previous version may still need them.
+ * Returns the objects that an active service no longer has, such as the Service of a port or an Ingress. Unused
+ * ConfigMaps and Secrets stay until the service is deleted, because its previous version may still need them.
  */
-export function staleServices({ defined }: ProjectObjects, wanted: readonly ComposeObject[]): LiveObject[] {
-  const namesOf = (kind: string): string[] =>
-    wanted.filter(({ object }) => object.kind === kind).map(({ object }) => object.metadata.name);
-  const [active, services] = [namesOf(Job.kind), namesOf(Service.kind)];
+export function staleObjects({ defined }: ProjectObjects, wanted: readonly ComposeObject[]): LiveObject[] {
+  const isWanted = (kind: string, name: string): boolean =>
+    wanted.some(({ object }) => object.kind === kind && object.metadata.name === name);
   return defined.filter(
     ({ resource, object }) =>
-      resource === Service && active.includes(serviceOf(object)) && !services.includes(object.metadata.name),
+      resource !== ConfigMap &&
+      resource !== Secret &&
+      isWanted(Job.kind, serviceOf(object)) &&
+      !isWanted(resource.kind, object.metadata.name),
   );
 }
 

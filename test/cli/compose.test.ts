@@ -159,3 +159,16 @@ test('a renamed volume gives a warning that names the claim with the data', asyn
   });
   expect((await run('apply')).err).toBe('');
 });
+
+test('removing hosts and backup from x-gantry deletes their objects, and so does deleting the project', async () => {
+  const text = shop
+    .replace('env_file: web.env', 'x-gantry: {hosts: [shop.example.com]}')
+    .replace('image: "db:1"', 'image: "db:1", x-gantry: {backup: {schedule: "@daily"}}');
+  const { run, edit } = await deployed('extended', text);
+  edit(shop);
+  expect((await run('apply')).out).toContain('ingress/web deleted\nvolumebackupschedule/db deleted\n');
+  edit(text);
+  await run('apply');
+  await run('delete --no-wait --cascade background');
+  expect((await line.gantry('get ingress,volumebackupschedules -o name -n extended')).out).toBe('');
+});

@@ -35,21 +35,26 @@ const retentionShape = closedObject(
   { description: 'Which completed backups of each claim to keep. The schedule deletes the others.' },
 );
 
+/** The fields of the spec other than the selector. A Compose service sets them in `x-gantry.backup`. */
+export const backupScheduleFields = {
+  schedule: text(
+    'When to back up: a cron expression with five fields, a macro such as @daily, or an interval such as @every 6h.',
+    { minLength: 1, maxLength: 256 },
+  ),
+  timeZone: optional(text('The IANA time zone of the schedule and of retention. Defaults to UTC.')),
+  suspend: optional(flag('If true, the schedule creates no backups.')),
+  retention: withDefault(retentionShape, {}),
+  ...backupSettings,
+  notify: optional(notifyShape),
+};
+
 const specShape = closedObject(
   {
-    schedule: text(
-      'When to back up: a cron expression with five fields, a macro such as @daily, or an interval such as @every 6h.',
-      { minLength: 1, maxLength: 256 },
-    ),
-    timeZone: optional(text('The IANA time zone of the schedule and of retention. Defaults to UTC.')),
-    suspend: optional(flag('If true, the schedule creates no backups.')),
+    ...backupScheduleFields,
     claimSelector: optional({
       ...labelSelectorShape,
       description: 'The labels of the claims to back up. If unset, all claims of the namespace are selected.',
     } as typeof labelSelectorShape),
-    retention: withDefault(retentionShape, {}),
-    ...backupSettings,
-    notify: optional(notifyShape),
   },
   { description: 'Which claims to back up, when, and how long to keep the backups.' },
 );
@@ -73,6 +78,7 @@ const scheduleShape = objectShape(
 );
 
 export type VolumeBackupSchedule = Static<typeof scheduleShape>;
+export type BackupSchedule = VolumeBackupSchedule['spec'];
 
 export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
   ...names.VolumeBackupSchedule,
@@ -93,12 +99,15 @@ export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
     conditionColumn('Message', 'Healthy', 'message'),
   ],
   // The schedule's name is used as a label value on its backups.
-  strategy: { nameError: (name) => dnsLabelError(name), validate: scheduleCauses },
+  strategy: {
+    nameError: (name) => dnsLabelError(name),
+    validate: ({ spec }, old) => backupScheduleCauses(spec, old?.spec),
+  },
 });
 
-function scheduleCauses({ spec }: VolumeBackupSchedule, old?: VolumeBackupSchedule): Cause[] {
+export function backupScheduleCauses(spec: BackupSchedule, old?: BackupSchedule): Cause[] {
   return [
-    ...causeIf('spec.schedule', scheduleProblem(spec.schedule, old?.spec.schedule)),
+    ...causeIf('spec.schedule', scheduleProblem(spec.schedule, old?.schedule)),
     ...causeIf('spec.timeZone', spec.timeZone !== undefined && timeZoneProblem(spec.timeZone)),
     ...validateSelector(spec.claimSelector, 'spec.claimSelector'),
     ...causeIf('spec.retention.last', spec.retention.last === 0 && 'must be at least 1'),

@@ -41,3 +41,11 @@ export const acmeRecord = { namespace: systemNamespace, name: 'gantry-acme' } as
  */
 export const ingressCaConfigMap = { namespace: publicNamespace, name: 'gantry-ingress-authority' } as const;
 export const serviceCaConfigMap = { namespace: publicNamespace, name: 'gantry-service-authority' } as const;
+
+/**
+ * Returns the name of the Secret for a host's automatically issued certificate. Each host has its own Secret,
+ * so that issuing one certificate does not block another.
+ */
+export function automaticSecret(host: string): string {
+  return `${host.toLowerCase().replace(/^\*\.(.*)/, '$1-any')}-tls`;
+}

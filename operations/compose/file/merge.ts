@@ -6,19 +6,26 @@ import type { Content, Value } from './value.ts';
 
 const replacedLists = new Set(['command', 'entrypoint', 'test']);
 
-/** Merges `override` into `base`. Both must have been normalized by `withUniformSyntax`. */
+/**
+ * Merges `override` into `base`. Both must have been normalized by `withUniformSyntax`. `key` is their key, or that
+ * of the `x-` extension that contains them, whose lists get no duplicates.
+ */
 export function merge(base: Value | undefined, override: Value, key = ''): Value {
   const { content, origin } = override;
   const old = origin.tag === '!override' ? undefined : base;
+  const isExtension = key.startsWith('x-');
   if (content instanceof Map) {
     const merged = new Map(old?.content instanceof Map ? old.content : []);
     for (const [name, value] of content)
       if (value.origin.tag === '!reset') merged.delete(name);
-      else merged.set(name, merge(merged.get(name), value, name));
+      else merged.set(name, merge(merged.get(name), value, isExtension ? key : name));
     return (old ?? override).with(merged);
   }
   if (!old || old.isText || (replacedLists.has(key) && Array.isArray(old.content))) return override;
-  if (Array.isArray(content) && Array.isArray(old.content)) return old.with([...old.content, ...content]);
+  if (Array.isArray(content) && Array.isArray(old.content)) {
+    const known = isExtension ? old.content.map((item) => JSON.stringify(item)) : [];
+    return old.with([...old.content, ...content.filter((item) => !known.includes(JSON.stringify(item)))]);
+  }
   return content === null ? old : override;
 }
 

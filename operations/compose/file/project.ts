@@ -3,6 +3,7 @@ import { basename, dirname, resolve } from 'node:path';
 import { UsageError } from '../../../lib/usage-error.ts';
 import { combineFiles, type Scope, withEnvFiles } from './combine.ts';
 import { Definitions } from './definitions.ts';
+import { extensionKey } from './extension.ts';
 import { readLocalFile, type SourceFile } from './local-file.ts';
 import { parseFile, withVariables } from './parse.ts';
 import { type ComposeService, readService, serviceFields } from './service.ts';
@@ -47,6 +48,10 @@ export function loadProject(request: ProjectRequest): Project {
   );
   const all = fields.services?.entries() ?? [];
   if (all.length === 0) throw root.error('the Compose file has no services');
+  const misplaced = root.get(extensionKey);
+  // A file may define the extension at the top level as a YAML anchor for its services.
+  if (misplaced && !all.some(([, service]) => service.get(extensionKey)))
+    warn(misplaced, 'has no effect at the top level; move it into a service');
   const profiles = request.profiles ?? environment.get('COMPOSE_PROFILES')?.match(/[^\s,]+/g) ?? [];
   const services = activeServices(all, profiles, onWarning).map(([key, at]) =>
     readService(key, at, { environment, warn, onWarning }),

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readCommand } from './command.ts';
 import { type Deploy, deployKeys, readDeploy } from './deploy.ts';
 import { type Environment, parseEnvFile } from './env-file.ts';
+import { type Extension, readExtension } from './extension.ts';
 import { readLocalFile } from './local-file.ts';
 import {
   type FileMount,
@@ -56,6 +57,7 @@ export interface ComposeService {
   healthCheck: HealthCheck | undefined;
   dependencies: Dependency[];
   deploy: Deploy;
+  extension: Extension;
 }
 
 export interface Build {
@@ -109,6 +111,8 @@ export function readService(name: string, at: Value, scope: ServiceScope): Compo
   const fields = serviceFields(at, warn);
   const image = fields.image?.text() || undefined;
   if (!image && !fields.build) throw at.error('a service needs an image or a build');
+  const [ports, exposed] = [readPorts(fields.ports), readPorts(fields.expose)];
+  const extension = readExtension(at, [...ports, ...exposed]);
   return {
     name,
     at,
@@ -120,8 +124,8 @@ export function readService(name: string, at: Value, scope: ServiceScope): Compo
     entrypoint: fields.entrypoint && readCommand(fields.entrypoint, warn),
     environment: readAssignments(fields.environment, scope.environment),
     fileEnvironment: readEnvFiles(fields, scope),
-    ports: readPorts(fields.ports),
-    exposed: readPorts(fields.expose),
+    ports,
+    exposed: extension.ingress ? [...exposed, extension.ingress.port] : exposed,
     mounts: uniqueTargets([
       ...(fields.volumes?.list() ?? []).map((item) => readVolume(item, warn)),
       ...(fields.tmpfs?.list() ?? []).map((item) => readTmpfs(item, warn)),
@@ -131,6 +135,7 @@ export function readService(name: string, at: Value, scope: ServiceScope): Compo
     healthCheck: fields.healthcheck && readHealthCheck(fields.healthcheck, warn),
     dependencies: readDependencies(fields),
     deploy: readDeploy(fields, warn),
+    extension,
   };
 }
 

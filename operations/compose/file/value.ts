@@ -32,6 +32,8 @@ export interface Unsupported {
   warn: Warn;
 }
 
+const maxListedKeys = 12;
+
 export class Value {
   readonly content: Content;
   readonly origin: Origin;
@@ -66,6 +68,19 @@ export class Value {
     return found?.content === null ? undefined : found;
   }
 
+  /** Returns the value at the keys and indexes of a path. Skips those that the file does not have. */
+  below(path: readonly string[]): Value {
+    return path.reduce<Value>(
+      (at, key) => (Array.isArray(at.content) ? at.content[Number(key)] : at.get(key)) ?? at,
+      this,
+    );
+  }
+
+  /** Returns the content without its origins, for `JSON.stringify`. */
+  toJSON(): unknown {
+    return this.content instanceof Map ? Object.fromEntries(this.content) : this.content;
+  }
+
   text(): string {
     if (typeof this.content === 'string') return this.content;
     const hint = this.content instanceof Map ? '; put text that contains ": " in quotes' : '';
@@ -74,36 +89,36 @@ export class Value {
 
   oneOf<const Choice extends string>(choices: readonly Choice[]): Choice {
     const found = choices.find((choice) => choice === this.text());
-    if (found === undefined) throw this.#unexpected(`one of ${choices.join(', ')}`);
-    return found;
+    if (found !== undefined) return found;
+    throw this.unexpected(`one of ${choices.join(', ')}`, suggestion(this.text(), choices));
   }
 
   flag(): boolean {
     if (/^(true|yes|y|on)$/i.test(this.text())) return true;
     if (/^(false|no|n|off)$/i.test(this.text())) return false;
-    throw this.#unexpected('true or false');
+    throw this.unexpected('true or false');
   }
 
   count(): number {
-    if (!/^\d{1,10}$/.test(this.text())) throw this.#unexpected('a whole number');
+    if (!/^\d{1,10}$/.test(this.text())) throw this.unexpected('a whole number');
     return Number(this.content);
   }
 
   number(): number {
-    if (!/^(\d{1,9}(\.\d*)?|\.\d+)$/.test(this.text())) throw this.#unexpected('a number such as 0.5');
+    if (!/^(\d{1,9}(\.\d*)?|\.\d+)$/.test(this.text())) throw this.unexpected('a number such as 0.5');
     return Number(this.content);
   }
 
   /** As in Docker, `1k`, `1kb` and `1KiB` all mean 1024. */
   bytes(): number {
     const [, amount, unit = ' '] = /^(\d{1,15}(?:\.\d+)?) ?(?:([kmgt])i?)?b?$/i.exec(this.text()) ?? [];
-    if (amount === undefined) throw this.#unexpected('a size such as 512m or 2g');
+    if (amount === undefined) throw this.unexpected('a size such as 512m or 2g');
     return Math.floor(Number(amount) * 1024 ** ' kmgt'.indexOf(unit.toLowerCase()));
   }
 
   durationMs(): number {
     const ms = goDurationMs(this.text());
-    if (ms === undefined) throw this.#unexpected('a duration such as 10s or 1m30s');
+    if (ms === undefined) throw this.unexpected('a duration such as 10s or 1m30s');
     return ms;
   }
 
@@ -140,14 +155,16 @@ export class Value {
       if (supported.includes(key as Key)) {
         if (value.content !== null) found[key as Key] = value;
       } else if (others.includes(key)) unsupported?.warn(value, 'is not supported, and has no effect');
-      else if (!key.startsWith('x-'))
-        throw value.error(`unknown key${suggestion(key, [...supported, ...others])}`);
+      else if (!key.startsWith('x-')) {
+        const all = supported.length <= maxListedKeys ? `; expected one of ${supported.join(', ')}` : '';
+        throw value.error(`unknown key${suggestion(key, [...supported, ...others]) || all}`);
+      }
     }
     return found;
   }
 
-  #unexpected(expected: string): ApiError {
-    return this.error(`expected ${expected}, got ${JSON.stringify(this.content)}`);
+  unexpected(expected: string, hint = ''): ApiError {
+    return this.error(`expected ${expected}, got ${JSON.stringify(this.content)}${hint}`);
   }
 }
 

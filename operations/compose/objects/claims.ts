@@ -38,7 +38,7 @@ function volumeOf(mount: Mount, service: ComposeService, project: Project): Volu
   // An anonymous volume inside a bind mount, such as /app/node_modules, only exposes the image's files at that
   // path. It gets no claim, so that a new image replaces those files.
   if (service.mounts.some((other) => other.type === 'bind' && isBelow(mount, other))) return undefined;
-  if (service.deploy.replicas <= 1 && service.deploy.mode !== 'global')
+  if ((service.extension.scale?.max ?? service.deploy.replicas) <= 1 && service.deploy.mode !== 'global')
     return { at: mount.at, name: `${service.name}${mount.target}`, isExternal: false };
   project.warn(mount.at, 'with several replicas, an anonymous volume is deleted with its task');
   return undefined;

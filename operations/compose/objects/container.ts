@@ -15,6 +15,8 @@ interface ContainerParts {
   volumeMounts: Json[];
   /** The Secret that holds the variables of `env_file`. */
   envSecret: string;
+  /** How long the container keeps serving before it gets the stop signal. */
+  drainSeconds: number;
 }
 
 /** The container declares no ports, because Gantry would then set PORT, which overrides the image's value. */
@@ -32,7 +34,10 @@ export function containerOf(service: ComposeService, parts: ContainerParts, warn
     volumeMounts: parts.volumeMounts,
     resources: resourcesOf(service.deploy),
     ...probesOf(service),
-    lifecycle: compact({ stopSignal: signal && (stopSignal(signal) ?? signal) }),
+    lifecycle: compact({
+      preStop: parts.drainSeconds ? { sleep: { seconds: parts.drainSeconds } } : undefined,
+      stopSignal: signal && (stopSignal(signal) ?? signal),
+    }),
     securityContext: containerSecurity(service, warn),
     stdin: fields.stdin_open?.flag(),
     tty: fields.tty?.flag(),

@@ -4,9 +4,11 @@ import type { PackedUpload } from '../../run/pack-upload.ts';
 import { buildGroups, imageNameOf } from '../build-groups.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
+import { backupObjects, labeledClaims } from './backups.ts';
 import { readBindSources } from './bind-sources.ts';
 import { claimsOf } from './claims.ts';
 import type { ComposeObject } from './compose-object.ts';
+import { ingressObjects } from './ingress.ts';
 import { type ConvertedJob, convertJob } from './job.ts';
 import { runsOnce } from './job-policy.ts';
 import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
@@ -57,13 +59,14 @@ function objectsOf(
     groups.find(({ users }) => users.includes(service))?.tags[0] ??
     imageNameOf(service, project);
   const converted = new Map<string, ConvertedJob>();
-  const objects = [...claims.objects];
+  const objects = labeledClaims(project, claims);
   for (const service of project.services) {
     const result = convertJob(service, { project, local, binds, claims, imageOf, converted });
     converted.set(service.name, result);
     const services = serviceObjects(service, project);
     const needsName = !runsOnce(service, project) || service.ports.length + service.exposed.length > 0;
     objects.push(...result.configuration, ...(needsName ? services : []), result.job);
+    objects.push(...ingressObjects(service, project), ...backupObjects(service, project, claims));
   }
   return objects;
 }

@@ -1,4 +1,5 @@
 /** Decides how a service's job runs: its type and size, what it waits for, and how it is updated. */
+import { utilizationTargets } from '../../../api/kinds/jobs/job-state.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService, Dependency } from '../file/service.ts';
 import { compact, type Json, objectName } from './compose-object.ts';
@@ -33,17 +34,43 @@ export function jobPolicyOf(service: ComposeService, storage: ProjectStorage): J
     job: objectName(dependency.service),
     condition: conditionOf(dependency, project),
   }));
+  const { notify, priority, scale, release, fields } = service.extension;
+  const common = { after, priorityClassName: priority, notify };
+  const misplaced = fields.release ?? fields.scale;
+  if (misplaced && !isReplicated(service, project))
+    throw misplaced.error('does not apply to a service that runs once, or on every node');
   if (runsOnce(service, project)) {
     const backoffLimit = !restart || restart.policy === 'no' ? 0 : restart.maxRetries;
-    return { type: 'Batch', completions: count, backoffLimit, after };
+    return { type: 'Batch', completions: count, backoffLimit, ...common };
   }
   if (restart && (restart.policy === 'no' || restart.maxRetries !== undefined))
     project.warn(
       restart.at,
       'a long-running service is restarted whenever it exits; to run it once, set deploy.mode to replicated-job',
     );
-  if (mode === 'global') return { type: 'PerNode', after };
-  return { type: 'Service', replicas: count, after, update: updateOf(service, storage) };
+  if (mode === 'global') return { type: 'PerNode', ...common };
+  requireReservations(service);
+  const update = compact({ ...updateOf(service, storage), release });
+  return { type: 'Service', replicas: count, scale, ...common, update };
+}
+
+function isReplicated(service: ComposeService, project: Project): boolean {
+  return service.deploy.mode === 'replicated' && !runsOnce(service, project);
+}
+
+function requireReservations({
+  extension: { scale, fields },
+  deploy: { reservations },
+}: ComposeService): void {
+  if (!scale || !fields.scale) return;
+  const targets = utilizationTargets(scale);
+  const missing =
+    ('cpu' in targets && !reservations.cpus && 'cpus') ||
+    ('memory' in targets && !reservations.memoryBytes && 'memory');
+  if (missing)
+    throw fields.scale.error(
+      `the target is a percentage of what the service reserves; set deploy.resources.reservations.${missing}`,
+    );
 }
 
 function conditionOf({ at, service, condition }: Dependency, { services, warn }: Project): string {
@@ -54,25 +81,40 @@ function conditionOf({ at, service, condition }: Dependency, { services, warn }:
   return 'Ready';
 }
 
-/**
- * By default, an update surges only if the service has a health check, and never if both tasks would write the same
- * data or use the host network.
- */
-function updateOf(service: ComposeService, { project, claims, binds }: ProjectStorage): Json {
-  const { deploy, healthCheck, mounts, fields } = service;
-  const isExclusive =
+/** Returns whether two versions of the service would write the same data, or use the same ports of a node. */
+function isExclusive(service: ComposeService, { claims, binds }: ProjectStorage): boolean {
+  return (
     usesHostNetwork(service) ||
-    mounts.some(
+    service.mounts.some(
       (mount) => !mount.readOnly && (claims.names.has(mount) || binds.get(mount)?.type === 'hostPath'),
-    );
-  if (isExclusive && fields.deploy && deploy.updateOrder === 'start-first')
-    project.warn(
-      fields.deploy,
-      'start-first has no effect on a service that writes to a volume or uses the host network',
-    );
+    )
+  );
+}
+
+/** Returns whether an update starts each new task before it stops an old one. */
+export function startsFirst(service: ComposeService, storage: ProjectStorage): boolean {
+  const { deploy, healthCheck, extension } = service;
+  if (!isReplicated(service, storage.project) || isExclusive(service, storage)) return false;
+  return deploy.updateOrder
+    ? deploy.updateOrder === 'start-first'
+    : Boolean(healthCheck ?? extension.release);
+}
+
+function updateOf(service: ComposeService, storage: ProjectStorage): Json {
+  const { deploy, fields, extension } = service;
   const step = deploy.updateParallelism === 0 ? '100%' : deploy.updateParallelism;
-  const startsFirst = deploy.updateOrder ? deploy.updateOrder === 'start-first' : healthCheck !== undefined;
-  return startsFirst && !isExclusive
-    ? { maxSurge: step ?? 1, maxUnavailable: 0 }
-    : compact({ maxUnavailable: step });
+  if (startsFirst(service, storage)) return { maxSurge: step ?? 1, maxUnavailable: 0 };
+  const cause = isExclusive(service, storage)
+    ? 'a service that writes to a volume or uses the host network'
+    : 'a service with the update order stop-first';
+  if (fields.deploy && deploy.updateOrder === 'start-first')
+    storage.project.warn(fields.deploy, `start-first has no effect on ${cause}`);
+  const sharesTraffic = extension.release?.steps.some(({ traffic, replicas }) =>
+    /^\d{1,2}%$/.test(`${traffic ?? replicas}`),
+  );
+  if (extension.fields.release && sharesTraffic && (extension.scale?.min ?? deploy.replicas) === 1)
+    throw extension.fields.release.error(
+      `a step below 100% needs a second task, which ${cause} cannot have; for an automatic rollback alone, use "steps: [{replicas: 100%}]"`,
+    );
+  return compact({ maxUnavailable: step });
 }

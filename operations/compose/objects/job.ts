@@ -19,7 +19,7 @@ import {
 } from './compose-object.ts';
 import { containerOf } from './container.ts';
 import { FileSet } from './file-set.ts';
-import { dependentsOf, jobPolicyOf, runsOnce } from './job-policy.ts';
+import { dependentsOf, jobPolicyOf, runsOnce, startsFirst } from './job-policy.ts';
 import { taskNetwork } from './network.ts';
 import { unhealthyAfterSeconds } from './probes.ts';
 import { namedUser, taskSecurity } from './security.ts';
@@ -30,6 +30,9 @@ import { type ProjectStorage, TaskVolumes } from './task-volumes.ts';
  * that a change to them replaces the tasks.
  */
 const checksumAnnotation = 'compose.gantry.dev/checksum';
+
+/** How long a replaced task keeps serving, until proxies have removed it and the DNS answers that name it have expired. */
+const handoverSeconds = 5;
 
 export interface JobInputs extends ProjectStorage {
   imageOf: (service: ComposeService) => string;
@@ -53,7 +56,13 @@ export function convertJob(service: ComposeService, inputs: JobInputs): Converte
   const configuration = [storage.configMap, storage.secret, envSecret].flatMap((set) =>
     set.objects(at, labels),
   );
-  const parts = { image: imageOf(service), volumeMounts: storage.mounts, envSecret: envSecret.name };
+  const drainSeconds = startsFirst(service, inputs) ? handoverSeconds : 0;
+  const parts = {
+    image: imageOf(service),
+    volumeMounts: storage.mounts,
+    envSecret: envSecret.name,
+    drainSeconds,
+  };
   const template = compact({
     metadata: compact({
       annotations: compact({
@@ -67,7 +76,8 @@ export function convertJob(service: ComposeService, inputs: JobInputs): Converte
     spec: compact({
       ...taskNetwork(service, warn),
       ...taskSecurity(service, warn),
-      terminationGracePeriodSeconds: Math.ceil((fields.stop_grace_period?.durationMs() ?? 10_000) / 1000),
+      terminationGracePeriodSeconds:
+        drainSeconds + Math.ceil((fields.stop_grace_period?.durationMs() ?? 10_000) / 1000),
       containers: [containerOf(service, parts, warn)],
       volumes: storage.volumes,
     }),

@@ -2,7 +2,7 @@
 /** Releases on one cluster: staged releases behind an Ingress, signed images, atomic applies, migrations and locks. */
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { get } from 'node:http';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -33,12 +33,13 @@ async function rollOut(team: TestNamespace, object: string, fields: Record<strin
 }
 
 /** Returns 0 if the request fails. */
-const statusAt = (address: string, host: string): Promise<number> =>
+const statusAt = (address: string, host: string, options = {}): Promise<number> =>
   new Promise((resolve) => {
-    get({ host: address, headers: { host } }, (response) => resolve(response.resume().statusCode ?? 0)).on(
-      'error',
-      () => resolve(0),
-    );
+    request({ host: address, headers: { host }, ...options }, (response) =>
+      resolve(response.resume().statusCode ?? 0),
+    )
+      .on('error', () => resolve(0))
+      .end();
   });
 
 describe.concurrent('a staged release', () => {
@@ -86,6 +87,56 @@ describe.concurrent('a staged release', () => {
       }
     },
   );
+});
+
+describe.concurrent('a Compose service with a host name and a health check', () => {
+  it('is replaced without a failed request, and outlives a version that never gets healthy', async () => {
+    const team = await TestNamespace.create(cluster, 'compose-hosts');
+    const file = join(cluster.environment['HOME']!, 'compose.yaml');
+    const deploy = (status: number, test: string, ...flags: string[]) => {
+      const script = `mkdir -p /tmp/cgi-bin && cd /tmp && printf '#!/bin/sh\\necho Status: ${status} OK; echo' > cgi-bin/a
+        chmod +x cgi-bin/a && exec httpd -f -p 8080`;
+      const web = {
+        image: 'busybox',
+        pull_policy: 'never',
+        init: true,
+        command: ['sh', '-c', script],
+        healthcheck: { test },
+        'x-gantry': { hosts: ['compose.example'], port: 8080 },
+      };
+      writeFileSync(file, JSON.stringify({ name: 'shop', services: { web } }));
+      return team.output('apply', '-f', file, ...flags);
+    };
+    const healthy = 'wget -qO- http://127.0.0.1:8080/cgi-bin/a';
+    await deploy(200, healthy, ...waitFlags);
+    const address = await eventually(
+      'an address',
+      async () => (await team.get<Ingress>('ingress', 'web')).status.loadBalancer?.ingress?.[0]?.ip,
+    );
+    // The proxy does not retry a POST, so a retry cannot hide a failure.
+    const post = () => statusAt(address, 'compose.example', { method: 'POST', path: '/cgi-bin/a' });
+    await eventually('a response', async () => (await post()) === 200);
+    const statuses: number[] = [];
+    let isOver = false;
+    const load = (async () => {
+      for (; !isOver; await sleep(systemClock, 20)) statuses.push(await post());
+    })();
+    try {
+      await deploy(500, 'false');
+      await eventually('the unhealthy version runs', async () => {
+        const tasks = await team.list<Task>('tasks');
+        return tasks.filter(({ status }) => status.phase === 'Running').length === 2;
+      });
+      const before = statuses.length;
+      await eventually('more requests', async () => statuses.length > before + 30);
+      await deploy(202, healthy, ...waitFlags);
+      await eventually('the old tasks are gone', async () => (await team.list('tasks')).length === 1);
+    } finally {
+      isOver = true;
+      await load;
+    }
+    expect([...new Set(statuses)]).toEqual([200, 202]);
+  });
 });
 
 describe.concurrent('a release pipeline', () => {

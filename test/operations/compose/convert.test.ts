@@ -1,36 +1,11 @@
 // @module-tag ci
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import type { Job, Service } from '../../../api/kinds/resources.ts';
 import { withVariables } from '../../../nodeagent/hooks/variable-references.ts';
 import { buildCommand, buildGroups } from '../../../operations/compose/build-groups.ts';
 import { manifestText } from '../../../operations/compose/manifests.ts';
-import { convertProject } from '../../../operations/compose/objects/convert.ts';
-import { corpusPath, directoryWith, type Files, projectIn } from './projects.ts';
-
-async function converted(source: string | Files) {
-  const warnings: string[] = [];
-  const directory = typeof source === 'string' ? corpusPath(source) : directoryWith(source);
-  const conversion = await convertProject(projectIn(directory, warnings));
-  const ofKind = (kind: string) =>
-    conversion.objects.map(({ object }) => object).filter((object) => object.kind === kind);
-  const find = (kind: string, name: string) => ofKind(kind).find(({ metadata }) => metadata.name === name);
-  const job = (name: string) => (find('Job', name) as Job).spec;
-  return {
-    conversion,
-    warnings: warnings.map((text) => text.replace(/^\S*\//, '')),
-    names: (kind: string) => ofKind(kind).map(({ metadata }) => metadata.name),
-    find,
-    job,
-    container: (name: string) => job(name).template.spec.containers[0]!,
-    service: (name: string) => (find('Service', name) as Service).spec,
-  };
-}
-
-/** The given lines start at line 4. */
-const app = (...lines: string[]): Files => ({
-  'compose.yaml': `services:\n  app:\n    image: app:1\n    ${lines.join('\n    ')}\n`,
-});
+import { app, converted } from './conversion.ts';
+import { corpusPath, directoryWith, projectIn } from './projects.ts';
 
 test('an app with a migration and a database becomes readable manifests', async () => {
   const { conversion, warnings } = await converted('shop');
