@@ -5,7 +5,8 @@
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   local-node  the same without the image registry, which a local cluster gets with its first build
-#   build  buildah and skopeo, for `gantry build`
+#   build  buildah, for `gantry build`
+#   registry  the image registry, for `gantry image copy` into a local cluster
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
@@ -84,11 +85,11 @@ for set in "$@"; do
       ;;
     build)
       need buildah buildah
-      need skopeo skopeo
       installed crun || need runc runc
       # The nodes of a local cluster run this machine's programs.
       prefer docker-registry docker-registry docker-registry
       ;;
+    registry) prefer docker-registry docker-registry docker-registry ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;
     etcd) need etcd etcd-server etcd ;;
@@ -133,7 +134,7 @@ for set in "$@"; do
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, test, release-test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, registry, test, release-test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

@@ -1,6 +1,8 @@
 /** `gantry image list`, `copy`, `delete` and `prune`, which cover the images in the cluster's registry. */
+import { stripVTControlCharacters } from 'node:util';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
+import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -13,8 +15,9 @@ import {
   pruneStoredImages,
 } from '../../operations/build/stored-images.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { localClusterOf } from '../compose/local-target.ts';
 import { eachReported } from '../output/failure.ts';
-import { buildCacheDirectory, buildTools, requireLinuxForBuilds } from './build-tools.ts';
+import { buildCacheDirectory, requireLinuxForBuilds } from './build-tools.ts';
 import { listNodeImages, type NodeOptions, pruneNodeImages } from './node-images.ts';
 
 interface ImageOptions extends NodeOptions {
@@ -59,11 +62,14 @@ export const listImages: CommandFunction<ImageOptions> = async (context, args, o
 };
 
 export const copyImages: CommandFunction = async (context, images) => {
-  const { io, signal } = context;
-  const tools = await buildTools(context);
-  const { namespace } = await context.session();
+  const { io, env, signal } = context;
+  const { client, config, namespace } = await context.session();
+  const tools = { client, config, env, cacheDirectory: buildCacheDirectory(context) };
+  // The nodes of a local cluster run this machine's programs.
+  if (process.platform === 'linux' && (await localClusterOf(context)))
+    await installPackages(packagesScript, ['registry']);
   return eachReported(context, images, async (image) => {
-    const onOutput = (line: string): void => io.err(`${line}\n`);
+    const onOutput = (line: string): void => io.err(`${stripVTControlCharacters(line)}\n`);
     const { copied } = await copyImage({ ...tools, namespace, image, always: true, signal, onOutput });
     io.out(
       copied

@@ -1,6 +1,7 @@
-/** Sends a request without a body to an API server, for callers that handle the status and headers themselves. */
+/** Sends a request to an API server, for callers that handle the status and headers themselves. */
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import type { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -13,6 +14,8 @@ export interface ServerRequest {
   method?: string;
   path: string;
   headers?: Record<string, string>;
+  /** A function is called once for each server that is tried. */
+  body?: Buffer | (() => Readable) | undefined;
   signal: AbortSignal;
 }
 
@@ -21,7 +24,7 @@ const idleTimeoutMs = 60_000;
 /** Throws ApiError ServiceUnavailable if no server responds. */
 export async function requestServer(
   config: ClusterConfig,
-  { method = 'GET', path, headers, signal }: ServerRequest,
+  { method = 'GET', path, headers, body, signal }: ServerRequest,
 ): Promise<IncomingMessage> {
   const { headers: identity, ...connection } = await new Connector(config, systemClock).options();
   const options = {
@@ -37,7 +40,11 @@ export async function requestServer(
       return await new Promise((resolve, reject) => {
         const request = httpsRequest(server.replace(/\/$/, '') + path, options, resolve);
         request.on('timeout', () => request.destroy(new Error(`no data for ${idleTimeoutMs / 1000} s`)));
-        request.on('error', reject).end();
+        request.on('error', reject);
+        if (typeof body !== 'function') return void request.end(body);
+        const stream = body();
+        stream.on('error', (error) => request.destroy(error)).pipe(request);
+        request.once('close', () => stream.destroy());
       });
     } catch (error) {
       signal.throwIfAborted();

@@ -7,6 +7,7 @@ import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readBody } from '../../api/meta/bounded-body.ts';
 import { type Credential, credentialsFor } from '../../api/registry/credentials.ts';
 import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
+import type { Endpoint } from '../../api/registry/exchange.ts';
 import { type FoundManifest, RegistryClient, type Repository } from '../../api/registry/registry-client.ts';
 import { type ImagePlatform, indexEntries, parseManifest } from './image-manifest.ts';
 import { compatibleManifests, isSupportedPlatform, unsupportedPlatformError } from './platform.ts';
@@ -15,6 +16,8 @@ import { endpointsOf, type Registries, registryAt } from './registry/registries.
 
 export interface ResolveOptions {
   registries: Registries;
+  /** The places to try, instead of those that `registries` gives for the name. */
+  endpoints?: readonly Endpoint[];
   connections: Connections;
   logins: readonly Credential[];
   signal: AbortSignal;
@@ -76,8 +79,11 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
 }
 
 /** Returns, for each endpoint, the credentials to try in order. Anonymous access comes last. */
-function repositoriesToTry(name: ImageName, { registries, logins }: ResolveOptions): Repository[][] {
-  return endpointsOf(registries, name).map((endpoint) => {
+function repositoriesToTry(
+  name: ImageName,
+  { registries, endpoints, logins }: ResolveOptions,
+): Repository[][] {
+  return (endpoints ?? endpointsOf(registries, name)).map((endpoint) => {
     // Credentials are per host: never send the upstream registry's credentials to a mirror.
     const registry = endpoint.mirrorOf === undefined ? name.registry : registryAt(endpoint.url);
     const own = credentialsFor(logins, { registry, repository: endpoint.repository });

@@ -34,7 +34,10 @@ export function compatibleManifests(
   const ranked = manifests.map((manifest) => ({ manifest, rank: rankOf(manifest.platform ?? {}, here) }));
   const fitting = ranked.filter(({ rank }) => rank >= 0).sort((one, other) => one.rank - other.rank);
   if (fitting.length > 0) return fitting.map(({ manifest }) => manifest);
-  throw unsupportedPlatformError(manifests.map(({ platform = {} }) => platform));
+  throw unsupportedPlatformError(
+    manifests.map(({ platform = {} }) => platform),
+    here[0]?.architecture,
+  );
 }
 
 export function isSupportedPlatform(platform: ImagePlatform): boolean {
@@ -45,12 +48,15 @@ export function isSupportedPlatform(platform: ImagePlatform): boolean {
  * Returns the error for an image that does not support this platform, listing the platforms that it does
  * support.
  */
-export function unsupportedPlatformError(platforms: readonly ImagePlatform[]): ApiError {
+export function unsupportedPlatformError(
+  platforms: readonly ImagePlatform[],
+  wanted: string = architecture(),
+): ApiError {
   const made = platforms.flatMap(({ os, architecture: machine, variant }) =>
     os === undefined || os === 'unknown' ? [] : [os, machine, variant].filter(Boolean).join('/'),
   );
   const others = made.length > 0 ? `, only for ${[...new Set(made)].slice(0, 10).join(', ')}` : '';
-  return new ApiError('NotFound', `the image is not available for linux/${architecture()}${others}`);
+  return new ApiError('NotFound', `the image is not available for linux/${wanted}${others}`);
 }
 
 /**

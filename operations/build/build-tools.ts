@@ -1,4 +1,4 @@
-/** Runs buildah and skopeo on the user's machine, with the user's registry settings and Gantry's own layer cache. */
+/** Runs buildah on the user's machine, with the user's registry settings and Gantry's own layer cache. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ export interface BuildTools {
   client: Client;
   /** The cluster's address and the user's credentials, which buildah needs to push. */
   config: ClusterConfig;
-  /** The environment variables for buildah and skopeo. */
+  /** The environment variables for buildah and for credential helpers. */
   env: Readonly<Record<string, string | undefined>>;
   /** Holds base images and cached layers. */
   cacheDirectory: string;
@@ -58,13 +58,6 @@ export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
     if (runner.signal.aborted)
       await execa('buildah', [...store, 'containers'], { env: runner.env, reject: false });
   }
-}
-
-export function skopeo(runner: Runner, run: ToolRun): Promise<string> {
-  return runTool('skopeo', runner, {
-    ...run,
-    args: [...policyFlags('--policy', runner.env['HOME']), ...run.args],
-  });
 }
 
 async function runTool(program: string, { env, signal }: Runner, run: ToolRun): Promise<string> {

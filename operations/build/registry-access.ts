@@ -1,4 +1,4 @@
-/** Prepares pushes to the cluster's registry, and passes the user's cluster credentials to buildah and skopeo. */
+/** Prepares pushes to the cluster's registry, and passes the user's cluster credentials to buildah. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
@@ -17,7 +17,7 @@ import { findStored } from './cluster-images.ts';
 export interface RegistryLogin {
   /** Returns the image's name at the API server, as `docker://HOST/NAMESPACE/NAME:TAG`. */
   urlOf: (name: ImageName) => string;
-  /** Flags without their leading dashes, because skopeo needs the prefix `dest-`. */
+  /** Flags without their leading dashes. */
   flags: string[];
   env: BuildTools['env'];
   /** The temporary directory that holds the credentials. */
@@ -77,19 +77,24 @@ function registryUrl(config: ClusterConfig): Pick<URL, 'host' | 'hostname'> {
   if (unsupported)
     throw new ApiError(
       'BadRequest',
-      `buildah and skopeo do not support ${unsupported}; use another kubeconfig context`,
+      `buildah does not support ${unsupported}; use another kubeconfig context`,
     );
   // Always add the port. Otherwise a host name without a dot would be parsed as a Docker Hub user name.
   return { hostname, host: `${hostname}:${port || 443}` };
+}
+
+/** Like `requirePushAccess`, and also refuses a kubeconfig context that buildah cannot use. */
+export async function preparePush(request: ToolRequest, name: ImageName): Promise<void> {
+  registryUrl(request.config);
+  await requirePushAccess(request, name);
 }
 
 /**
  * Begins an upload and cancels it. The request starts the cluster's registry on its first use, and reveals a
  * missing permission or namespace without waiting for a long build.
  */
-export async function preparePush(request: ToolRequest, name: ImageName): Promise<void> {
+export async function requirePushAccess(request: ToolRequest, name: ImageName): Promise<void> {
   const { config, namespace, signal } = request;
-  registryUrl(config);
   await requireVolumes(request);
   const path = `${repositoryPath(namespace, repositoryOf(name))}/blobs/uploads/`;
   const response = await requestServer(config, { method: 'POST', path, signal });

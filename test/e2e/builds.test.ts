@@ -177,7 +177,12 @@ describe('built images', () => {
     const blob = await configDigestOf('default', 'shop');
     const mount = `blobs/uploads/?mount=${blob}&from=default/shop`;
     expect((await send('POST', `default/tools/${mount}`)).statusCode).toBe(201);
-    expect((await send('POST', `team/shop/${mount}`)).statusCode).toBe(202);
+    const options = { method: 'POST', ca: config.ca, auth: `ci:${token}` };
+    const [refused] = await once(
+      request(`${config.server}/v2/team/shop/${mount}`, options).end(),
+      'response',
+    );
+    expect(refused.resume().statusCode).toBe(202);
     expect((await send('GET', `team/shop/blobs/${blob}`)).statusCode).toBe(404);
     expect(await refusalOf(await start(first, { namespace: 'team' }))).toContain('it is private');
     const [registry] = (await client.list(Task, { namespace: imageRegistry.namespace })).items;

@@ -28,10 +28,13 @@ export function versionsOf(
   return cache.kind(names.StoredImage).get(key)?.parse<StoredImage>().versions;
 }
 
-/** Creates the StoredImage if necessary. The write counts against the namespace's quotas and storage limit. */
+/**
+ * Creates the StoredImage if necessary. The write counts against the namespace's quotas and storage limit. With `isMirror`,
+ * a new StoredImage is marked as a mirror, and an existing one without that mark causes ApiError Conflict.
+ */
 export async function changeVersions(
   backend: Backend,
-  { namespace, repository, user }: Repository & { user: User },
+  { namespace, repository, user, isMirror }: Repository & { user: User; isMirror?: boolean },
   change: (versions: ImageVersion[]) => ImageVersion[],
 ): Promise<void> {
   const { objects, quotas, clock, random } = backend;
@@ -39,6 +42,11 @@ export async function changeVersions(
   const { kind } = served;
   const name = storedImageName(repository);
   const changed = (image: AnyObject): AnyObject => {
+    if (isMirror && !image['mirror'])
+      throw new ApiError(
+        'Conflict',
+        `the namespace stores its own image ${repository}, which a copy does not replace`,
+      );
     const versions = change((image as StoredImage).versions);
     if (versions.length > maxVersions)
       throw new ApiError(
@@ -53,7 +61,7 @@ export async function changeVersions(
   const metadata = { namespace, name };
   const empty = { apiVersion: apiVersionOf(kind), kind: kind.kind, metadata, repository, versions: [] };
   if (!backend.cache.kind(kind).get(key)) {
-    const object = changed(empty);
+    const object = changed(isMirror ? { ...empty, mirror: true } : empty);
     stampObject(object, { nowMs: clock.now(), random });
     try {
       await quotas.keep({ kind, object }, (guard) =>

@@ -6,7 +6,7 @@
 import { RecentMap } from '../../../lib/recent-map.ts';
 import { formatReference, pinToDigest } from '../../kinds/tasks/image-reference.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { checkSignatures } from '../../registry/cosign.ts';
+import { checkSignatures, recordedIndexOf } from '../../registry/cosign.ts';
 import { currentPin, namespaceUidOf } from '../admission/stored-images.ts';
 import type { Backend, ImageCheck } from '../call.ts';
 import { remoteRepository, storedRepository } from './repository-readers.ts';
@@ -68,7 +68,11 @@ export class ImageVerifier {
       : remoteRepository(check, signal);
     const digest = name.digest ?? (await repository.digest(name.tag!));
     if (this.#isVerified(check, digest)) return digest;
-    const result = await checkSignatures(repository, digest, policy.spec.publicKeys);
+    const { publicKeys } = policy.spec;
+    let result = await checkSignatures(repository, digest, publicKeys);
+    // A stored image can be one platform of an image whose index is signed.
+    const index = stored && result !== 'verified' ? await recordedIndexOf(repository, digest) : undefined;
+    if (index !== undefined) result = await checkSignatures(repository, index, publicKeys);
     if (result === 'unsigned')
       throw new Error(`${digest} has no signature; sign it with 'cosign sign --key'`);
     if (result === 'untrusted') throw new Error(`${digest} is signed, but not with a key of the policy`);

@@ -2,8 +2,8 @@
  * Serves authorized requests under /v2 (docs/design/0080). docker-registry stores manifests and blobs by digest.
  * Tags are only in the StoredImage, so that tasks can be created while the registry is down.
  *
- * Invariant: requests to docker-registry are built from checked parts, and name only repositories of the
- * namespace that was authorized. A version is recorded only after docker-registry has all of it.
+ * Invariant: requests to docker-registry are built from checked parts, and name only repositories for which the
+ * user was authorized. A version is recorded only after docker-registry has all of it.
  */
 
 import { Readable } from 'node:stream';
@@ -135,20 +135,16 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
   }
 }
 
-/** Allows a blob to be reused from a repository of the same namespace. Otherwise the client has to upload it. */
-function mountParameters({
-  backend,
-  query,
-  user,
-  namespace,
-  namespaceUid,
-}: RegistryCall): Record<string, string> {
+/** Allows a blob to be reused from a repository that the user may pull. Otherwise the client has to upload it. */
+function mountParameters({ backend, query, user }: RegistryCall): Record<string, string> {
   const [mount, from] = [query.get('mount') ?? '', parseRepository(query.get('from') ?? '')];
-  if (!isDigest(mount) || from?.namespace !== namespace) return {};
+  const namespaceUid = from && namespaceUidOf(backend.cache, from.namespace);
+  if (!isDigest(mount) || !from || namespaceUid === undefined) return {};
   if (!authorize(contentPermission(user, 'get', from), backend.grants).allowed) return {};
   return { mount, from: storageName(namespaceUid, storedImageName(from.repository)) };
 }
 
+/** With `?mirror`, the image counts as a copy from the registry that its name refers to. */
 async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   const { backend, request, reference, namespace } = call;
   await request.receiveBody?.();
@@ -175,7 +171,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
     tags: reference === digest ? [] : [reference],
     pushTime: timestamp(backend.clock.now()),
   };
-  await changeVersions(backend, call, (versions) =>
+  await changeVersions(backend, { ...call, isMirror: call.query.has('mirror') }, (versions) =>
     withVersion(versions, { ...pushed, ...contentOf(manifest, sizes, versions) }),
   );
   await requireUncollected(call, digest, manifest);

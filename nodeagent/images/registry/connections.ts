@@ -94,10 +94,10 @@ export class Connections {
     const known = this.#tlsPools.get(key);
     if (known) return known;
     const read = async (file: string | undefined) => (file === undefined ? '' : readFile(file, 'utf8'));
-    const made = Promise.all([caFile, certFile, keyFile].map(read)).then(
-      ([ca = '', cert = '', clientKey = '']) => {
+    const made = Promise.all([certFile, keyFile, ...[caFile ?? []].flat()].map(read)).then(
+      ([cert = '', clientKey = '', ...bundles]) => {
         const own = cert === '' ? {} : { cert, key: clientKey };
-        const authorities = [...systemCaCertificates(), ...(ca === '' ? [] : [ca])];
+        const authorities = [...systemCaCertificates(), ...bundles.filter((bundle) => bundle !== '')];
         return {
           pool: new ConnectionPool(idle),
           secureContext: createSecureContext({ ca: authorities, ...own }),

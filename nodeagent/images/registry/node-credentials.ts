@@ -10,7 +10,8 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Credential, credentialOf } from '../../../api/registry/credentials.ts';
 import { type DockerConfig, parseDockerConfig } from '../../../api/registry/docker-config.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import { toolEnvironment, tryCommand } from '../../command.ts';
+import { tryParseJson } from '../../../lib/json.ts';
+import { type CommandOutcome, toolEnvironment, tryCommand } from '../../command.ts';
 
 const helperTimeoutMs = 30_000;
 /**
@@ -30,7 +31,13 @@ export async function nodeRegistryCredentials(
   if (file === undefined) return [];
   try {
     const { logins, helpers } = parseDockerConfig(await readFile(file, 'utf8'));
-    const kept = await credentialFromHelper(helpers, registry);
+    const kept = await credentialFromHelper(helpers, registry, (program, input) =>
+      tryCommand(program, ['get'], {
+        input,
+        timeoutMs: helperTimeoutMs,
+        env: { ...toolEnvironment, HOME: homedir() },
+      }),
+    );
     return kept ? [kept, ...logins] : logins;
   } catch (error) {
     const problem = messageOf(error);
@@ -41,21 +48,19 @@ export async function nodeRegistryCredentials(
   }
 }
 
-async function credentialFromHelper(
+/** Asks the registry's helper, if it has one. `run` runs `PROGRAM get` with the input. Throws if the helper fails. */
+export async function credentialFromHelper(
   { byHost, other }: DockerConfig['helpers'],
   registry: string,
+  run: (program: string, input: string) => Promise<CommandOutcome>,
 ): Promise<Credential | undefined> {
   // Docker stores Docker Hub credentials under the legacy v1 index URL.
   const server = registry === defaultRegistry ? `https://index.${defaultRegistry}/v1/` : registry;
   const name = byHost[registry] ?? byHost[server] ?? other;
-  if (name === undefined) return undefined;
+  if (name === undefined || name === '') return undefined;
   if (!/^[\w.-]+$/.test(name))
     throw new Error(`${JSON.stringify(name)} is not a valid credential helper name`);
-  const { exitCode, stdout, stderr } = await tryCommand(`docker-credential-${name}`, ['get'], {
-    input: server,
-    timeoutMs: helperTimeoutMs,
-    env: { ...toolEnvironment, HOME: homedir() },
-  });
+  const { exitCode, stdout, stderr } = await run(`docker-credential-${name}`, server);
   if (exitCode === 0) return credentialIn(stdout, server);
   // The helper has no credentials for this registry, but an anonymous pull may still work.
   if (/credentials not found/i.test(stdout)) return undefined;
@@ -63,7 +68,10 @@ async function credentialFromHelper(
 }
 
 function credentialIn(answer: string, server: string): Credential | undefined {
-  const { Username: username, Secret: secret } = JSON.parse(answer);
+  // The message of a JSON syntax error would quote the secret.
+  const fields = tryParseJson<{ Username?: string; Secret?: string }>(answer);
+  if (!fields) throw new Error('the credential helper did not print JSON');
+  const { Username: username, Secret: secret } = fields;
   return credentialOf(
     server,
     username === tokenUser ? { identitytoken: secret } : { username, password: secret },

@@ -17,8 +17,8 @@ import { messageOf } from '../../../lib/errors.ts';
 
 /** The TLS settings for a registry host. */
 export interface HostSettings {
-  /** A CA bundle that is trusted for this host only, in addition to the system CAs. */
-  caFile?: string;
+  /** The CA bundles that are trusted for this host only, in addition to the system CAs. */
+  caFile?: string | readonly string[];
   /** The client certificate that the node presents to this registry host. */
   certFile?: string;
   keyFile?: string;

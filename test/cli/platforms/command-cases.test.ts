@@ -5,6 +5,6 @@ import { clientCases, loginCommands, mixedCommands } from './command-cases.ts';
 
 it('every command either sets `requires` in its row or has a case in command-cases.ts', () => {
   const portable = commandTable.filter(({ requires }) => !requires).map(({ name }) => name);
-  const covered = [...Object.keys(clientCases), ...loginCommands, ...mixedCommands, 'build', 'image copy'];
+  const covered = [...Object.keys(clientCases), ...loginCommands, ...mixedCommands, 'build'];
   expect(portable.sort()).toEqual(covered.sort());
 });

@@ -104,6 +104,7 @@ export const clientCases: Record<string, Case> = {
   'image load': ['shop.tar', 'loaded on n1'],
   'image save': ['shop:1 -o saved.tar', 'saved to saved.tar'],
   'image pull': ['shop:1', 'pulled on n1'],
+  'image copy': ['localhost:1/shop:1', 'no node of this cluster can store images'],
   'image delete': ['shop:1', 'is not stored'],
   'image prune': ['', 'freed'],
   'volume snapshot': ['data', '"data" not found'],
@@ -136,7 +137,7 @@ export const clientCases: Record<string, Case> = {
 export const loginCommands = ['login', 'credential'];
 
 /** These commands check the platform in their own code, and give advice that is specific to builds. */
-export const buildCommands = ['build', 'image copy shop:1', 'image prune --build-cache'];
+export const buildCommands = ['build', 'image prune --build-cache'];
 
 /** These work on this machine or on a cluster, depending on their flags and on what they find. */
 export const mixedCommands = ['doctor'];
