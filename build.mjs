@@ -42,6 +42,7 @@ const entries = {
   'nodeagent/distributed/mpi/main': 'nodeagent/distributed/mpi/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',
   'nodeagent/simulated/main': 'nodeagent/simulated/main.ts',
+  'operations/builder/main': 'operations/build/cluster/main.ts',
   'frameworks/main': 'mesos/main.ts',
   'cluster/supervisor-main': 'cluster/local/supervisor-main.ts',
   'cluster/dashboard/main': 'dashboard/server/main.ts',

@@ -4,7 +4,7 @@
 #   system-packages.sh [--list] [SET...]      default: node cri etcd build test
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
-#   local-node  the same without the image registry, which a local cluster gets with its first build
+#   local-node  the same without the image registry and buildah, which a local cluster gets with its first build
 #   build  buildah, for `gantry build`
 #   registry  the image registry, for `gantry image copy` into a local cluster
 #   cri   containerd, for `gantry up --driver cri`
@@ -81,7 +81,10 @@ for set in "$@"; do
       prefer rsync rsync
       prefer mkfs.xfs xfsprogs
       prefer restic restic
-      if [ "$set" = node ]; then prefer docker-registry docker-registry docker-registry; fi
+      if [ "$set" = node ]; then
+        prefer docker-registry docker-registry docker-registry
+        prefer buildah buildah
+      fi
       ;;
     build)
       need buildah buildah

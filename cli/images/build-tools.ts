@@ -1,42 +1,113 @@
-/** Installs the programs that builds need, on their first use. */
-import { homedir } from 'node:os';
+/** Chooses where builds run, and installs the programs that they need on their first use. */
+import { existsSync, readFileSync } from 'node:fs';
+import { homedir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
-import { ownEngines, withEngines } from '../../lib/engines.ts';
-import type { BuildTools } from '../../operations/build/build-tools.ts';
+import { ownEngines, systemPath } from '../../lib/engines.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import {
+  type BuildTools,
+  clearBuildCache,
+  engineVariables,
+  type Runner,
+} from '../../operations/build/build-tools.ts';
+import { deleteCache } from '../../operations/build/cluster/cache-claim.ts';
+import { newerBuildahDirectory } from '../../operations/build/newer-buildah.ts';
 import type { CommandContext } from '../command.ts';
 
 /** How long the CLI waits for buildah to stop after Ctrl-C, so that it can delete the temporary credential files. */
 const exitTimeoutMs = 7000;
+const capSysAdmin = 1n << 21n;
 
-export function requireLinuxForBuilds(): void {
+function requireLinuxForBuilds(): void {
   if (process.platform !== 'linux')
     throw new ApiError(
       'BadRequest',
-      "builds need Linux; build the image with Docker, and push it to the cluster's registry (docs/workloads/builds.md)",
+      'builds need Linux to run on this machine; unset GANTRY_BUILDER to build in the cluster',
     );
 }
 
 export async function buildTools(context: CommandContext): Promise<BuildTools> {
-  requireLinuxForBuilds();
+  const builder = chooseBuilder(context.env);
+  if (builder === 'local') requireLinuxForBuilds();
   const { client, config } = await context.session();
-  await installPackages(packagesScript, ['build']);
+  // The nodes of a local cluster run this machine's programs, so root installs them for either builder.
+  if (builder === 'local' || canInstallPackages(context.env))
+    await installPackages(packagesScript, ['build']);
   context.setExitTimeout(exitTimeoutMs);
-  const env = { ...context.env, ...engineVariables(context.env) };
-  return { client, config, env, cacheDirectory: buildCacheDirectory(context) };
+  return { client, config, builder, ...localRunner(context) };
 }
 
-/** Returns the variables that make a build use the buildah and the skopeo of a release archive. */
-function engineVariables(env: CommandContext['env']): Record<string, string> {
-  if (ownEngines === undefined) return {};
-  return {
-    PATH: withEngines(ownEngines, env['PATH']),
-    BUILDAH_RUNTIME: env['BUILDAH_RUNTIME'] ?? join(ownEngines, 'bin/runc'),
-    CONTAINERS_HELPER_BINARY_DIR: join(ownEngines, 'bin'),
-    // Without root, buildah runs a copy of itself in memory, which cannot find libraries relative to its path.
-    ...(process.getuid?.() === 0 ? {} : { LD_LIBRARY_PATH: join(ownEngines, 'lib') }),
-  };
+/** Empties the cache that a build would use now. */
+export async function pruneBuildCache(context: CommandContext): Promise<void> {
+  const { io, env, signal } = context;
+  if (chooseBuilder(env) === 'local') {
+    requireLinuxForBuilds();
+    await clearBuildCache({ ...localRunner(context), signal });
+    return io.out('build cache cleared\n');
+  }
+  const { client, namespace } = await context.session();
+  const existed = await deleteCache({ client, namespace });
+  io.out(
+    existed
+      ? `build cache of namespace ${namespace} deleted\n`
+      : `namespace ${namespace} has no build cache\n`,
+  );
+}
+
+/** Returns how to run buildah on this machine. */
+function localRunner({ env }: Pick<CommandContext, 'env'>): Omit<Runner, 'signal'> {
+  const cacheDirectory = buildCacheDirectory({ env });
+  const variables = engineVariables(enginesOf(cacheDirectory), env, { isRoot: process.getuid?.() === 0 });
+  return { env: { ...env, ...variables }, cacheDirectory };
+}
+
+function enginesOf(cacheDirectory: string): string | undefined {
+  const installed = newerBuildahDirectory(cacheDirectory);
+  return ownEngines ?? (existsSync(join(installed, 'bin/buildah')) ? installed : undefined);
+}
+
+/** Chooses this machine if it can build, and the cluster otherwise. Throws UsageError. */
+function chooseBuilder(env: CommandContext['env']): 'local' | 'cluster' {
+  const chosen = env['GANTRY_BUILDER'];
+  if (chosen === 'local' || chosen === 'cluster') return chosen;
+  if (chosen) throw new UsageError(`GANTRY_BUILDER must be local or cluster, not ${JSON.stringify(chosen)}`);
+  if (process.platform !== 'linux') return 'cluster';
+  const hasBuildah = enginesOf(buildCacheDirectory({ env })) !== undefined || hasProgram('buildah', env);
+  const canBuild =
+    process.getuid?.() === 0
+      ? (hasBuildah || canInstallPackages(env)) && canMount()
+      : hasBuildah && hasProgram('newuidmap', env) && hasSubordinateIds();
+  return canBuild ? 'local' : 'cluster';
+}
+
+function hasProgram(name: string, env: CommandContext['env']): boolean {
+  return (env['PATH'] ?? systemPath).split(':').some((directory) => existsSync(join(directory, name)));
+}
+
+function canInstallPackages(env: CommandContext['env']): boolean {
+  return process.platform === 'linux' && process.getuid?.() === 0 && hasProgram('apt-get', env) && canMount();
+}
+
+/** Root in an ordinary container, such as that of a CI job, lacks CAP_SYS_ADMIN. */
+function canMount(): boolean {
+  const [, mask = '0'] = /^CapEff:\s*(\w+)/m.exec(textOf('/proc/self/status')) ?? [];
+  return (BigInt(`0x${mask}`) & capSysAdmin) !== 0n;
+}
+
+/** Without a range of user IDs, buildah cannot unpack an image whose files have several owners. */
+function hasSubordinateIds(): boolean {
+  const user = tryOrUndefined(() => userInfo());
+  const owners = textOf('/etc/subuid')
+    .split('\n')
+    .map((line) => line.split(':')[0]);
+  return user !== undefined && (owners.includes(user.username) || owners.includes(String(user.uid)));
+}
+
+function textOf(path: string): string {
+  return tryOrUndefined(() => readFileSync(path, 'utf8')) ?? '';
 }
 
 export function buildCacheDirectory({ env }: Pick<CommandContext, 'env'>): string {

@@ -3,10 +3,11 @@
 import { printableLog } from '../../lib/terminal/output.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { type BuildRequest, type BuildSecret, buildImage } from '../../operations/build/build-image.ts';
+import { buildImage } from '../../operations/build/build-image.ts';
+import type { BuildRequest, BuildSecret } from '../../operations/build/build-request.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { buildTools, requireLinuxForBuilds } from './build-tools.ts';
+import { buildTools } from './build-tools.ts';
 
 interface BuildOptions extends Pick<BuildRequest, 'target' | 'pull' | 'network' | 'platform'> {
   tag?: string[];
@@ -19,7 +20,6 @@ interface BuildOptions extends Pick<BuildRequest, 'target' | 'pull' | 'network' 
 }
 
 export const build: CommandFunction<BuildOptions> = async (context, [directory = '.'], options) => {
-  requireLinuxForBuilds();
   const { io, env, signal } = context;
   const { tag: tags = [], target, pull, network, platform, quiet } = options;
   if (tags.length === 0) throw new UsageError('specify a name for the image, such as -t shop:1');

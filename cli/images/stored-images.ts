@@ -6,7 +6,6 @@ import { installPackages, packagesScript } from '../../cluster/host/system-packa
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { clearBuildCache } from '../../operations/build/build-tools.ts';
 import { copyImage } from '../../operations/build/copy-image.ts';
 import { collectGarbage, collectNamespaceGarbage } from '../../operations/build/garbage-collection.ts';
 import {
@@ -17,7 +16,7 @@ import {
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { localClusterOf } from '../compose/local-target.ts';
 import { eachReported } from '../output/failure.ts';
-import { buildCacheDirectory, requireLinuxForBuilds } from './build-tools.ts';
+import { buildCacheDirectory, pruneBuildCache } from './build-tools.ts';
 import { listNodeImages, type NodeOptions, pruneNodeImages } from './node-images.ts';
 
 interface ImageOptions extends NodeOptions {
@@ -96,11 +95,7 @@ export const pruneImages: CommandFunction<ImageOptions> = async (context, args, 
   refuseNodeFlag(options);
   if (allNamespaces && !stored) throw new UsageError('--all-namespaces needs --stored');
   if (!stored && !buildCache) return pruneNodeImages(context, args, options);
-  if (buildCache) {
-    requireLinuxForBuilds();
-    await clearBuildCache({ ...context, cacheDirectory: buildCacheDirectory(context) });
-    context.io.out('build cache cleared\n');
-  }
+  if (buildCache) await pruneBuildCache(context);
   if (stored) await pruneRegistry(context, options);
   return 0;
 };

@@ -103,6 +103,14 @@ export function programs(): Program[] {
       ],
     },
     {
+      title: 'Image builder',
+      entry: 'operations/builder/main',
+      blocks: [
+        paragraph(`\`gantry-build\` runs one build in a task. \`gantry build\` starts it, and sends the Dockerfile and
+          the files to its standard input. It has no flags.`),
+      ],
+    },
+    {
       title: 'File fetcher',
       entry: 'nodeagent/fetch/main',
       blocks: [

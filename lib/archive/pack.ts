@@ -1,5 +1,5 @@
 /** Packs a local file or directory, or entries in memory, into a tar archive. */
-import { createReadStream } from 'node:fs';
+import { createReadStream, type Stats } from 'node:fs';
 import { lstat, readdir, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -16,6 +16,23 @@ type OnSkip = (message: string) => void;
 export async function* packTar(source: string, name: string, onSkip: OnSkip): AsyncGenerator<Buffer> {
   const archive = pack();
   addTree(archive, source, name, onSkip).then(
+    () => archive.finalize(),
+    (error: Error) => archive.destroy(error),
+  );
+  yield* archive as AsyncIterable<Buffer>;
+}
+
+/** Streams a tar archive of exactly these files, directories and symbolic links, with their setuid, setgid and sticky bits. */
+export async function* packEntries(directory: string, paths: readonly string[]): AsyncGenerator<Buffer> {
+  const archive = pack();
+  const addAll = async (): Promise<void> => {
+    for (const path of paths) {
+      const source = join(directory, path);
+      const stats = await lstat(source);
+      await addEntry(archive, { source, name: path, stats, specialBits: stats.mode & 0o7000 });
+    }
+  };
+  addAll().then(
     () => archive.finalize(),
     (error: Error) => archive.destroy(error),
   );
@@ -40,21 +57,34 @@ export async function tarOf(entries: readonly MemoryEntry[]): Promise<Buffer> {
 
 async function addTree(archive: Pack, source: string, name: string, onSkip: OnSkip): Promise<void> {
   const stats = await lstat(source);
+  if (!stats.isDirectory() && !stats.isSymbolicLink() && !stats.isFile())
+    return onSkip(`skipped ${source}: not a regular file, directory or symbolic link`);
+  await addEntry(archive, { source, name, stats });
+  if (!stats.isDirectory()) return;
+  for (const child of (await readdir(source)).sort())
+    await addTree(archive, join(source, child), `${name}/${child}`, onSkip);
+}
+
+async function addEntry(
+  archive: Pack,
+  {
+    source,
+    name,
+    stats,
+    specialBits = 0,
+  }: { source: string; name: string; stats: Stats; specialBits?: number },
+): Promise<void> {
   // Keep the file type bits in the mode, so that it is never 0: tar-stream would replace 0 with its default
   // mode.
-  const mode = (stats.mode & ~0o7777) | linuxPermissions(source, stats);
+  const mode = (stats.mode & ~0o7777) | specialBits | linuxPermissions(source, stats);
   const header = { name, mode, mtime: new Date(Math.max(0, stats.mtimeMs)) };
   if (stats.isDirectory()) {
     await addHeader(archive, { ...header, name: `${name}/`, type: 'directory' });
-    for (const child of (await readdir(source)).sort())
-      await addTree(archive, join(source, child), `${name}/${child}`, onSkip);
   } else if (stats.isSymbolicLink()) {
     await addHeader(archive, { ...header, type: 'symlink', linkname: withSlashes(await readlink(source)) });
-  } else if (stats.isFile()) {
+  } else {
     const entry = archive.entry({ ...header, type: 'file', size: stats.size });
     await pipeline(bodyOf(source, stats.size), entry as NodeJS.WritableStream);
-  } else {
-    onSkip(`skipped ${source}: not a regular file, directory or symbolic link`);
   }
 }
 

@@ -7,6 +7,7 @@
  * task's namespace. No other command gets write access to that cache.
  */
 import { join } from 'node:path';
+import { builderCommand } from '../../api/kinds/images/builder-task.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import type { Start, StartHook } from './hook.ts';
@@ -20,6 +21,7 @@ const ownPrograms = new Map([
   // but the node provides it to containers in the same way as `gantry-fetch`.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
   ['gantry-storage', 'controllers/shared-storage/main.js'],
+  [builderCommand, 'operations/builder/main.js'],
 ]);
 const place = '/run/gantry-fetch';
 

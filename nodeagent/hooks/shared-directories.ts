@@ -6,10 +6,11 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Skip the `gantry up --mount` directories in two cases:
+  // Skip the `gantry up --mount` directories in three cases:
   // - The node has no cgroups. It does not isolate its tasks, so they already see all of the node's files.
   // - The container has an image. The mounts are meant for containers that run the node's own programs.
-  if (!node.cgroups || root.from !== 'host') return undefined;
+  // - The container is a builder, which needs no file of the node.
+  if (!node.cgroups || root.from !== 'host' || spec.security?.nestsContainers) return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {
     if (mounts.some(({ destination }) => destination === path)) continue;

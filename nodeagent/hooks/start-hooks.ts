@@ -11,6 +11,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { containerHostName } from '../dns/container-host-name.ts';
 import type { ContainerSpec } from '../runtime/runtime.ts';
 import { argumentsHook } from './arguments.ts';
+import { builderHook } from './builder.ts';
 import { cgroupHook } from './cgroup.ts';
 import { cpusHook } from './cpus.ts';
 import { devicesHook } from './devices.ts';
@@ -56,6 +57,7 @@ export const startHooks: readonly StartHook[] = [
   networkHook,
   membersHook,
   usersHook,
+  builderHook,
   ipcHook,
   sysctlsHook,
   executorHook,

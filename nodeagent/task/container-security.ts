@@ -20,6 +20,8 @@ export interface ContainerSecurity {
   /** Whether sensitive parts of /proc and /sys are hidden or read-only. */
   masked: boolean;
   seccomp: SeccompChoice;
+  /** Whether the default seccomp profile lets the container create namespaces, and mount in them. */
+  nestsContainers?: boolean;
   /** The supplementary group IDs. */
   groups: number[];
 }

@@ -1,57 +1,67 @@
-/** Builds a Dockerfile with buildah on this machine, and stores the image in a namespace of the cluster. */
+/** Builds a Dockerfile on this machine or in a task, and stores the image in a namespace of the cluster. */
 import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type BaseRequest, baseImages } from './base-images.ts';
-import { readBuildFiles } from './build-files.ts';
+import { baseImages } from './base-images.ts';
+import { type BuildFiles, readBuildFiles } from './build-files.ts';
+import type { BuildRequest, BuildSecret, BuiltImage } from './build-request.ts';
 import { buildah } from './build-tools.ts';
+import { buildInCluster } from './cluster/cluster-build.ts';
 import { findStored, requireReference } from './cluster-images.ts';
-import { buildLocally, type LocalBuildRequest } from './local-build.ts';
+import { parseDockerfile } from './dockerfile.ts';
+import { buildLocally } from './local-build.ts';
 import { hasContent, preparePush, withRegistryLogin } from './registry-access.ts';
-
-/** A value for `RUN --mount=type=secret`, from a file or from an environment variable. */
-export type BuildSecret = { id: string; file: string } | { id: string; env: string };
-
-export interface BuildRequest
-  extends BaseRequest,
-    Omit<LocalBuildRequest, 'name' | 'secretFlags' | 'imageOf'> {
-  /** The image's names, such as `shop:2`. At least one is required. */
-  tags: readonly string[];
-  secrets?: readonly BuildSecret[];
-}
-
-export interface BuiltImage {
-  /** The first of `tags`, pinned by digest. The digest stays the same when the whole build comes from the cache. */
-  image: string;
-  digest: string;
-  tags: string[];
-}
 
 /** Throws ApiError. A build that fails changes no tag. */
 export async function buildImage(request: BuildRequest): Promise<BuiltImage> {
-  const names = request.tags.map(parseTag);
-  const [first, ...others] = names;
-  if (!first) throw new ApiError('BadRequest', 'the image needs a name, such as shop:2');
-  const secretFlags = (request.secrets ?? []).map((secret) => secretFlag(secret, request.env));
+  const names = namesOf(request);
+  for (const secret of request.secrets ?? []) secretFlag(secret, request.env);
   const files = await readBuildFiles(request);
-  // Start the cluster's registry while the build runs. If either fails, abort the other.
-  const failed = new AbortController();
-  const linked = { ...request, signal: AbortSignal.any([request.signal, failed.signal]) };
-  setMaxListeners(0, linked.signal);
-  const building = buildLocally(
-    { ...linked, name: formatReference(first), secretFlags, imageOf: baseImages(linked) },
-    files,
+  if (request.builder !== 'cluster') return buildAndPush(request, files);
+  // Report a syntax error before a task starts.
+  parseDockerfile(files.dockerfile);
+  return whilePreparingPush(request, names, (linked) => buildInCluster(linked, files));
+}
+
+/** Builds with the buildah of this machine, which is the user's or that of a builder's task. Throws ApiError. */
+export async function buildAndPush(request: BuildRequest, files: BuildFiles): Promise<BuiltImage> {
+  const names = namesOf(request);
+  const [first, ...others] = names;
+  const secretFlags = (request.secrets ?? []).map((secret) => secretFlag(secret, request.env));
+  const imageId = await whilePreparingPush(request, names, (linked) =>
+    buildLocally(
+      { ...linked, name: formatReference(first), secretFlags, imageOf: baseImages(linked) },
+      files,
+    ),
   );
-  const activities = [building, ...names.map((name) => preparePush(linked, name))];
-  await Promise.all(activities.map((activity) => activity.catch((error: unknown) => failed.abort(error))));
-  failed.signal.throwIfAborted();
-  const imageId = await building;
   const digest = await push(request, imageId, first);
   for (const name of others) await push(request, imageId, name);
   return { image: pinToDigest(first, digest), digest, tags: names.map(formatReference) };
+}
+
+/** Starts the cluster's registry while the build runs. If either fails, aborts the other. */
+async function whilePreparingPush<T>(
+  request: BuildRequest,
+  names: readonly ImageName[],
+  build: (linked: BuildRequest) => Promise<T>,
+): Promise<T> {
+  const failed = new AbortController();
+  const linked = { ...request, signal: AbortSignal.any([request.signal, failed.signal]) };
+  setMaxListeners(0, linked.signal);
+  const building = build(linked);
+  const activities = [building, ...names.map((name) => preparePush(linked, name))];
+  await Promise.all(activities.map((activity) => activity.catch((error: unknown) => failed.abort(error))));
+  failed.signal.throwIfAborted();
+  return building;
+}
+
+function namesOf({ tags }: BuildRequest): [ImageName, ...ImageName[]] {
+  const [first, ...others] = tags.map(parseTag);
+  if (!first) throw new ApiError('BadRequest', 'the image needs a name, such as shop:2');
+  return [first, ...others];
 }
 
 function parseTag(text: string): ImageName {

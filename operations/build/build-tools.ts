@@ -6,7 +6,7 @@ import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
-import { policyFlags } from '../../lib/engines.ts';
+import { policyFlags, withEngines } from '../../lib/engines.ts';
 
 export interface BuildTools {
   client: Client;
@@ -16,6 +16,29 @@ export interface BuildTools {
   env: Readonly<Record<string, string | undefined>>;
   /** Holds base images and cached layers. */
   cacheDirectory: string;
+  /** Where images are built. Defaults to `local`, which is this machine. */
+  builder?: 'local' | 'cluster';
+}
+
+/** Returns tools that build in a task of the namespace, and so need no privileges or programs on this machine. */
+export function clusterBuildTools({ client, config }: Pick<BuildTools, 'client' | 'config'>): BuildTools {
+  return { client, config, env: {}, cacheDirectory: join(tmpdir(), 'gantry-build'), builder: 'cluster' };
+}
+
+/** Returns the variables that make a build use the programs in `engines`, such as those of a release archive. */
+export function engineVariables(
+  engines: string | undefined,
+  env: BuildTools['env'],
+  { isRoot }: { isRoot: boolean },
+): Record<string, string> {
+  if (engines === undefined) return {};
+  return {
+    PATH: withEngines(engines, env['PATH']),
+    BUILDAH_RUNTIME: env['BUILDAH_RUNTIME'] ?? join(engines, 'bin/runc'),
+    CONTAINERS_HELPER_BINARY_DIR: join(engines, 'bin'),
+    // Without root, buildah runs a copy of itself in memory, which cannot find libraries relative to its path.
+    ...(isRoot ? {} : { LD_LIBRARY_PATH: join(engines, 'lib') }),
+  };
 }
 
 export interface ToolRequest extends BuildTools {

@@ -5,6 +5,7 @@
 import { constants, type Stats } from 'node:fs';
 import { chmod, copyFile, lstat, mkdir, readdir, readlink, symlink, utimes } from 'node:fs/promises';
 import { join, posix } from 'node:path';
+import { withSlashes } from '../../lib/platform.ts';
 import { type IgnoreRule, isIgnored, matcherOf, matchingRules, mayHaveExceptions } from './dockerignore.ts';
 import { withoutWildcards } from './stage.ts';
 
@@ -72,7 +73,7 @@ export async function listContext({
     if (!isKept || (type === 'file' && !stats.isFile())) return false;
     files.set(path, { path, type, stats: { mode: stats.mode, mtime: stats.mtime } });
     if (type === 'link' && followsLink && position.links < maxLinks) {
-      const target = posix.resolve('/', posix.dirname(path), await readlink(absolute));
+      const target = posix.resolve('/', posix.dirname(path), withSlashes(await readlink(absolute)));
       const source = posix.join(withoutWildcards(target), ...position.rest);
       if (!wanted.has(source)) wanted.set(source, position.links + 1);
     }

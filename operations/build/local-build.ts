@@ -21,11 +21,13 @@ import { flagOf, isUrl, type LocalImage, newStep, type Stage, type Step, trigger
 
 export interface LocalBuildRequest extends StageRequest, BuildSource, EvaluationRequest {
   labels?: Readonly<Record<string, string>>;
+  /** If the context is on another machine, this creates `directory` with the files that the sources of COPY match. */
+  receiveContext?(sources: readonly string[], directory: string): Promise<void>;
 }
 
 /** Returns the image's ID, which is the digest of its configuration. Throws ApiError. */
 export async function buildLocally(request: LocalBuildRequest, files: BuildFiles): Promise<string> {
-  const { cacheDirectory, network = 'host', labels = {}, signal } = request;
+  const { cacheDirectory, network = 'host', labels = {}, signal, receiveContext } = request;
   const target = await evaluateDockerfile(parseDockerfile(files.dockerfile), request);
   const labelWords = Object.entries(labels).map((pair) => pair.join('='));
   if (labelWords.length > 0) target.steps.push(newStep('LABEL', labelWords, target));
@@ -40,7 +42,7 @@ export async function buildLocally(request: LocalBuildRequest, files: BuildFiles
   // Do not work in /tmp, which can be too small for a copy of the build context.
   return withPrivateDirectory(
     async (directory) => {
-      const context = await prepareContext(stages, filter, join(directory, 'context'));
+      const context = await prepareContext(stages, { ...filter, receiveContext }, join(directory, 'context'));
       const ids = new Map<Stage | LocalImage, string>();
       for (const stage of stages)
         ids.set(stage.stage, await buildStage(stage, { request, directory, context, ids }));
@@ -75,7 +77,7 @@ async function generationOf({
 /** Returns the directory that buildah reads: the context or, if there are ignore rules, a filtered copy of it. */
 async function prepareContext(
   stages: readonly GuardedStage[],
-  filter: Omit<ContextFilter, 'sources'>,
+  { receiveContext, ...filter }: Omit<ContextFilter, 'sources'> & Pick<LocalBuildRequest, 'receiveContext'>,
   copy: string,
 ): Promise<string> {
   const copies = stages
@@ -83,8 +85,10 @@ async function prepareContext(
     .flatMap(({ steps }) => steps.filter(readsContext));
   const pathsOf = ({ words }: Step): string[] => words.slice(0, -1).filter((source) => !isUrl(source));
   const hasTriggers = stages.some(({ stage }) => triggersOf(stage.base).length > 0);
-  const request = { ...filter, sources: hasTriggers ? ['.'] : copies.flatMap(pathsOf) };
+  const sources = hasTriggers ? ['.'] : copies.flatMap(pathsOf);
+  const request = { ...filter, sources, ...(receiveContext && { context: copy }) };
   try {
+    await receiveContext?.(sources, copy);
     const files = await listContext(request);
     for (const { path } of files.filter(({ type, stats }) => type === 'file' && stats.mode & 0o6000)) {
       const step = copies.find(
@@ -96,7 +100,7 @@ async function prepareContext(
           `buildah would remove the setuid or setgid bit of ${path}; set the mode with --chmod, or exclude the file in .dockerignore`,
         );
     }
-    if (filter.rules.length === 0) return filter.context;
+    if (filter.rules.length === 0) return request.context;
     await copyContext(files, request, copy);
     return copy;
   } catch (error) {

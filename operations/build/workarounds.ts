@@ -75,7 +75,9 @@ export function withHashedId(mount: Mount): Mount {
   const key = JSON.stringify([id || target, withinRoot(source), uid, gid, mode]);
   const lock: Mount['options'] =
     sharing === undefined ? {} : { sharing: sharing === 'private' ? 'locked' : sharing };
-  return { ...mount, options: { ...options, ...lock, id: sha256Hex(key) } };
+  // In a user namespace, a read-only mount must repeat these flags of the cache's file system.
+  const flags: Mount['options'] = options['ro'] === 'true' ? { nosuid: 'true', nodev: 'true' } : {};
+  return { ...mount, options: { ...options, ...flags, ...lock, id: sha256Hex(key) } };
 }
 
 export function withKnownOptions(mount: Mount): Mount {

@@ -14,6 +14,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { serviceAccountUser, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
+import { builderRules } from './builder-rules.ts';
 
 /** A bound role, and the namespace in which the binding applies (unset for a ClusterRoleBinding). */
 interface Binding {
@@ -30,17 +31,20 @@ export class Grants {
 
   /**
    * Returns the user's RBAC rules in the namespace, or only the cluster-wide rules if no namespace is given.
+   * They include the rules that the task of a build has without a binding.
    */
-  of({ name, groups }: User, namespace?: string): PolicyRule[] {
+  of(user: User, namespace?: string): PolicyRule[] {
+    const { name, groups } = user;
     const everywhere = this.#cache.kind(names.ClusterRoleBinding).fact(bindingsBySubject);
     const inNamespaces = this.#cache.kind(names.RoleBinding).fact(bindingsBySubject);
     const subjects = [`User ${name}`, ...groups.map((group) => `Group ${group}`)];
-    return subjects
+    const bound = subjects
       .flatMap((subject) => [
         ...(everywhere.get(subject) ?? []),
         ...(namespace === undefined ? [] : (inNamespaces.get(within(subject, namespace)) ?? [])),
       ])
       .flatMap((binding) => this.rulesOf(binding) ?? []);
+    return namespace === undefined ? bound : bound.concat(builderRules(this.#cache, user, namespace));
   }
 
   /**

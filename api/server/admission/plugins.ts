@@ -12,6 +12,7 @@ import { hasMessage } from '../protobuf/message-table.ts';
 import { admitBackupFinalizer } from './backup-finalizer.ts';
 import { admitBackupUse } from './backup-permissions.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
+import { admitBuilder } from './builder-task.ts';
 import { admitClaimHold } from './claim-hold.ts';
 import { admitClaimSize, admitClaimTemplateSizes } from './claim-size.ts';
 import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
@@ -129,6 +130,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitDebugContainers, kinds: [Task], verb: 'update', subresources: ['ephemeralcontainers'] },
   { run: warnOfRuntimeClass, kinds: withTemplateExceptTasks, subresources: main },
   { run: admitStoredImages, kinds: [Task], exceptSubresources: ['status'] },
+  { run: admitBuilder, kinds: [Task] },
   { run: taintNewNode, kinds: [names.Node], verb: 'create' },
   { run: admitDeviceAdminAccess, kinds: [names.ResourceClaim, names.ResourceClaimTemplate] },
   { run: admitSigningRequest, kinds: [SigningRequest], verb: 'create' },

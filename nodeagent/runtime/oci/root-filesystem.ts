@@ -65,8 +65,9 @@ export async function prepareContainerFiles(
   const sysfs = places.needsSysfs ? { sysfs: await directoryIn(places.mounts, 'sys') } : {};
   if (sysfs.sysfs) pairs.push({ source: '/sys', target: sysfs.sysfs, keepsOwners: true });
   if (root.from === 'host') {
-    if (pairs.length > 0) await mountMapped(userRange, pairs);
-    return { rootPath: await makeRoot(root, places), mounts: mapped, ...sysfs };
+    const rootPath = await directoryIn(places.mounts, 'root');
+    await mountMapped(userRange, [{ source: await makeRoot(root, places), target: rootPath }, ...pairs]);
+    return { rootPath, mounts: mapped, ...sysfs };
   }
   const image = await directoryIn(places.mounts, 'image');
   await mountMapped(userRange, [{ source: root.rootfs, target: image }, ...pairs]);

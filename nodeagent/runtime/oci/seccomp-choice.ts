@@ -23,7 +23,7 @@ export async function chosenSeccomp(
 ): Promise<SeccompProfile | ContainerStartFailure | undefined> {
   const { type, localhostProfile = '' } = security.seccomp;
   if (type === 'Unconfined') return undefined;
-  if (type === 'RuntimeDefault') return defaultSeccomp(security.capabilities, host);
+  if (type === 'RuntimeDefault') return defaultSeccomp(security.capabilities, host, security);
   try {
     const file = await openBelow(directory, localhostProfile);
     return parseSeccomp(await readFile(handlePath(file), 'utf8').finally(() => file.close()));

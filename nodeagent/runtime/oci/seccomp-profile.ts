@@ -79,6 +79,10 @@ const withCapability: Record<string, string> = {
   CAP_PERFMON: 'perf_event_open',
 };
 
+/** What a container runtime needs in a nested user namespace, where the kernel grants it the capabilities. */
+const forNestedContainers =
+  'chroot clone fsconfig fsmount fsopen mount mount_setattr move_mount open_tree pivot_root setdomainname sethostname setns umount umount2 unshare';
+
 const enosys = 38;
 /** The mask of CLONE_NEW* flags, used to stop clone() from creating namespaces. */
 const namespaceFlags = 0x7e020000;
@@ -103,8 +107,10 @@ const architectures: Partial<Record<NodeJS.Architecture, string[]>> = {
 export function defaultSeccomp(
   capabilities: readonly string[],
   { architecture }: Pick<HostFacts, 'architecture'>,
+  { nestsContainers = false } = {},
 ): SeccompProfile {
   const extra = capabilities.flatMap((name) => splitWords(withCapability[name] ?? ''));
+  if (nestsContainers) extra.push(...splitWords(forNestedContainers));
   const syscalls: Rule[] = [
     { names: [...splitWords(allowed), ...extra], action: 'SCMP_ACT_ALLOW' },
     ...openSockets.map((arg): Rule => {
@@ -123,6 +129,8 @@ export function defaultSeccomp(
   // seccomp cannot inspect the flags of the clone3 system call, because they are passed in memory. Make
   // clone3 fail with ENOSYS, so that libraries fall back to clone.
   syscalls.push({ names: ['clone3'], action: 'SCMP_ACT_ERRNO', errnoRet: enosys });
+  // runc does without a session keyring only if the kernel seems to have none.
+  if (nestsContainers) syscalls.push({ names: ['keyctl'], action: 'SCMP_ACT_ERRNO', errnoRet: enosys });
   return {
     defaultAction: 'SCMP_ACT_ERRNO',
     defaultErrnoRet: 1,

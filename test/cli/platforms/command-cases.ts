@@ -137,7 +137,7 @@ export const clientCases: Record<string, Case> = {
 export const loginCommands = ['login', 'credential'];
 
 /** These commands check the platform in their own code, and give advice that is specific to builds. */
-export const buildCommands = ['build', 'image prune --build-cache'];
+export const buildCommands = ['build -t shop:1', 'image prune --build-cache'];
 
 /** These work on this machine or on a cluster, depending on their flags and on what they find. */
 export const mixedCommands = ['doctor'];

@@ -80,7 +80,8 @@ describe.each(['win32', 'darwin'] as const)('on %s', (platform) => {
         out: '',
         err: expect.stringContaining(`error: 'gantry ${name}' needs ${requires};`),
       });
-    for (const words of buildCommands) expect((await gantry(words)).err).toContain('builds need Linux');
+    for (const words of buildCommands)
+      expect((await gantry(words, { env: { GANTRY_BUILDER: 'local' } })).err).toContain('builds need Linux');
   });
 
   it('KUBECONFIG lists absolute paths, and a change survives a file that is briefly open', async () => {
