@@ -45,6 +45,7 @@ const entries = {
   'operations/builder/main': 'operations/build/cluster/main.ts',
   'frameworks/main': 'mesos/main.ts',
   'cluster/supervisor-main': 'cluster/local/supervisor-main.ts',
+  'cluster/host-ports/main': 'cluster/local/host-ports/main.ts',
   'cluster/dashboard/main': 'dashboard/server/main.ts',
   'cluster/machines/main': 'cluster/install/main.ts',
   'cluster/pool/main': 'cluster/local/node-pool/main.ts',

@@ -47,6 +47,11 @@ export const localClusterRows: readonly CommandRow[] = [
       },
       ...composeFlags,
       {
+        flags: '--watch',
+        description:
+          "keep running: sync, restart or rebuild the services of a Compose file as its develop.watch says, and print their logs; uses the current directory's Compose file if -f is omitted, and starts no cluster if --context names one that is not local",
+      },
+      {
         flags: '--nodes <count>',
         description: 'number of nodes; 0 starts only the control plane (default 3)',
       },
@@ -105,7 +110,7 @@ export const localClusterRows: readonly CommandRow[] = [
       },
     ],
     examples:
-      '  gantry up\n  gantry up -f manifests/quickstart.yaml\n  gantry up -f compose.yaml\n  gantry up --etcd 3 --nodes 5\n  gantry up --sim 1000\n  gantry up --mount .:rw',
+      '  gantry up\n  gantry up -f manifests/quickstart.yaml\n  gantry up -f compose.yaml\n  gantry up --watch\n  gantry up --etcd 3 --nodes 5\n  gantry up --sim 1000\n  gantry up --mount .:rw',
     load: async () => (await import('./commands/local-cluster.ts')).up,
   },
   {

@@ -10,11 +10,13 @@ export function untilInterrupted(
   { signal, io }: CommandContext,
   hint: string,
 ): Promise<number> {
+  let onAbort = (): void => {};
   const interrupted = new Promise<number>((resolve) => {
-    signal.addEventListener('abort', () => {
+    onAbort = () => {
       io.err(`\ninterrupted: ${hint}\n`);
       resolve(0);
-    });
+    };
   });
-  return Promise.race([running, interrupted]);
+  signal.addEventListener('abort', onAbort);
+  return Promise.race([running, interrupted]).finally(() => signal.removeEventListener('abort', onAbort));
 }

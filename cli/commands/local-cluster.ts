@@ -1,10 +1,18 @@
 /** `gantry up`, `down`, `status` and `store move`. */
 
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { clusterNameFlag, defaultClusterName } from '../../cluster/cluster-names.ts';
-import { down as downCluster, status as showStatus, up as upCluster } from '../../cluster/local/commands.ts';
+import {
+  down as downCluster,
+  existingHome,
+  status as showStatus,
+  up as upCluster,
+} from '../../cluster/local/commands.ts';
 import type { DownOptions } from '../../cluster/local/down.ts';
+import type { ClusterChoice } from '../../cluster/local/select-cluster.ts';
 import type { ObjectCommands, UpOptions } from '../../cluster/local/up-options.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { defaultComposeFiles } from '../../operations/compose/detect.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { commandContext, openSession } from '../context.ts';
 import type { FileOptions } from '../manifests/manifest-files.ts';
@@ -12,29 +20,49 @@ import { convertSources, writeManifests } from '../manifests/source-manifests.ts
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { untilInterrupted } from '../until-interrupted.ts';
 
-export const up: CommandFunction<Omit<UpOptions, 'name'> & FileOptions> = async (context, _args, options) => {
-  const { filename = [], name = defaultClusterName } = options;
+type UpFlags = Omit<UpOptions, 'name'> & FileOptions & { watch?: boolean };
+
+export const up: CommandFunction<UpFlags> = async (context, _args, options) => {
+  const { name = defaultClusterName, watch } = options;
+  const filename = options.filename ?? (watch ? defaultComposeFiles('.') : []);
   if (filename.includes('-'))
     throw new UsageError(
       "'gantry up' cannot read manifests from standard input; run 'gantry apply -f -' after it",
     );
   // Report unreadable manifests before starting anything.
+  const local = !watch || options.context === undefined || (await isLocalContext(options, context));
   const sources =
-    filename.length > 0 ? await convertSources(context, { ...options, local: true }) : undefined;
+    filename.length > 0 ? await convertSources(context, { ...options, filename, local }) : undefined;
+  if (watch && !sources?.conversion)
+    throw new UsageError(
+      '--watch needs a Compose file; name one with -f, or run the command in its directory',
+    );
+  if (watch)
+    (await import('../../operations/compose/watch/watch-project.ts')).watchRulesOf(
+      sources!.conversion!.project,
+    );
   const commands = objectCommands(context);
   const again = clusterNameFlag(name);
   const hint = `run 'gantry up${again}' to continue, or 'gantry down${again}' to remove what was started`;
   if (!sources?.conversion) return untilInterrupted(upCluster(options, context, commands), context, hint);
-  const code = await untilInterrupted(
-    upCluster({ ...options, filename: [] }, context, commands),
-    context,
-    hint,
-  );
+  const code = local
+    ? await untilInterrupted(upCluster({ ...options, filename: [] }, context, commands), context, hint)
+    : 0;
   if (code !== 0 || context.signal.aborted) return code;
+  if (watch)
+    return (await import('../compose/watch.ts')).watch(
+      context,
+      { ...sources, conversion: sources.conversion },
+      options,
+    );
   const { applyManifests } = await import('./apply.ts');
   const settings = { namespace: options.namespace, wait: true, timeout: options.timeout ?? '5m', sources };
   return writeManifests(context, settings, (manifests) => applyManifests(context, manifests, settings));
 };
+
+async function isLocalContext(choice: ClusterChoice, context: CommandContext): Promise<boolean> {
+  return (await existingHome(choice, context).catch(undefinedIfNotFound)) !== undefined;
+}
 
 function objectCommands(context: CommandContext): ObjectCommands {
   const contextOf = (kubeconfig: string, io = context.io): CommandContext =>

@@ -2,9 +2,11 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { Namespace } from '../../api/kinds/resources.ts';
-import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
-import { type PublishedPort, publishedPorts } from '../../operations/compose/addresses.ts';
+import { type MachinePort, type PublishedPort, publishedPorts } from '../../operations/compose/addresses.ts';
+import { withKeptClaims } from '../../operations/compose/bind-claims.ts';
+import { buildGroups } from '../../operations/compose/build-groups.ts';
 import { deployedImages, provideImages } from '../../operations/compose/images.ts';
 import {
   fitToNamespace,
@@ -20,12 +22,14 @@ import type { CommandContext } from '../command.ts';
 import { buildTools } from '../images/build-tools.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 import { warnOfOrphans } from './leftovers.ts';
+import { checkMachine, createMountedDirectories, openedPorts } from './local-machine.ts';
 import { localClusterOf } from './local-target.ts';
 
 /** Returns the manifests that a deployment would apply if no image changed. Builds and writes nothing. */
-export async function previewProject(context: CommandContext, conversion: Conversion): Promise<Manifest[]> {
-  const { project } = conversion;
+export async function previewProject(context: CommandContext, converted: Conversion): Promise<Manifest[]> {
   const session = await context.session();
+  const conversion = await withKeptClaims(converted, session);
+  const { project } = conversion;
   const live = await listProjectObjects(project, session);
   const objects = await fitToNamespace(
     conversion.withImages(deployedImages(project, live)),
@@ -51,32 +55,33 @@ interface Deployment {
   wait?: boolean | undefined;
   /** The value of -o. If it is set, standard output is reserved for the objects, and messages go to standard error. */
   output?: string | undefined;
+  /** If set, only the builds of these services run, and the other services keep their images. */
+  rebuilt?: readonly string[] | undefined;
 }
 
 export async function deployProject(
   context: CommandContext,
-  conversion: Conversion,
-  { write, wait, output }: Deployment,
+  converted: Conversion,
+  { write, wait, output, rebuilt }: Deployment,
 ): Promise<number> {
-  const { io, clock, signal } = context;
-  const { project } = conversion;
+  const { io, signal } = context;
   const session = await context.session();
+  const conversion = await withKeptClaims(converted, session);
+  const { project } = conversion;
   const { client, namespace } = session;
   const print = (line: string): void => (output ? io.err(`${line}\n`) : io.out(`${line}\n`));
   const local = await localClusterOf(context);
-  const isLocal = local !== undefined;
   // Run these checks before the image builds, which take long and change which images the tags refer to.
-  if (local && local.nodes.length > 0 && !local.bridge)
-    throw new ApiError(
-      'BadRequest',
-      "the services of a Compose file need their own addresses and DNS, which this local cluster lacks; run 'gantry up' as root on Linux",
-    );
+  if (local) await checkMachine(context, conversion, local);
   await fitToNamespace(conversion.objects, project, session);
   if (await lacksNamespace(session)) {
     await client.create(Namespace, { metadata: { name: namespace } });
     print(`namespace/${namespace} created`);
   }
-  const images = await imagesOf(context, conversion, isLocal);
+  const images = await (rebuilt
+    ? rebuiltImages(context, conversion, rebuilt)
+    : imagesOf(context, conversion, local !== undefined));
+  if (local) createMountedDirectories(conversion, local);
   for (const upload of conversion.uploads) await sendUpload({ client, namespace, signal }, upload);
   const objects = await fitToNamespace(conversion.withImages(images), project, session);
   const code = await write(objects.map(asManifest));
@@ -87,9 +92,43 @@ export async function deployProject(
     print(`${resource.kind.toLowerCase()}/${object.metadata.name} deleted`);
   }
   await warnOfOrphans(context, project, live);
-  const ports = wait ? await publishedPorts(conversion, { client, namespace, isLocal, clock, signal }) : [];
-  if (ports.length > 0) print(`\n${portLines(ports, session.namespaceFlag).join('\n')}`);
+  const hostPorts = local && (await openedPorts(context, conversion, local));
+  const lines = wait ? await addressLines(context, conversion, hostPorts) : [];
+  if (lines.length > 0) print(`\n${lines.join('\n')}`);
   return code;
+}
+
+/** Waits until the published ports answer, and returns a line for each. `hostPorts` is set for a local cluster. */
+export async function addressLines(
+  context: CommandContext,
+  conversion: Pick<Conversion, 'objects'>,
+  hostPorts: readonly MachinePort[] | undefined,
+): Promise<string[]> {
+  const { client, namespace, namespaceFlag } = await context.session();
+  const { clock, signal } = context;
+  return portLines(
+    await publishedPorts(conversion, { client, namespace, hostPorts, clock, signal }),
+    namespaceFlag,
+  );
+}
+
+async function rebuiltImages(
+  context: CommandContext,
+  conversion: Conversion,
+  rebuilt: readonly string[],
+): Promise<Map<string, string>> {
+  const { project } = conversion;
+  const services = buildGroups(project)
+    .map(({ users }) => users)
+    .filter((users) => users.some(({ name }) => rebuilt.includes(name)))
+    .flat();
+  const images = await imagesOf(
+    context,
+    { ...conversion, project: { ...project, services } },
+    conversion.local,
+  );
+  const live = await listProjectObjects(project, await context.session());
+  return new Map([...deployedImages(project, live), ...images]);
 }
 
 async function imagesOf(

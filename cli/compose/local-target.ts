@@ -1,12 +1,21 @@
 /** Finds out whether a command's cluster is a local cluster on this machine. */
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import { type ClusterRecord, readRecord } from '../../cluster/local/cluster-home.ts';
+import { type ClusterHome, type ClusterRecord, readRecord } from '../../cluster/local/cluster-home.ts';
 import { existingHome } from '../../cluster/local/commands.ts';
 import type { CommandContext } from '../command.ts';
 
-export async function localClusterOf(context: CommandContext): Promise<ClusterRecord | undefined> {
-  const { contextName } = await context.session();
+export interface LocalTarget {
+  home: ClusterHome;
+  record: ClusterRecord;
+}
+
+/** Only the administrator's context, which `gantry up` has written, counts as local. */
+export async function localClusterOf(context: CommandContext): Promise<LocalTarget | undefined> {
+  const { contextName, server } = await context.session();
   if (contextName === undefined) return undefined;
   const home = await existingHome({ context: contextName }, context).catch(undefinedIfNotFound);
-  return home && readRecord(home);
+  const record = home && (await readRecord(home));
+  // A kubeconfig from another machine can have a context of the same name.
+  const isSame = record?.apiAddresses.some((address) => server === `https://${address}:${record.apiPort}`);
+  return home && record && isSame ? { home, record } : undefined;
 }

@@ -30,6 +30,7 @@ import {
   type NodeRecord,
   nodePlaces,
 } from './cluster-home.ts';
+import { hostPortsComponent, portStatesFile } from './host-ports/port-states.ts';
 import { balancerAddresses, namespacePath } from './network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
 
@@ -80,6 +81,7 @@ export function componentsOf(
       .filter(({ machine }) => !machine?.isLeaving)
       .map((node) => inNamespace(node, toComponent(nodeProgram(home, record, node)))),
     ...(simulated ? [toComponent(simulatedNodesProgram(home))] : []),
+    ...(record.hostPorts ? [toComponent(hostPortsProgram(home))] : []),
   ].map((component) => ({ ...component, logFile: logFileOf(home, component.name) }));
 }
 
@@ -138,6 +140,11 @@ function mesosProgram({ kubeconfigFile: kubeconfig, name }: ClusterHome, port: n
 function simulatedNodesProgram(home: ClusterHome): ComponentProgram {
   const args = ['--kubeconfig', kubeconfigOf(home, 'controllers')];
   return { name: 'simulated-nodes', entry: 'nodeagent/simulated/main.js', args, role: 'controller' };
+}
+
+function hostPortsProgram(home: ClusterHome): ComponentProgram {
+  const args = [kubeconfigOf(home, 'controllers'), portStatesFile(home)];
+  return { name: hostPortsComponent, entry: 'cluster/host-ports/main.js', args, role: 'agent' };
 }
 
 export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: NodeRecord): ComponentProgram {

@@ -2,6 +2,7 @@
  * Implements `gantry status`. For any cluster, it shows control plane health. For a local cluster, it also
  * shows each component's PID and log file.
  */
+
 import { existsSync } from 'node:fs';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client } from '../../client/client.ts';
@@ -14,6 +15,7 @@ import { isAlive, type ProcessIdentity } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import { readComponents } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
+import { readPortStates } from './host-ports/port-states.ts';
 
 /** The timeout for each API request. */
 const deadlineMs = 5000;
@@ -74,5 +76,7 @@ async function showComponents(home: ClusterHome, record: ClusterRecord, output: 
       `\nscheduler: http://127.0.0.1:${record.schedulerMetricsPort}/metrics, /decisions, /healthz\n`,
     );
   if (record.mesosPort !== undefined) output.out(`\nMesos master: http://127.0.0.1:${record.mesosPort}\n`);
+  for (const { namespace, service, problem } of await readPortStates(home))
+    if (problem) output.out(`\nservice/${service} in namespace ${namespace} is not published: ${problem}\n`);
   return Object.values(parts).every(isAlive) && supervisor !== undefined && isAlive(supervisor);
 }

@@ -13,6 +13,7 @@ import type { ContainerSpec } from '../runtime/runtime.ts';
 import { argumentsHook } from './arguments.ts';
 import { builderHook } from './builder.ts';
 import { cgroupHook } from './cgroup.ts';
+import { copyVolumesHook } from './copy-volumes.ts';
 import { cpusHook } from './cpus.ts';
 import { devicesHook } from './devices.ts';
 import { enginesHook } from './engines.ts';
@@ -23,6 +24,7 @@ import { blockCopyHook, fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
 import { ipcHook } from './ipc.ts';
+import { keptFilesHook } from './kept-files.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
 import { launcherHook, membersHook } from './members.ts';
@@ -69,6 +71,8 @@ export const startHooks: readonly StartHook[] = [
   volumesHook,
   pointInTimeHook,
   populateVolumesHook,
+  copyVolumesHook,
+  keptFilesHook,
   sharedDirectoriesHook,
   enginesHook,
   fetchHook,

@@ -29,6 +29,11 @@ export interface ContainerSpec {
   user: { uid: number; gid: number };
   root: ContainerRoot;
   readOnlyRoot: boolean;
+  /**
+   * Where the container's writable layer is kept after its deletion, for the next container with this path. Only the
+   * `oci` driver applies it.
+   */
+  keptLayer?: string;
   /** The container's network namespace. If unset, the container uses the host network. */
   networkNamespace?: NetworkNamespace;
   /** Whether to allocate a TTY for the standard streams. */

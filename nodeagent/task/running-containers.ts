@@ -20,6 +20,7 @@ import { stopForNewImage } from './image-change.ts';
 import { LifecycleHooks } from './lifecycle-hooks.ts';
 import { MountCheck } from './mount-check.ts';
 import { PortCheck } from './port-check.ts';
+import { stopOnRequest } from './requested-restart.ts';
 import { Resizer } from './resize.ts';
 import { SandboxCheck } from './sandbox-check.ts';
 import { stopOf } from './task-order.ts';
@@ -96,7 +97,7 @@ export class RunningContainers {
     await allDone(containers.map((container) => this.#runPostStart(container)));
     await allDone(containers.map((container) => this.#applyHealth(container)));
     await this.#mounts.sync();
-    await this.#renewImages();
+    await this.#stopReplaced();
     await this.#resizer.sync();
     this.#probes.follow(this.#record);
     this.#outputs.follow();
@@ -143,9 +144,11 @@ export class RunningContainers {
     this.#options.wake();
   }
 
-  async #renewImages(): Promise<void> {
+  async #stopReplaced(): Promise<void> {
     const nowMs = this.#options.clock.now();
-    const ended = this.#record.containers.filter((each) => stopForNewImage(this.#record, each, nowMs));
+    const ended = this.#record.containers.filter(
+      (each) => stopForNewImage(this.#record, each, nowMs) || stopOnRequest(this.#record, each, nowMs),
+    );
     if (ended.length > 0) await this.#options.save();
   }
 

@@ -1,8 +1,11 @@
 /** Finds the addresses of a deployed project's published ports, and waits until they accept connections. */
-import { connect, isIPv6 } from 'node:net';
+
+import { connect } from 'node:net';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
+import type { HostPort } from '../../api/kinds/services/host-ports.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { hostAndPort } from '../../lib/ip-address.ts';
 import { poll } from '../../lib/poll.ts';
 import { type Destination, serviceOf } from './live-objects.ts';
 import type { Conversion } from './objects/convert.ts';
@@ -19,9 +22,16 @@ export interface PublishedPort {
   answers?: boolean;
 }
 
+/** A port of this machine that leads to a Service. */
+export interface MachinePort {
+  service: string;
+  wanted: HostPort;
+  port?: number;
+}
+
 interface AddressRequest extends Destination {
-  /** Whether the cluster runs on this machine, which then reaches all its addresses. */
-  isLocal: boolean;
+  /** Set if the cluster runs on this machine, which then reaches all its addresses. */
+  hostPorts?: readonly MachinePort[] | undefined;
   clock: Clock;
   signal: AbortSignal;
 }
@@ -38,7 +48,7 @@ const otherProtocols = [
 
 /** Waits until one port of each service answers, not all, because ports for a debugger or for TLS are often unused. */
 export async function publishedPorts(
-  { objects }: Conversion,
+  { objects }: Pick<Conversion, 'objects'>,
   request: AddressRequest,
 ): Promise<PublishedPort[]> {
   const { clock, signal } = request;
@@ -58,7 +68,7 @@ export async function publishedPorts(
 
 async function portsOf(
   name: string,
-  { client, namespace, isLocal }: AddressRequest,
+  { client, namespace, hostPorts }: AddressRequest,
   timeoutMs: number,
 ): Promise<PublishedPort[]> {
   const service = await client.get(Service, { namespace, name });
@@ -66,22 +76,33 @@ async function portsOf(
   const { items: tasks } = await client.list(Task, { namespace, labelSelector: `${jobNameLabel}=${job}` });
   const running = tasks.find(({ status }) => status.phase === 'Running');
   if (!running) return [];
-  const { type, clusterIP, ports = [] } = service.spec;
-  const own = type === 'ClusterIP' && isLocal ? clusterIP : service.status?.loadBalancer?.ingress?.[0]?.ip;
+  const { clusterIP, ports = [] } = service.spec;
+  const own = hostPorts ? clusterIP : service.status?.loadBalancer?.ingress?.[0]?.ip;
   return Promise.all(
     ports.map(async (entry): Promise<PublishedPort> => {
       const found = { job, service: name, port: entry.port };
       // Use the node port if the Service has no address of its own, as in a cluster without a load balancer pool.
       const [host, port] = own ? [own, entry.port] : [running.status.hostIP, entry.nodePort];
       if (!host || !port) return found;
-      const url = `${schemeOf(entry)}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+      const forwarded = hostPorts?.find(
+        ({ service, wanted }) =>
+          service === name &&
+          wanted.servicePort === entry.port &&
+          wanted.protocol === entry.protocol.toLowerCase(),
+      );
+      const url = `${schemeOf(entry)}://${forwarded ? machineAddress(forwarded) : hostAndPort(host, port)}`;
+      // Try the Service's own address, because a forwarded port accepts connections even if no task does.
       return {
         ...found,
         url,
-        ...(isLocal && entry.protocol === 'TCP' && { answers: await accepts(host, port, timeoutMs) }),
+        ...(hostPorts && entry.protocol === 'TCP' && { answers: await accepts(host, port, timeoutMs) }),
       };
     }),
   );
+}
+
+function machineAddress({ wanted: { ip = '::' }, port = 0 }: MachinePort): string {
+  return hostAndPort(['::', '0.0.0.0'].includes(ip) ? 'localhost' : ip, port);
 }
 
 function schemeOf({

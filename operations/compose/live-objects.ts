@@ -17,8 +17,8 @@ import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { merged } from '../apply/three-way-merge.ts';
+import { refuseReplacedClaims } from './bind-claims.ts';
 import type { Project } from './file/project.ts';
-import { bindClaimName } from './objects/bind-sources.ts';
 import { type ComposeObject, objectName, projectLabel, serviceLabel } from './objects/compose-object.ts';
 import { refuseSecondWriters, warnOfReplacedVolumes } from './renames.ts';
 
@@ -75,28 +75,6 @@ export async function fitToNamespace(
       owner === undefined ? 'was not created from a Compose file' : `belongs to the project "${owner}"`;
     throw at.error(`the ${name} ${whose}; give the project "${project.name}" a namespace of its own with -n`);
   });
-}
-
-/** Throws if a bind mount became a claim when its directory was empty, and would now become a temporary copy. */
-async function refuseReplacedClaims(
-  objects: readonly ComposeObject[],
-  project: Project,
-  destination: Destination,
-): Promise<void> {
-  const binds = project.services
-    .flatMap(({ mounts }) => mounts)
-    .filter(({ type, readOnly }) => type === 'bind' && !readOnly);
-  if (binds.length === 0) return;
-  const { claims } = await listProjectObjects(project, destination);
-  const wanted = objects.filter(({ object }) => object.kind === PersistentVolumeClaim.kind);
-  for (const mount of binds) {
-    const name = bindClaimName(mount, project);
-    const hasName = ({ object }: LiveObject | ComposeObject): boolean => object.metadata.name === name;
-    if (claims.some(hasName) && !wanted.some(hasName))
-      throw mount.at.error(
-        `the source is not empty, so a temporary copy would replace the volume pvc/${name}; to keep the data, mount a named volume "${name}" instead; to use the copy, add :ro or delete the claim`,
-      );
-  }
 }
 
 async function checkRenames(

@@ -22,7 +22,7 @@ it('gantry up builds, migrates and serves a Compose project', needs(root, progra
   const { stdout, stderr } = await cluster.up('--nodes', '1', '--wait', '110s', '-f', file);
   expect(stderr.match(/\w+(?=: the image keeps data in "\/data")/g)).toEqual(['web']);
   expect(stderr.match(/\w+(?=: Gantry does not run the image's HEALTHCHECK)/g)).toEqual(['web', 'migrate']);
-  const [, url = ''] = /^web +(http:\S+:8080)$/m.exec(stdout) ?? [];
+  const [, url = ''] = /^web +(http:\/\/localhost:\d+)$/m.exec(stdout) ?? [];
   expect(url, stdout).not.toBe('');
   const page = async (): Promise<string> =>
     (await fetch(url, { signal: AbortSignal.timeout(10_000) })).text();

@@ -10,6 +10,24 @@ export const userAnnotation = 'compose.gantry.dev/user';
 export const populateAnnotation = 'compose.gantry.dev/populate-volumes';
 
 /**
+ * Annotation on Task, set by the Compose converter. The ConfigMap and Secret volumes, separated by commas, of which
+ * the container gets a copy that its user owns, and that is writable unless the mount is read-only.
+ */
+export const copyAnnotation = 'compose.gantry.dev/copy-volumes';
+
+/**
+ * Annotation on Task, set by the Compose converter. If `true`, hostPath volumes are paths of the machine, even where
+ * a node of a local cluster has a directory of its own, such as /var/log.
+ */
+export const machinePathsAnnotation = 'compose.gantry.dev/machine-paths';
+
+/** Annotation on Task, set by `gantry up --watch`. If `true`, a container keeps its changed files when it restarts. */
+export const keepFilesAnnotation = 'compose.gantry.dev/keep-files';
+
+/** Annotation on Task, set by `gantry up --watch`. The agent restarts a container whose restart count is this number. */
+export const restartAnnotation = 'compose.gantry.dev/restart';
+
+/**
  * Annotation on Task, set by the Compose converter. How long the startup probe may fail before that counts as a
  * problem. The container keeps running.
  */

@@ -22,6 +22,7 @@ import { admitDeploymentAnnotations } from './deployment-annotations.ts';
 import { admitDeviceAdminAccess } from './device-admin-access.ts';
 import { admitGrants } from './escalation.ts';
 import { admitFleetDeployment } from './fleet-deployments.ts';
+import { admitHostAccess, admitHostPorts } from './host-access.ts';
 import { recordIngressHosts, recordRouteHosts } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
 import { warnOfIngress, warnOfIngressClass } from './ingress-annotations.ts';
@@ -123,6 +124,8 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitGrants, kinds: [isRbac] },
   { run: admitQueue, kinds: [Task], subresources: ['ephemeralcontainers'] },
   { run: admitNamespacePolicy, kinds: [Namespace], subresources: main },
+  { run: admitHostAccess, kinds: [Job] },
+  { run: admitHostPorts, kinds: [names.Service] },
   { run: admitSecurity, kinds: withTemplate, subresources: [mainResource, 'ephemeralcontainers'] },
   { run: admitPod, kinds: [isPod], verb: 'create' },
   { run: admitNewTask, kinds: [Task], verb: 'create' },

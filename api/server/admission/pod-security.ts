@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { someNames } from '../../../lib/name-list.ts';
 import { names, traitsOf } from '../../kinds/names.ts';
+import { withoutGrantedAccess } from '../../kinds/tasks/access-grant.ts';
 import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
 import type { Task, TaskSpec } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
@@ -14,6 +15,7 @@ import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
+import { grantedHostAccess } from './host-access.ts';
 import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
 import {
   admitPolicyLabels,
@@ -51,7 +53,15 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   if (places.length === 0 || (old && isDeepStrictEqual(placesOf(old), places))) return;
   const { namespace = '' } = object.metadata;
   const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf) ?? {};
-  const broken = brokenRules(rulesOf(labels, 'enforce'), places);
+  // A level that an administrator has chosen for the namespace overrides the grant of a job.
+  const grant = labels[`${securityPrefix}/enforce`] ? undefined : grantedHostAccess(call, object);
+  const enforced = grant
+    ? places.map(({ spec, path }) => ({
+        spec: withoutGrantedAccess(spec, (entry) => grant.includes(entry)),
+        path,
+      }))
+    : places;
+  const broken = brokenRules(rulesOf(labels, 'enforce'), enforced);
   // Reject the object if it violates the namespace's enforced security policy, unless it is a Kubernetes
   // workload such as a Deployment. As in Kubernetes, a violating workload only gets a warning here, and its
   // pods are rejected later. The pods of a FleetDeployment are created in other clusters.

@@ -7,6 +7,8 @@
  * require a task to explicitly disable privilege escalation or set a seccomp profile, because both are the
  * defaults in Gantry. Third, `baseline` forbids `nfs` volumes (docs/design/0069).
  */
+
+import { baselineCapabilities } from '../../kinds/tasks/access-grant.ts';
 import { capabilityName } from '../../kinds/tasks/capabilities-and-signals.ts';
 import { isSafeSysctl } from '../../kinds/tasks/sysctls.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
@@ -28,14 +30,6 @@ type Spec = Pick<
   | 'hostPID'
   | 'hostIPC'
 >;
-
-/** The Linux capabilities that the baseline level allows a container to add. */
-const baselineCapabilities = new Set(
-  (
-    'AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID ' +
-    'SYS_CHROOT'
-  ).split(' '),
-);
 
 /**
  * Returns the violations of a security level in a task spec. `path` is the field path of the spec within its

@@ -51,6 +51,7 @@ import type { PrepareExec } from './exec-command-line.ts';
 import { ExecProcess } from './exec-process.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';
+import { returnKeptLayer, takeKeptLayer } from './kept-layer.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 import { needsHolder, ProcessHolders } from './process-holders.ts';
 import { prepareContainerFiles, type RootfsOptions } from './root-filesystem.ts';
@@ -111,6 +112,7 @@ export class OciRuntime implements Runtime {
     const holder = needsHolder(spec) ? await this.#holders.ensure(spec) : undefined;
     if (holder && !('pid' in holder)) return holder;
     const { root } = spec;
+    if (spec.keptLayer) await takeKeptLayer(bundle, spec.keptLayer);
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
     const { mounts, ...files } = await prepareContainerFiles({ root, mounts: wanted }, places);
     const host = await withPrivatePaths(await this.#hostFacts(), spec.root, this.#options.privateFiles);
@@ -229,6 +231,7 @@ export class OciRuntime implements Runtime {
     await rm(join(this.#socketDirectory, cid), { recursive: true, force: true });
     await removeTaskDirectory(this.#runDirectory(cid));
     await this.#exits.remove(cid);
+    await returnKeptLayer(this.#bundle(cid));
     await removeTaskDirectory(this.#bundle(cid));
     await this.#holders.release(container.holder);
   }

@@ -116,7 +116,7 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
 /** Mounts the container's root overlay. `image` is the lower directory, already idmapped if necessary. */
 async function mountOverlay(image: string, { bundle, mounts, userRange }: RootfsOptions): Promise<string> {
   const [upper, work, merged] = [join(bundle, 'upper'), join(bundle, 'work'), join(mounts, 'root')];
-  for (const directory of [upper, work, merged]) await mkdir(directory, { mode: 0o755 });
+  for (const directory of [upper, work, merged]) await mkdir(directory, { recursive: true, mode: 0o755 });
   if (userRange) await chown(upper, userRange.base, userRange.base);
   const options = `lowerdir=${image},upperdir=${upper},workdir=${work}`;
   await runStartCommand('mount', ['-t', 'overlay', 'overlay', '-o', options, merged]);

@@ -2,10 +2,12 @@
  * `hostPath` and `local` volumes, which are paths on the node. A whole hostPath in a task's spec is mounted
  * directly, with its submounts (docs/design/0057).
  */
+
 import { type FileHandle, readlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import { machinePathsAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import type { HostPathType } from '../../../api/kinds/tasks/volume-types/host-path.ts';
 import type { NodeFacts } from '../../node/node-facts.ts';
 import { isAtOrBelow } from '../../runtime/oci/node-files.ts';
@@ -18,12 +20,14 @@ import type { MountSource, OpenRequest, VolumePlugin } from './volume-plugin.ts'
 
 export const hostPath: VolumePlugin<'hostPath'> = {
   inline: {
-    async open({ node, source }, request) {
+    async open({ node, record, source }, request) {
       const { subPath, readOnly } = request;
       // Only inline volumes may bypass the allowlist, as they need a privileged namespace. Any namespace can have
       // claims.
       const allowsAny = node.allowsAnyHostPath === true;
-      const handle = await openNodePath({ ...source, subPath, readOnly }, node, { allowsAny });
+      const isOfMachine = record.task.metadata.annotations?.[machinePathsAnnotation] === 'true';
+      const settings = isOfMachine ? { ...node, hostRoot: '/' } : node;
+      const handle = await openNodePath({ ...source, subPath, readOnly }, settings, { allowsAny });
       return {
         ...(await (subPath ? bindOpened(handle, request) : openWhole(handle, node, request))),
         volume: 'hostPath',

@@ -9,12 +9,15 @@ interface Reference {
   source: string;
 }
 
-export interface VolumeDefinition {
+export interface Storage {
+  size?: string | undefined;
+  storageClass?: string | undefined;
+}
+
+export interface VolumeDefinition extends Storage {
   at: Value;
   name: string;
   isExternal: boolean;
-  size?: string | undefined;
-  storageClass?: string | undefined;
 }
 
 export type FileDefinition = { externalName: string } | { content: Buffer; path?: string };
@@ -39,10 +42,7 @@ export class Definitions {
     });
     if (fields.driver && fields.driver.text() !== 'local')
       this.#warn(fields.driver, 'is not supported; choose the storage with x-gantry.storage_class');
-    const { size, storage_class } = fields['x-gantry']?.fields(['size', 'storage_class']) ?? {};
-    if (size && !(/[MGT]i?$/.test(size.text()) && isQuantity(size.text())))
-      throw size.error(`expected a size such as 500Mi or 20Gi, got ${JSON.stringify(size.text())}`);
-    return { at, ...identityOf(fields, reference), size: size?.text(), storageClass: storage_class?.text() };
+    return { at, ...identityOf(fields, reference), ...readStorage(fields['x-gantry']) };
   }
 
   file(section: 'secrets' | 'configs', reference: Reference): FileDefinition {
@@ -84,6 +84,14 @@ export class Definitions {
       `"${source}" is not defined under the top-level key ${section}${suggestion(source, defined.keys())}`,
     );
   }
+}
+
+/** Reads the `x-gantry` of a volume or a bind mount. */
+export function readStorage(at: Value | undefined): Storage {
+  const { size, storage_class } = at?.fields(['size', 'storage_class']) ?? {};
+  if (size && !(/[MGT]i?$/.test(size.text()) && isQuantity(size.text())))
+    throw size.error(`expected a size such as 500Mi or 20Gi, got ${JSON.stringify(size.text())}`);
+  return { size: size?.text(), storageClass: storage_class?.text() };
 }
 
 function identityOf(

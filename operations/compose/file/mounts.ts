@@ -1,6 +1,8 @@
 /** Reads what a service mounts: `volumes`, `tmpfs`, `secrets` and `configs`. */
+
 import { isAbsolute, posix } from 'node:path';
 import { isWindows } from '../../../lib/platform.ts';
+import { readStorage, type Storage } from './definitions.ts';
 import type { Value, Warn } from './value.ts';
 
 export interface Mount {
@@ -12,6 +14,14 @@ export interface Mount {
   readOnly: boolean;
   /** For a bind mount, whether the source was written as an absolute Linux path. */
   isAbsolute?: boolean;
+  /**
+   * For a bind mount, whether a missing source becomes a directory. The short syntax leaves this undefined, and the
+   * long syntax without a `bind` section gives `unset`.
+   */
+  createsSource?: 'always' | 'never' | 'unset' | undefined;
+  propagation?: 'HostToContainer' | 'Bidirectional' | undefined;
+  /** For a bind mount, the settings of the claim that may take its place. */
+  storage?: Storage | undefined;
   noCopy?: boolean | undefined;
   subPath?: string | undefined;
   sizeBytes?: number | undefined;
@@ -30,6 +40,10 @@ export function uniqueTargets<T extends { target: string }>(mounts: readonly T[]
   return [...new Map(mounts.map((mount) => [mount.target, mount])).values()];
 }
 
+export function isBelow({ target }: Mount, parent: Mount): boolean {
+  return target.startsWith(`${parent.target}/`);
+}
+
 export function readVolume(at: Value, warn: Warn): Mount {
   const mount = at.isText ? shortVolume(at, warn) : longVolume(at, warn);
   if (mount.type !== 'bind') return mount;
@@ -44,6 +58,15 @@ export function readVolume(at: Value, warn: Warn): Mount {
 /** The options accepted without a warning. SELinux labels and Docker Desktop's cache modes have no effect in Gantry. */
 const volumeOptions = ['ro', 'rw', 'nocopy', 'z', 'Z', 'cached', 'delegated', 'consistent'];
 
+const propagations = new Map<string, Mount['propagation']>([
+  ['private', undefined],
+  ['rprivate', undefined],
+  ['slave', 'HostToContainer'],
+  ['rslave', 'HostToContainer'],
+  ['shared', 'Bidirectional'],
+  ['rshared', 'Bidirectional'],
+]);
+
 /** Leaves `C:\data:/data` its drive letter. In `c:/data` and `c:/data:ro`, the letter is the name of a volume. */
 const colonUnlessOfDrive = /(?<!^[a-z]):|:(?![\\/][^:]*:\/)/i;
 
@@ -54,7 +77,7 @@ function shortVolume(at: Value, warn: Warn): Mount {
   const [source = '', target = '', mode] = parts.length === 1 ? ['', ...parts] : parts;
   const options = mode?.split(',') ?? [];
   for (const option of options)
-    if (!volumeOptions.includes(option))
+    if (!volumeOptions.includes(option) && !propagations.has(option))
       warn(at, `the option "${option}" is not supported, and has no effect`);
   return {
     at,
@@ -63,17 +86,25 @@ function shortVolume(at: Value, warn: Warn): Mount {
     target: targetOf(at, target),
     readOnly: options.includes('ro'),
     noCopy: options.includes('nocopy'),
+    propagation: options.map((option) => propagations.get(option)).find(Boolean),
   };
 }
 
 function longVolume(at: Value, warn: Warn): Mount {
   const types = ['volume', 'bind', 'tmpfs', 'image'] as const;
-  const fields = at.fields(['type', 'source', 'target', 'read_only', 'consistency', ...types]);
+  const fields = at.fields(['type', 'source', 'target', 'read_only', 'consistency', 'x-gantry', ...types]);
   if (!fields.type || !fields.target) throw at.error('type and target are required');
   const type = fields.type.oneOf(types);
   const source = fields.source?.text() ?? '';
   if (!source && (type === 'bind' || type === 'image')) throw at.error('source is missing');
-  fields.bind?.fields(['create_host_path', 'selinux'], { keys: 'propagation recursive', warn });
+  const bind = fields.bind?.fields(['create_host_path', 'propagation', 'selinux'], {
+    keys: 'recursive',
+    warn,
+  });
+  if (fields['x-gantry'] && type !== 'bind')
+    throw fields['x-gantry'].error(
+      "applies only to a bind mount; for a named volume, set it in the volume's definition",
+    );
   const volume = fields.volume?.fields(['nocopy', 'subpath'], { keys: 'labels', warn });
   return {
     at,
@@ -81,6 +112,9 @@ function longVolume(at: Value, warn: Warn): Mount {
     source,
     target: targetOf(fields.target, fields.target.text()),
     readOnly: fields.read_only?.flag() ?? false,
+    createsSource: !bind ? 'unset' : (bind.create_host_path?.flag() ?? true) ? 'always' : 'never',
+    propagation: bind?.propagation && propagations.get(bind.propagation.oneOf([...propagations.keys()])),
+    storage: fields['x-gantry'] && readStorage(fields['x-gantry']),
     noCopy: volume?.nocopy?.flag(),
     subPath: (volume ?? fields.image?.fields(['subpath']))?.subpath?.text(),
     sizeBytes: fields.tmpfs?.fields(['size'], { keys: 'mode', warn }).size?.bytes(),

@@ -20,6 +20,7 @@ import type { Fields, Value, Warn } from './value.ts';
 const supportedKeys = [
   ...deployKeys,
   'image', 'build', 'pull_policy', 'extends', 'profiles', 'labels', 'annotations', 'depends_on', 'healthcheck',
+  'develop',
   'command', 'entrypoint', 'working_dir', 'environment', 'env_file', 'init', 'tty', 'stdin_open',
   'stop_signal', 'stop_grace_period',
   'ports', 'expose', 'networks', 'network_mode', 'links', 'container_name', 'hostname', 'extra_hosts',
@@ -29,7 +30,7 @@ const supportedKeys = [
 ] as const;
 
 const unsupportedKeys = `attach blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota
-  cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec develop device_cgroup_rules devices dns
+  cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns
   domainname external_links isolation label_file logging mac_address mem_swappiness memswap_limit models
   oom_kill_disable oom_score_adj pids_limit platform post_start pre_start pre_stop provider pull_refresh_after
   runtime storage_opt ulimits use_api_socket userns_mode uts volumes_from`;

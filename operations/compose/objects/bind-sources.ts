@@ -1,180 +1,162 @@
 /**
- * Decides what stands in for each bind mount, and reads its files. Nodes are other machines, so they get a copy
- * of what the project's directory holds.
+ * Decides what each bind mount becomes. The nodes of a local cluster mount the path itself (machine-paths.ts). Other
+ * nodes are other machines, so they get a copy of the files (copied-files.ts), or a claim if there are none.
  */
-import { readdirSync, realpathSync, statSync } from 'node:fs';
-import { basename, join, posix, relative } from 'node:path';
-import { maxUploadBytes } from '../../../api/kinds/tasks/upload-volume.ts';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { basename, dirname, posix, relative } from 'node:path';
 import { messageOf } from '../../../lib/errors.ts';
-import { isWindows, isWithin, linuxPermissions } from '../../../lib/platform.ts';
-import { type PackedUpload, packUpload } from '../../run/pack-upload.ts';
-import {
-  isExecutable,
-  listProjectFiles,
-  type ProjectFiles,
-  sizeText,
-  totalBytes,
-} from '../../run/project-files.ts';
-import { readLocalFile, shownPath } from '../file/local-file.ts';
+import { isWindows, isWithin, withSlashes } from '../../../lib/platform.ts';
+import { shownPath } from '../file/local-file.ts';
 import type { Mount } from '../file/mounts.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import { suggestion } from '../file/value.ts';
 import { objectName } from './compose-object.ts';
-
-export interface CopiedFile {
-  /** Relative to the mounted directory, or the file's name. */
-  path: string;
-  content: Buffer;
-  mode?: number | undefined;
-  isSecret: boolean;
-}
+import { type CopiedSource, copyOfDirectory, copyOfFile } from './copied-files.ts';
+import { type HostPathSource, machinePathOf } from './machine-paths.ts';
 
 export type BindSource =
-  | { type: 'file'; file: CopiedFile }
-  | { type: 'files'; files: CopiedFile[] }
-  | { type: 'upload'; upload: PackedUpload; subPath?: string }
-  | { type: 'claim'; name: string }
-  | { type: 'hostPath' | 'omitted' };
+  | CopiedSource
+  | HostPathSource
+  /** `root` is the mount of the directory that the claim replaces. */
+  | { type: 'claim'; name: string; root: Mount; subPath?: string | undefined }
+  | { type: 'omitted' };
 
 export type BindSources = ReadonlyMap<Mount, BindSource>;
 
-/** Limits on the bind-mounted files that go into a ConfigMap, which should stay small enough to read. */
-const maxInlineBytes = 128 * 1024;
-const maxInlineFiles = 32;
-
-const timeZoneFiles = ['/etc/localtime', '/etc/timezone'];
-const configurationPath = /^(\/usr\/local)?\/etc\/|^\/docker-entrypoint/;
-const databaseFiles = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|dump\.rdb|appendonlydir)$/;
-
-export async function readBindSources(project: Project): Promise<BindSources> {
-  const sources = new Map<Mount, BindSource>();
-  for (const service of project.services)
-    for (const mount of service.mounts.filter(({ type }) => type === 'bind'))
-      try {
-        sources.set(mount, await sourceOf(mount, service, project));
-      } catch (error) {
-        throw mount.at.error(messageOf(error));
-      }
-  return sources;
+export interface BindTarget {
+  local: boolean;
+  /** The claims that already hold the data of bind mounts, and so must stay in use. */
+  keptClaims: ReadonlySet<string>;
 }
 
-async function sourceOf(mount: Mount, service: ComposeService, project: Project): Promise<BindSource> {
-  const { at, source } = mount;
-  if (basename(source) === 'docker.sock') {
-    project.warn(at, 'is not mounted, because nodes do not run Docker');
-    return { type: 'omitted' };
-  }
-  const isTimeZone = timeZoneFiles.includes(source);
-  // On Windows, a path that starts with a slash can only mean a file of the node.
-  const isOnNodeOnly = isWindows && mount.isAbsolute;
-  if (mount.isAbsolute && !isTimeZone && (isOnNodeOnly || !isWithin(project.directory, source))) {
-    project.warn(at, `mounts ${source} of the node that runs the task, which needs a privileged namespace`);
-    return { type: 'hostPath' };
-  }
-  const stats = isOnNodeOnly ? undefined : statSync(source, { throwIfNoEntry: false });
-  if (!stats && isTimeZone) {
-    project.warn(at, 'is not mounted, because this machine has no such file');
-    return { type: 'omitted' };
-  }
-  if (!stats) refuseMissingFile(source);
-  else if (!stats.isDirectory()) return fileSource(mount, project);
-  else if (readdirSync(source).some((name) => !/^\.(gitkeep|keep|gitignore|DS_Store)$/.test(name)))
-    return directorySource(mount, service, project);
-  const name = bindClaimName(mount, project);
-  project.warn(at, `${shownPath(source)} is empty or missing, so the volume pvc/${name} takes its place`);
-  return { type: 'claim', name };
+const timeZoneFiles = ['/etc/localtime', '/etc/timezone'];
+const engineSocket = /(^|[\\/])((docker|podman)\.sock(\.raw)?|docker_engine)$/;
+const fileExtension =
+  /.\.(bash|cer|cfg|cnf|conf|config|crt|csv|db|env|hcl|html|ini|js|json|key|lock|log|lua|mjs|pem|php|properties|py|rb|sh|sock|sql|sqlite3?|template|toml|ts|txt|xml|ya?ml)$/i;
+
+export function bindMountsOf({ services }: Project): Mount[] {
+  return services.flatMap(({ mounts }) => mounts).filter(({ type }) => type === 'bind');
 }
 
 export function bindClaimName({ source }: Mount, { directory }: Project): string {
   return objectName(relative(directory, source));
 }
 
-/** Throws for a missing source that looks like a file, such as nginx.conf. Docker would create a directory there. */
-function refuseMissingFile(path: string): void {
-  if (!/.\.[a-z]{2,10}$/i.test(basename(path))) return;
-  const parent = join(path, '..');
-  const siblings = statSync(parent, { throwIfNoEntry: false }) ? readdirSync(parent) : [];
-  throw new Error(`${shownPath(path)} does not exist${suggestion(basename(path), siblings)}`);
+export async function readBindSources(project: Project, target: BindTarget): Promise<BindSources> {
+  const sources = new Map<Mount, BindSource>();
+  for (const service of project.services)
+    for (const mount of service.mounts.filter(({ type }) => type === 'bind'))
+      try {
+        sources.set(mount, await sourceOf(mount, service, { project, ...target }));
+      } catch (error) {
+        throw mount.at.error(messageOf(error));
+      }
+  return sources;
 }
 
-async function fileSource({ at, source, readOnly }: Mount, { warn }: Project): Promise<BindSource> {
-  const stats = statSync(source);
-  const { size } = stats;
-  const path = basename(source);
-  if (!readOnly && (size === 0 || /\.(db|sqlite3?|log)$/.test(path)))
-    warn(at, 'the container gets a read-only copy of the file; keep data that changes in a named volume');
-  if (size <= maxInlineBytes) return { type: 'file', file: copiedFile(source, path) };
-  if (size > maxUploadBytes)
-    throw new Error(`the file is larger than ${sizeText(maxUploadBytes)}. ${advice}`);
-  const real = realpathSync(source);
-  const entry = {
-    path: basename(real),
-    bytes: size,
-    type: 'file',
-    isExecutable: isExecutable(source, stats),
-  } as const;
-  const files = { directory: join(real, '..'), entries: [entry], ignored: new Map(), skipped: new Map() };
-  return { type: 'upload', upload: await packUpload(files), subPath: entry.path };
-}
-
-const advice = "Put large files in the image, or copy them to a named volume with 'gantry cp'.";
-
-async function directorySource(
-  mount: Mount,
-  { mounts }: ComposeService,
-  { warn }: Project,
-): Promise<BindSource> {
-  const { at, source, target, readOnly } = mount;
-  const covered = mounts
-    .filter((other) => isBelow(other, mount))
-    .map((other) => posix.relative(target, other.target));
-  const files = await listProjectFiles(source, {
-    usesGitignore: false,
-    omitted: covered,
-    advice: `Add what the container does not need to .gantryignore. ${advice}`,
+/**
+ * Where a directory that becomes a claim lies inside another mounted directory, adds a mount of it there too. In
+ * Docker, both mounts show the same files.
+ */
+export function withNestedClaims(project: Project, target: BindTarget): Project {
+  const roots = bindMountsOf(project).filter((mount) => claimRootOf(mount, { project, ...target }) === mount);
+  const nestedIn = (outer: Mount): Mount[] =>
+    roots
+      .filter(({ source }) => source !== outer.source && isWithin(outer.source, source))
+      .map((root) => {
+        const path = posix.join(outer.target, withSlashes(relative(outer.source, root.source)));
+        return { ...root, at: outer.at, target: path, readOnly: outer.readOnly };
+      });
+  const services = project.services.map((service) => {
+    const mounts = [...service.mounts];
+    for (const outer of service.mounts.filter(
+      (mount) => mount.type === 'bind' && isOfProject(mount, project),
+    ))
+      for (const added of nestedIn(outer)) {
+        const isCovered = (other: Mount): boolean =>
+          other.target.length > outer.target.length && `${added.target}/`.startsWith(`${other.target}/`);
+        if (!service.mounts.some(isCovered)) mounts.push(added);
+      }
+    return mounts.length === service.mounts.length ? service : { ...service, mounts };
   });
-  for (const [path, reason] of files.skipped) warn(at, `${path} is not copied, because ${reason}`);
-  const isWritable = !readOnly && !configurationPath.test(target);
-  if (!isWritable && fitsInline(files)) {
-    const regular = files.entries.filter(({ type }) => type === 'file');
-    return { type: 'files', files: regular.map(({ path }) => copiedFile(join(source, path), path)) };
-  }
-  const database = files.entries.find(({ path }) => databaseFiles.test(path));
-  if (isWritable && database)
+  return { ...project, services };
+}
+
+type Inputs = BindTarget & { project: Project };
+
+async function sourceOf(mount: Mount, service: ComposeService, inputs: Inputs): Promise<BindSource> {
+  const { project, local } = inputs;
+  const { at, source } = mount;
+  if (engineSocket.test(source))
     throw new Error(
-      `${shownPath(source)} holds a database (${database.path}), whose changes would be lost; use a named volume, and copy the files to it with 'gantry cp'`,
+      'the Docker socket cannot be mounted, because nodes do not run Docker; remove the mount, or put the service in a profile that you do not select',
     );
-  if (!readOnly)
-    warn(
-      at,
-      `each task gets a copy of ${shownPath(source)}, and what it writes there is lost; add :ro, or use a named volume for data`,
-    );
-  return { type: 'upload', upload: await packUpload(files) };
+  if (timeZoneFiles.includes(source)) {
+    if (!isWindows && statSync(source, { throwIfNoEntry: false })?.isFile())
+      return copyOfFile({ ...mount, readOnly: true }, project);
+    project.warn(at, 'is not mounted, because this machine has no such file');
+    return { type: 'omitted' };
+  }
+  if (!local && !isOfProject(mount, project)) {
+    project.warn(at, `mounts ${source} of the node that runs the task, which needs a privileged namespace`);
+    return { type: 'hostPath', path: source };
+  }
+  const root = claimRootOf(mount, inputs);
+  if (!existsSync(source)) requireCreatable(mount, local);
+  if (root) return claimSource(mount, root, inputs);
+  if (local) return machinePathOf(mount, bindMountsOf(project), project.warn);
+  return statSync(source).isDirectory()
+    ? copyOfDirectory(mount, service, project)
+    : copyOfFile(mount, project);
 }
 
-export function isBelow({ target }: Mount, parent: Mount): boolean {
-  return target.startsWith(`${parent.target}/`);
+/** Any other source means a path of the node. On Windows, that is true of every path that starts with a slash. */
+function isOfProject({ isAbsolute, source }: Mount, { directory }: Project): boolean {
+  return !isAbsolute || (!isWindows && isWithin(directory, source));
 }
 
-function fitsInline(files: ProjectFiles): boolean {
-  const types = files.entries.map(({ type }) => type);
+/** Returns the mount whose directory is replaced by the claim that holds this mount's files, if there is one. */
+function claimRootOf(mount: Mount, { project, local, keptClaims }: Inputs): Mount | undefined {
+  const candidates = bindMountsOf(project)
+    .filter((other) => isOfProject(other, project) && isWithin(other.source, mount.source))
+    .sort((left, right) => left.source.length - right.source.length);
+  const kept = candidates.findLast((other) => keptClaims.has(bindClaimName(other, project)));
+  if (kept) return candidates.find(({ source }) => source === kept.source);
+  return local ? undefined : candidates.find(({ source }) => holdsNoFiles(source));
+}
+
+export function holdsNoFiles(path: string): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats) return true;
   return (
-    types.length <= maxInlineFiles &&
-    totalBytes(files) <= maxInlineBytes &&
-    types.includes('file') &&
-    !types.includes('symlink')
+    stats.isDirectory() &&
+    readdirSync(path).every((name) => /^\.(gitkeep|keep|gitignore|DS_Store)$/.test(name))
   );
 }
 
-function copiedFile(absolute: string, path: string): CopiedFile {
-  const mode = linuxPermissions(absolute, statSync(absolute));
-  const content = readLocalFile(absolute).bytes;
-  const looksSecret = /\.(env|key|p12|pfx|jks)\b|secret|passw|credential|token/i.test(path);
-  return {
-    path,
-    content,
-    mode: mode & 0o111 ? 0o755 : undefined,
-    isSecret: looksSecret || (mode & 0o004) === 0 || content.includes('PRIVATE KEY'),
-  };
+function claimSource(mount: Mount, root: Mount, { project, local }: Inputs): BindSource {
+  const name = bindClaimName(root, project);
+  const subPath = withSlashes(relative(root.source, mount.source)) || undefined;
+  const path = shownPath(root.source);
+  if (mount === root)
+    project.warn(
+      mount.at,
+      local
+        ? `the data of ${path} is in the volume pvc/${name}, which stays in use; to use the directory instead, stop the project with 'gantry delete -f', copy the data with 'gantry cp pvc/${name}:/ DIRECTORY', and delete the claim`
+        : `${path} is empty or missing, so the volume pvc/${name} takes its place${root.storage ? '' : '; it holds 1Gi, unless the mount has x-gantry.size'}`,
+    );
+  return { type: 'claim', name, root, subPath };
+}
+
+/** Throws unless a directory can take the place of the missing source. For a file, Docker would create one too. */
+function requireCreatable({ source, createsSource }: Mount, local: boolean): void {
+  const [name, parent] = [basename(source), dirname(source)];
+  const missing = `${shownPath(source)} does not exist`;
+  if (/^\/(dev|proc|sys)\//.test(source) && !source.startsWith('/dev/shm/')) throw new Error(missing);
+  if (createsSource === 'never' || (createsSource === 'unset' && local))
+    throw new Error(`${missing}; create it, or set bind.create_host_path to true`);
+  if (createsSource === 'always' || !fileExtension.test(name)) return;
+  const similar = suggestion(name, existsSync(parent) ? readdirSync(parent) : []);
+  throw new Error(`${missing}${similar}; create the file, or the directory if that is what you mean`);
 }

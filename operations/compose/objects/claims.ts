@@ -1,9 +1,9 @@
 /** Decides which mounts of a project are persistent, and creates their PersistentVolumeClaims. */
 import type { VolumeDefinition } from '../file/definitions.ts';
-import type { Mount } from '../file/mounts.ts';
+import { isBelow, type Mount } from '../file/mounts.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
-import { type BindSources, isBelow } from './bind-sources.ts';
+import { type BindSources, bindMountsOf } from './bind-sources.ts';
 import { type ComposeObject, compact, composeObject, objectName, projectLabel } from './compose-object.ts';
 
 const defaultSize = '1Gi';
@@ -21,15 +21,21 @@ export function claimsOf(project: Project, binds: BindSources): Claims {
   for (const service of project.services)
     for (const mount of service.mounts) {
       const bind = binds.get(mount);
+      const root = bind?.type === 'claim' ? bind.root : mount;
       const volume =
         bind?.type === 'claim'
-          ? { at: mount.at, name: bind.name, isExternal: false }
+          ? { at: root.at, name: bind.name, isExternal: false, ...storageOf(root, project) }
           : volumeOf(mount, service, project);
       if (!volume) continue;
       names.set(mount, objectName(volume.name));
-      if (!volume.isExternal) objects.set(mount.source || mount, claimObject(volume, project));
+      if (!volume.isExternal) objects.set(root.source || root, claimObject(volume, project));
     }
   return { objects: [...objects.values()], names };
+}
+
+/** Any of the mounts of a directory can have the settings of its claim. */
+function storageOf({ source }: Mount, project: Project): Mount['storage'] {
+  return bindMountsOf(project).find((mount) => mount.source === source && mount.storage)?.storage;
 }
 
 function volumeOf(mount: Mount, service: ComposeService, project: Project): VolumeDefinition | undefined {

@@ -2,21 +2,25 @@
 
 import type { PackedUpload } from '../../run/pack-upload.ts';
 import { buildGroups, imageNameOf } from '../build-groups.ts';
+import type { Mount } from '../file/mounts.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import { backupObjects, labeledClaims } from './backups.ts';
-import { readBindSources } from './bind-sources.ts';
+import { readBindSources, withNestedClaims } from './bind-sources.ts';
 import { claimsOf } from './claims.ts';
 import type { ComposeObject } from './compose-object.ts';
 import { ingressObjects } from './ingress.ts';
 import { type ConvertedJob, convertJob } from './job.ts';
 import { runsOnce } from './job-policy.ts';
+import { forLocalCluster } from './local-cluster.ts';
 import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
 import type { ProjectStorage } from './task-volumes.ts';
 
 export interface ConvertOptions {
   /** Whether the target is a local cluster on this machine, whose nodes share the machine's files and ports. */
   local?: boolean;
+  /** The claims that already hold the data of bind mounts. `withKeptClaims()` finds them. */
+  keptClaims?: ReadonlySet<string>;
 }
 
 export interface Conversion {
@@ -25,16 +29,19 @@ export interface Conversion {
   /** Each object comes after the objects that it needs. Built images are named by tag, not yet by digest. */
   objects: ComposeObject[];
   uploads: PackedUpload[];
+  /** The paths that tasks mount from their node. */
+  hostPaths: Mount[];
   /** Returns the objects with their images replaced by `images`, which is keyed by service name. */
   withImages(images: ReadonlyMap<string, string>): ComposeObject[];
 }
 
 /** Needs no cluster. Throws ApiError BadRequest, with the file and line, for the first error. */
 export async function convertProject(
-  project: Project,
-  { local = false }: ConvertOptions = {},
+  written: Project,
+  { local = false, keptClaims = new Set() }: ConvertOptions = {},
 ): Promise<Conversion> {
-  const binds = await readBindSources(project);
+  const project = withNestedClaims(written, { local, keptClaims });
+  const binds = await readBindSources(project, { local, keptClaims });
   const inputs = { project, binds, local };
   warnOfSeparateNetworks(project);
   const objects = objectsOf(inputs, new Map());
@@ -44,6 +51,7 @@ export async function convertProject(
     local,
     objects,
     uploads: [...binds.values()].flatMap((bind) => (bind.type === 'upload' ? [bind.upload] : [])),
+    hostPaths: [...binds].flatMap(([mount, { type }]) => (type === 'hostPath' ? [mount] : [])),
     withImages: (images) => (images.size === 0 ? objects : objectsOf(inputs, images)),
   };
 }
@@ -63,12 +71,12 @@ function objectsOf(
   for (const service of project.services) {
     const result = convertJob(service, { project, local, binds, claims, imageOf, converted });
     converted.set(service.name, result);
-    const services = serviceObjects(service, project);
+    const services = serviceObjects(service, project, local);
     const needsName = !runsOnce(service, project) || service.ports.length + service.exposed.length > 0;
     objects.push(...result.configuration, ...(needsName ? services : []), result.job);
     objects.push(...ingressObjects(service, project), ...backupObjects(service, project, claims));
   }
-  return objects;
+  return local ? objects.map((object) => forLocalCluster(object, project)) : objects;
 }
 
 function requireUniqueNames(objects: readonly ComposeObject[]): void {

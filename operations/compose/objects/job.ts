@@ -68,6 +68,7 @@ export function convertJob(service: ComposeService, inputs: JobInputs): Converte
       annotations: compact({
         ...annotationsOf(service, warn),
         [userAnnotation]: namedUser(service),
+        ...storage.annotations,
         [populateAnnotation]: [...storage.populated].join() || undefined,
         [unhealthyAfterAnnotation]: service.healthCheck && `${unhealthyAfterSeconds(service.healthCheck)}`,
         [checksumAnnotation]: checksumOf(service, configuration, inputs),

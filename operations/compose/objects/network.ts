@@ -27,7 +27,7 @@ export function usesHostNetwork({ fields }: ComposeService): boolean {
   return fields.network_mode?.text() === 'host';
 }
 
-export function serviceObjects(service: ComposeService, project: Project): ComposeObject[] {
+export function serviceObjects(service: ComposeService, project: Project, local: boolean): ComposeObject[] {
   const { name, ports, exposed, healthCheck, fields } = service;
   const selector = { [jobNameLabel]: objectName(name) };
   const objectOf = (at: Value, metadata: Json, { ports, ...spec }: Json): ComposeObject =>
@@ -54,7 +54,7 @@ export function serviceObjects(service: ComposeService, project: Project): Compo
       : [];
   const restricted = ports.filter(({ hostIp }) => hostIp && hostIp !== '0.0.0.0' && hostIp !== '::');
   for (const { at, hostIp = '' } of restricted)
-    if (!isLoopback(hostIp))
+    if (!local && !isLoopback(hostIp))
       project.warn(at, `cannot be published on ${hostIp} alone, so it gets only a cluster IP`);
   return [
     ...named,

@@ -1,13 +1,16 @@
 /** Turns what one service mounts into the volumes of its tasks, and the ConfigMap and Secret behind them. */
 import { posix } from 'node:path';
+import { copyAnnotation, machinePathsAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import { formatBytes } from '../../../api/meta/quantity.ts';
 import type { FileMount, Mount } from '../file/mounts.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
-import type { BindSource, BindSources, CopiedFile } from './bind-sources.ts';
+import type { BindSource, BindSources } from './bind-sources.ts';
 import { type Claims, colocatedClaims } from './claims.ts';
 import { compact, type Json, objectName } from './compose-object.ts';
+import { type CopiedFile, isPrivate } from './copied-files.ts';
 import { FileSet, unusedName } from './file-set.ts';
+import type { HostPathSource } from './machine-paths.ts';
 
 export interface ProjectStorage {
   project: Project;
@@ -23,16 +26,21 @@ export class TaskVolumes {
   readonly populated = new Set<string>();
   readonly configMap: FileSet;
   readonly secret: FileSet;
+  /** The annotations that the mounts need on the task. */
+  readonly annotations: Record<string, string> = {};
   readonly #sources = new Map<string, Json>();
 
-  constructor(service: ComposeService, { project, binds, claims }: ProjectStorage) {
+  constructor(service: ComposeService, { project, local, binds, claims }: ProjectStorage) {
     this.configMap = new FileSet('ConfigMap', objectName(`${service.name}-files`));
     this.secret = new FileSet('Secret', this.configMap.name);
     for (const claimName of colocatedClaims(service, project, claims))
       this.#sources.set(claimName, { persistentVolumeClaim: { claimName } });
     for (const mount of service.mounts) {
       const [bind, claim] = [binds.get(mount), claims.names.get(mount)];
-      if (bind && claim === undefined) this.#addBind(mount, bind);
+      if (mount.propagation === 'Bidirectional' && !service.fields.privileged?.flag())
+        throw mount.at.error('shared propagation needs privileged: true; to only receive mounts, use rslave');
+      if (bind?.type === 'hostPath' && local) this.annotations[machinePathsAnnotation] = 'true';
+      if (bind) this.#addBind(mount, bind);
       else this.#addVolume(mount, claim);
     }
     for (const section of ['secrets', 'configs'] as const)
@@ -55,23 +63,40 @@ export class TaskVolumes {
   }
 
   #addBind(mount: Mount, bind: BindSource): void {
-    const { target } = mount;
-    if (bind.type === 'hostPath') this.#add(mount, { hostPath: { path: mount.source } });
-    if (bind.type === 'file') this.#addFile(target, bind.file);
+    const { target, readOnly } = mount;
+    if (bind.type === 'hostPath') this.#addHostPath(mount, bind);
+    if (bind.type === 'claim') this.#mount({ target, readOnly, subPath: bind.subPath }, bind.name);
+    if (bind.type === 'upload')
+      this.#add({ target, readOnly, subPath: bind.subPath }, { upload: { name: bind.upload.name } });
+    if (bind.type === 'file') {
+      this.#addFile(target, bind.file);
+      this.#copyLast([bind.file], bind.readOnly);
+    }
     if (bind.type === 'files') {
       const set = bind.files.some(({ isSecret }) => isSecret) ? this.secret : this.configMap;
       const items = bind.files.map(({ path, content, mode }) =>
         compact({ key: set.add(path, content), path, mode }),
       );
       this.#add({ target }, fileSource(set, { items }));
+      this.#copyLast(bind.files, readOnly);
     }
-    if (bind.type === 'upload') {
-      const { subPath, upload } = bind;
-      this.#add(
-        { target, subPath, readOnly: mount.readOnly || subPath !== undefined },
-        { upload: { name: upload.name } },
-      );
-    }
+  }
+
+  #addHostPath({ target, readOnly, propagation }: Mount, { path, pathType, subPath }: HostPathSource): void {
+    // As in Docker, a read-only mount covers the file systems below it, unless mounts propagate.
+    const isRecursive = readOnly && !propagation && !subPath && (pathType ?? 'Directory') === 'Directory';
+    const options = {
+      mountPropagation: propagation,
+      recursiveReadOnly: isRecursive ? 'IfPossible' : undefined,
+    };
+    this.#add({ target, readOnly, subPath, options }, { hostPath: compact({ path, type: pathType }) });
+  }
+
+  /** Has the agent copy the files of the last mount, if the container's user must write or own them. */
+  #copyLast(files: readonly CopiedFile[], readOnly: boolean): void {
+    if (readOnly && !files.some(({ mode }) => isPrivate(mode))) return;
+    const mount = Object.assign(this.mounts.at(-1)!, readOnly && { readOnly });
+    this.annotations[copyAnnotation] = [this.annotations[copyAnnotation] ?? [], mount['name']].flat().join();
   }
 
   #addDefinedFile(section: 'secrets' | 'configs', mount: FileMount, { definitions }: Project): void {
@@ -99,13 +124,15 @@ export class TaskVolumes {
     return this.#mount(place, name);
   }
 
-  #mount({ target, subPath, readOnly }: MountPlace, name: string): string {
-    this.mounts.push(compact({ name, mountPath: target, subPath, readOnly: readOnly || undefined }));
+  #mount({ target, subPath, readOnly, options }: MountPlace, name: string): string {
+    this.mounts.push(
+      compact({ name, mountPath: target, subPath, readOnly: readOnly || undefined, ...options }),
+    );
     return name;
   }
 }
 
-type MountPlace = Pick<Mount, 'target' | 'subPath'> & { readOnly?: boolean };
+type MountPlace = Pick<Mount, 'target' | 'subPath'> & { readOnly?: boolean; options?: Json };
 
 function memorySource(bytes: number | undefined): Json {
   return { emptyDir: compact({ medium: 'Memory', sizeLimit: bytes ? formatBytes(bytes) : undefined }) };

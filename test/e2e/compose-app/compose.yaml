@@ -5,7 +5,7 @@ services:
       sh -c 'echo $$(cat /greeting; wget -qO- http://data_store:7000/seed http://data_store:7000/schema) > /www/index.html
       && exec httpd -f -p 80 -h /www'
     init: true
-    ports: ["8080:80"]
+    ports: ["80"]
     volumes: [./greeting.txt:/greeting]
     depends_on:
       migrate: {condition: service_completed_successfully}

@@ -17,6 +17,7 @@ type Json = ReturnType<typeof JSON.parse>;
 interface Demand {
   job?: object;
   labels?: object;
+  annotations?: object;
   task?: object;
   container?: object;
 }
@@ -132,6 +133,13 @@ const guards: Guard[] = [
   },
   { name: 'privileged container', demand: { container: { securityContext: { privileged: true } } } },
   { name: 'host path', demand: { task: { volumes: [{ name: 'root', hostPath: { path: '/' } }] } } },
+  {
+    name: 'grant of host access',
+    demand: {
+      annotations: { 'gantry.dev/host-access': '["hostPath:/:ro"]' },
+      task: { volumes: [{ name: 'root', hostPath: { path: '/' } }] },
+    },
+  },
   { name: 'host PID namespace', demand: { task: { hostPID: true } } },
   { name: 'restricted level', demand: {}, labels: { [enforce]: 'restricted' } },
   {
@@ -240,7 +248,9 @@ const containerOf = (demand: Demand, name = 'wanted'): object => ({
 /** Returns an object of the kind that asks for `demand`, as far as the kind has fields for it. */
 function draftOf(maker: TaskMaker, demand: Demand, containerName?: string): Json {
   const spec = maker.spec({ containers: [containerOf(demand, containerName)], ...demand.task });
-  const object = JSON.parse(JSON.stringify({ metadata: { name: 'it' }, spec }));
+  const object = JSON.parse(
+    JSON.stringify({ metadata: { name: 'it', annotations: demand.annotations }, spec }),
+  );
   const above = (levels: number): Json =>
     maker.field
       .split(/[.[\]]+/)

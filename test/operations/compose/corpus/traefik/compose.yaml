@@ -8,8 +8,6 @@ services:
     security_opt: [no-new-privileges:true]
     cap_drop: [ALL]
     cap_add: [NET_BIND_SERVICE]
-    volumes:
-      - "/var/run/docker.sock:/var/run/docker.sock:ro"
   whoami:
     image: traefik/whoami
     scale: 2

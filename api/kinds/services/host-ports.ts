@@ -1,0 +1,37 @@
+/** The ports of a local cluster's machine that lead to a Service (docs/design/0117). Pure functions. */
+import { familyOf, hostAndPort } from '../../../lib/ip-address.ts';
+
+/**
+ * Annotation on Service, set by administrators. The ports that the machine of a local cluster forwards to the Service,
+ * as `[IP:]HOST_PORT:SERVICE_PORT/PROTOCOL`, separated by commas. The default IP is localhost, and the host port 0
+ * means any free port.
+ */
+export const hostPortsAnnotation = 'gantry.dev/host-ports';
+
+export interface HostPort {
+  /** Unset for localhost, in both IP families. */
+  ip: string | undefined;
+  /** 0 if any free port will do. */
+  hostPort: number;
+  servicePort: number;
+  protocol: 'tcp' | 'udp';
+}
+
+export function formatHostPort({ ip, hostPort, servicePort, protocol }: HostPort): string {
+  return `${ip === undefined ? hostPort : hostAndPort(ip, hostPort)}:${servicePort}/${protocol}`;
+}
+
+/** Parses the annotation's value. Returns undefined if an entry is invalid. */
+export function parseHostPorts(text: string | undefined): HostPort[] | undefined {
+  const ports = (text?.split(',') ?? []).map(parseHostPort);
+  return ports.every((port) => port !== undefined) ? ports : undefined;
+}
+
+function parseHostPort(entry: string): HostPort | undefined {
+  const [, ipv6, ip = ipv6, host, service, protocol] =
+    /^(?:\[([\da-fA-F:.]+)\]:|([\d.]+):)?(\d{1,5}):(\d{1,5})\/(tcp|udp)$/.exec(entry) ?? [];
+  const [hostPort, servicePort] = [Number(host), Number(service)];
+  const isAddress = ip === undefined || familyOf(ip) !== undefined;
+  if (!isAddress || !(hostPort <= 65_535 && servicePort >= 1 && servicePort <= 65_535)) return undefined;
+  return { ip, hostPort, servicePort, protocol: protocol as HostPort['protocol'] };
+}

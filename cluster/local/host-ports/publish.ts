@@ -1,0 +1,65 @@
+/** What a command does to publish ports on the machine: check them, start their forwarding, and wait for it. */
+import { formatHostPort, type HostPort } from '../../../api/kinds/services/host-ports.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { poll } from '../../../lib/poll.ts';
+import { writeJson } from '../../host/json-file.ts';
+import { reloadSupervisor } from '../../supervisor-control.ts';
+import { type ClusterHome, readRecord } from '../cluster-home.ts';
+import { withMachineLock } from '../machine-lock.ts';
+import { forwardPort } from './forwarders.ts';
+import { holderOf, type PortState, portProblem, readPortStates } from './port-states.ts';
+
+/** Long enough for the forwarding process to start on a busy machine. */
+const openTimeoutMs = 60_000;
+/** How long a port may stay in use, because the process may not yet have seen that its previous Service is gone. */
+const problemTimeoutMs = 3000;
+
+/** Returns why the port cannot be opened, if so. A port that `isOwn` accepts is about to be released or kept. */
+export async function checkHostPort(
+  wanted: HostPort,
+  {
+    states,
+    isOwn,
+    clock,
+  }: { states: readonly PortState[]; isOwn: (state: PortState) => boolean; clock: Clock },
+): Promise<string | undefined> {
+  const holder = holderOf(wanted, states);
+  if (holder && isOwn(holder)) return undefined;
+  try {
+    // Nothing listens on the discard port, so a client that connects in this instant is turned away.
+    (await forwardPort(wanted, { host: '127.0.0.1', port: 9 }, clock))();
+    return undefined;
+  } catch (error) {
+    return portProblem(wanted, error, holder);
+  }
+}
+
+/** Makes the supervisor run the forwarding process from now on. Clusters that publish nothing do without it. */
+export async function enableHostPorts(home: ClusterHome, clock: Clock): Promise<void> {
+  if (!(await readRecord(home))?.hostPorts)
+    await withMachineLock(clock, async () => {
+      const record = await readRecord(home);
+      if (record) await writeJson(home.recordFile, { ...record, hostPorts: true });
+    });
+  await reloadSupervisor(home);
+}
+
+/** Waits until the ports are open or have failed, and returns their states in the same order. */
+export async function awaitHostPorts(
+  home: ClusterHome,
+  ports: readonly PortState[],
+  { clock, signal }: { clock: Clock; signal: AbortSignal },
+): Promise<PortState[]> {
+  const keyOf = ({ namespace, service, wanted }: PortState): string =>
+    `${namespace}/${service} ${formatHostPort(wanted)}`;
+  const problem = `the cluster does not forward ports; if an older Gantry started it, run 'gantry down --keep-data' and 'gantry up'`;
+  let reportedMs: number | undefined;
+  const check = async (isLast: boolean): Promise<PortState[] | false> => {
+    const known = new Map((await readPortStates(home)).map((state) => [keyOf(state), state]));
+    const states = ports.map((port) => known.get(keyOf(port)) ?? { ...port, problem });
+    if (ports.every((port) => known.has(keyOf(port)))) reportedMs ??= clock.monotonicMs();
+    const hasFailed = reportedMs !== undefined && clock.monotonicMs() - reportedMs >= problemTimeoutMs;
+    return (isLast || hasFailed || states.every(({ port }) => port !== undefined)) && states;
+  };
+  return (await poll(check, { clock, intervalMs: 50, timeoutMs: openTimeoutMs, signal }))!;
+}
