@@ -31,6 +31,7 @@ const entries = {
   // dist/cli/main.js starts this one (see `cliEntry`).
   'programs/gantry': 'cli/main.ts',
   'api/server/main': 'api/server/main.ts',
+  'operations/apps/deployer/main': 'operations/apps/deployer/main.ts',
   'controllers/main': 'controllers/main.ts',
   'controllers/ingress/proxy/main': 'controllers/networking/ingress/proxy/main.ts',
   'controllers/ingress/proxy/password-worker': 'controllers/networking/ingress/proxy/auth/password-worker.ts',

@@ -3,6 +3,7 @@
  * command.
  */
 import { administrationRows } from './administration-rows.ts';
+import { appRows } from './apps/app-rows.ts';
 import type { CommandRow } from './command.ts';
 import {
   all,
@@ -205,6 +206,11 @@ const writeRows: readonly CommandRow[] = [
       filename,
       recursive,
       ...composeFlags,
+      {
+        flags: '--prune',
+        description:
+          'delete the objects of the application that the files no longer have, except for volumes',
+      },
       {
         flags: '--atomic',
         description:
@@ -454,6 +460,7 @@ const sections: Record<string, readonly CommandRow[]> = {
   'Several clusters': memberRows,
   'Inspect objects': readRows,
   'Change objects': writeRows,
+  Applications: appRows,
   'Work with running tasks': taskRows,
   Workflows: workflowRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],

@@ -17,6 +17,7 @@ const everydayCommands: Record<string, Record<string, string>> = {
   },
   'Deploy and run': {
     apply: 'create or update objects from manifests or Compose files',
+    app: 'deploy from Git, with previews and rollbacks',
     build: 'build an image, and store it in the cluster',
     run: 'run a command as a batch job',
     trigger: 'start a run of a cron job or workflow template',

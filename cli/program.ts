@@ -29,6 +29,7 @@ export const versionFlag: CommandFlag = { flags: '--version', description: 'prin
 
 /** The summary of each command that only groups subcommands. */
 export const groups: Record<string, string> = {
+  app: 'deploy applications from Git, and roll them back',
   image: 'manage the stored images, and those on the nodes',
   rollout: 'manage the rollout of jobs and workloads',
   set: 'update the images, environment or resources of containers',

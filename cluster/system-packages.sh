@@ -108,6 +108,7 @@ for set in "$@"; do
       ;;
     test)
       need kubectl kubernetes-client
+      need age age
       need linux.uml user-mode-linux
       need docker-registry docker-registry docker-registry
       need curl curl

@@ -23,6 +23,8 @@ import {
 import { serviceAccountController } from './access/service-account/service-account.ts';
 import { tokenCleaner } from './access/token-cleaner/reconcile.ts';
 import { addControllers } from './add-controllers.ts';
+import { previewController } from './applications/previews/reconcile.ts';
+import { applicationController } from './applications/reconcile.ts';
 import { jobAutoscalerController } from './autoscaling/horizontal-autoscaler/job-autoscaler.ts';
 import { autoscalerController } from './autoscaling/horizontal-autoscaler/reconcile.ts';
 import { scaleFromZeroController } from './autoscaling/horizontal-autoscaler/scale-from-zero.ts';
@@ -148,6 +150,8 @@ const controllers = (
   artifactCleanupController,
   cronWorkflowController,
   backfillController,
+  applicationController,
+  previewController(),
   jobPlacementController(members),
   jobDispatchController(members),
   abandonedCopyController(members),

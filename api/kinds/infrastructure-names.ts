@@ -42,12 +42,12 @@ export const infrastructureNames = {
   VolumeSnapshot: declareKind(
     'VolumeSnapshot',
     { ...snapshots, namespaced: true },
-    { ...basic, health: 'snapshot', roles: editable('status') },
+    { ...basic, holds: 'data', health: 'snapshot', roles: editable('status') },
   ),
   VolumeSnapshotContent: declareKind(
     'VolumeSnapshotContent',
     { ...snapshots, shortNames: ['vsc', 'vscs'] },
-    basic,
+    { ...basic, holds: 'data' },
   ),
   VolumeSnapshotClass: declareKind(
     'VolumeSnapshotClass',

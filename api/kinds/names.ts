@@ -39,7 +39,9 @@ const accessControl = { ...appConfig, roles: { read: 'admin', write: 'admin' } }
 const autoscaling = { ...managed, restorable: true, health: 'autoscaler', affectsScheduling: true } as const;
 const withoutRollout = { type: 'Replicated', rollout: false } as const;
 const cron = { ...managed, restorable: true, health: 'cron' } as const;
-const task = { ...basic, template: { type: 'Task', path: 'spec' } } as const;
+const data = { holds: 'data' } as const;
+const run = { holds: 'run' } as const;
+const task = { ...basic, ...run, template: { type: 'Task', path: 'spec' } } as const;
 const podSubresources = [
   'attach',
   'ephemeralcontainers',
@@ -63,6 +65,7 @@ export const names = {
   ),
   BatchJob: declareKind('Job', batch, {
     ...managed,
+    ...run,
     template: { type: 'Kubernetes', path: 'spec' },
     workload: { type: 'Batch', rollout: false },
     health: 'batchJob',
@@ -130,6 +133,7 @@ export const names = {
     { ...gantry, shortNames: ['wf'] },
     {
       ...basic,
+      ...run,
       template: { type: 'Workflow', path: 'spec' },
       health: 'workflow',
       roles: editable('approval', 'retry', 'status', 'stop'),
@@ -140,14 +144,20 @@ export const names = {
     { ...gantry, shortNames: ['wft'], categories: [] },
     { ...appConfig, template: { type: 'Workflow', path: 'spec' } },
   ),
-  Backfill: declareKind('Backfill', gantryOnly, { ...managed, health: 'backfill', affectsScheduling: true }),
+  Backfill: declareKind('Backfill', gantryOnly, {
+    ...managed,
+    ...run,
+    health: 'backfill',
+    affectsScheduling: true,
+  }),
+  Application: declareKind('Application', gantryOnly, { ...managed, health: 'application' }),
   Queue: declareKind('Queue', { ...gantryCluster, shortNames: ['gq'] }, { ...viewable, health: 'queue' }),
   NodePool: declareKind(
     'NodePool',
     { ...gantryCluster, shortNames: ['np'] },
     { ...viewable, health: 'nodePool', affectsScheduling: true },
   ),
-  NodeMaintenance: declareKind('NodeMaintenance', gantryCluster, { ...basic, health: 'maintenance' }),
+  NodeMaintenance: declareKind('NodeMaintenance', gantryCluster, { ...basic, ...run, health: 'maintenance' }),
   NodeHealthCheck: declareKind('NodeHealthCheck', gantryCluster, { ...basic, health: 'nodeCheck' }),
   Reservation: declareKind(
     'Reservation',
@@ -156,15 +166,16 @@ export const names = {
   ),
   Probe: declareKind('Probe', gantryOnly, { ...managed, restorable: true, health: 'probe' }),
   MemberCluster: declareKind('MemberCluster', { ...gantryCluster, shortNames: ['member', 'members'] }, basic),
-  BackupTarget: declareKind('BackupTarget', gantryCluster, basic),
-  VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, health: 'operation' }),
+  BackupTarget: declareKind('BackupTarget', gantryCluster, { ...basic, ...data }),
+  VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, ...data, health: 'operation' }),
   VolumeBackupSchedule: declareKind('VolumeBackupSchedule', gantryOnly, {
     ...managed,
     health: 'backupSchedule',
   }),
-  VolumeRestore: declareKind('VolumeRestore', gantryOnly, { ...managed, health: 'operation' }),
+  VolumeRestore: declareKind('VolumeRestore', gantryOnly, { ...managed, ...run, health: 'operation' }),
   VolumeMove: declareKind('VolumeMove', gantryOnly, {
     ...basic,
+    ...run,
     health: 'operation',
     roles: readOnly('status'),
   }),
@@ -178,7 +189,7 @@ export const names = {
   ControllerRevision: declareKind('ControllerRevision', { ...apps, categories: [] }, viewable),
   // Nothing runs the template of a PodTemplate, so admission does not check it.
   PodTemplate: declareKind('PodTemplate', core, { ...basic, restorable: true }),
-  Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, viewable),
+  Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, { ...viewable, ...data }),
   Node: declareKind(
     'Node',
     { ...coreCluster, shortNames: ['no'] },
@@ -217,12 +228,12 @@ export const names = {
   PersistentVolume: declareKind(
     'PersistentVolume',
     { ...coreCluster, shortNames: ['pv'] },
-    { ...basic, health: 'volume' },
+    { ...basic, ...data, health: 'volume' },
   ),
   PersistentVolumeClaim: declareKind(
     'PersistentVolumeClaim',
     { ...core, shortNames: ['pvc'] },
-    { ...basic, health: 'claim', roles: editable() },
+    { ...basic, ...data, health: 'claim', roles: editable() },
   ),
   StorageClass: declareKind(
     'StorageClass',
@@ -262,7 +273,7 @@ export const names = {
   CustomResourceDefinition: declareKind(
     'CustomResourceDefinition',
     { ...extensions, group: 'apiextensions.k8s.io', shortNames: ['crd', 'crds'] },
-    basic,
+    { ...basic, ...data },
   ),
   MutatingWebhookConfiguration: declareKind('MutatingWebhookConfiguration', admission, basic),
   ValidatingWebhookConfiguration: declareKind('ValidatingWebhookConfiguration', admission, basic),

@@ -11,6 +11,7 @@ import { mutatingWebhookConfigurationKind } from './admission/mutating-webhook-c
 import { validatingAdmissionPolicyKind } from './admission/validating-admission-policy.ts';
 import { validatingAdmissionPolicyBindingKind } from './admission/validating-admission-policy-binding.ts';
 import { validatingWebhookConfigurationKind } from './admission/validating-webhook-configuration.ts';
+import { applicationKind } from './applications/application.ts';
 import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
 import { autoscalerV1Kind } from './autoscaling/horizontal-pod-autoscaler-v1.ts';
 import { nodePoolKind } from './autoscaling/node-pool.ts';
@@ -108,6 +109,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(workflowTemplateKind),
   anyKind(cronWorkflowKind),
   anyKind(backfillKind),
+  anyKind(applicationKind),
   anyKind(fleetDeploymentKind),
   anyKind(queueKind),
   anyKind(nodePoolKind),

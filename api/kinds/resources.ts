@@ -71,6 +71,10 @@ export const StoredImage = resource<import('./images/stored-image.ts').StoredIma
 export type StoredImage = import('./images/stored-image.ts').StoredImage;
 export const Upload = resource<import('./storage/upload.ts').Upload>(names.Upload);
 export type Upload = import('./storage/upload.ts').Upload;
+export const Application = resource<import('./applications/application-shapes.ts').Application>(
+  names.Application,
+);
+export type Application = import('./applications/application-shapes.ts').Application;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
 export const MemberCluster = resource<import('./fleet/member-cluster.ts').MemberCluster>(names.MemberCluster);
@@ -287,6 +291,7 @@ const foreignResources = [
  * deleted.
  */
 export const builtinResources: readonly Resource<KubeObject>[] = [
+  Application,
   HorizontalPodAutoscaler,
   Backfill,
   FleetDeployment,

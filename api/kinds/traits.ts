@@ -36,6 +36,11 @@ export interface Traits {
    */
   restorable: boolean;
   /**
+   * What an object stands for. An application never prunes `data`, because deleting it can delete a volume's contents.
+   * A rollback of an application restores only `settings`, because applying a `run` would repeat its work.
+   */
+  holds: 'settings' | 'data' | 'run';
+  /**
    * Whether an object that is not a workload can add tasks, or change what they request or where they fit.
    * `gantry plan` warns that it does not simulate such an object.
    */
@@ -97,6 +102,7 @@ export const basic = {
   workload: undefined,
   schedule: undefined,
   restorable: false,
+  holds: 'settings',
   affectsScheduling: false,
   health: 'conditions',
   roles: { read: 'cluster-admin', write: 'cluster-admin' },

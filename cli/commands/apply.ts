@@ -16,7 +16,7 @@ import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '.
 import { manifestClient } from '../manifests/manifest-client.ts';
 import type { FileOptions } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { writeManifests } from '../manifests/source-manifests.ts';
+import { type ConvertedSources, writeManifests } from '../manifests/source-manifests.ts';
 import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { printServerWarning } from '../output/server-warning.ts';
@@ -25,6 +25,7 @@ import type { GlobalOptions } from '../session.ts';
 export interface ApplyOptions extends FileOptions, WriteOptions {
   output?: string;
   atomic?: boolean;
+  prune?: boolean;
   wait?: boolean;
   rollback?: boolean;
   timeout?: string;
@@ -33,11 +34,27 @@ export interface ApplyOptions extends FileOptions, WriteOptions {
   fieldManager?: string;
 }
 
-export const apply: CommandFunction<ApplyOptions> = (context, _args, options) =>
-  writeManifests(context, options, (manifests) => applyManifests(context, manifests, options));
+export const apply: CommandFunction<ApplyOptions> = (context, _args, options) => applyFiles(context, options);
+
+/** Applies the files, as a release of an application if they form one. Returns the exit code. */
+export function applyFiles(
+  context: CommandContext,
+  options: ApplyOptions & GlobalOptions & { sources?: ConvertedSources },
+): Promise<number> {
+  return writeManifests(context, options, async (manifests, application) => {
+    const apply = (): Promise<number> => applyManifests(context, manifests, options);
+    if (!application && options.prune)
+      throw new UsageError(
+        '--prune deletes what an application no longer has; name the application with --project-name',
+      );
+    if (!application) return apply();
+    const { applyAsApplication } = await import('../apps/apply-as-application.ts');
+    return applyAsApplication(context, { ...application, manifests, options, apply });
+  });
+}
 
 /** Applies the manifests, prints the results, and returns the exit code. */
-export async function applyManifests(
+async function applyManifests(
   context: CommandContext,
   manifests: readonly Manifest[],
   options: ApplyOptions & GlobalOptions,

@@ -14,6 +14,7 @@ import { waitForObject } from '../../operations/objects/object-wait.ts';
 import { childQueuesFirst } from '../../operations/objects/queue-order.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
+import { appAccess } from '../apps/app-context.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun } from '../manifests/dry-run.ts';
 import { type FileOptions, readSources } from '../manifests/manifest-files.ts';
@@ -42,9 +43,9 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
   const request = deleteRequest(options);
   const timeoutMs = parseTimeout(options.timeout);
   const session = await context.session();
-  const doomed = options.filename
+  const { doomed, application } = options.filename
     ? await fromManifests(context, session, options)
-    : await selectedObjects(await parseTargets(args, session.discovery), session, options);
+    : { doomed: await selectedObjects(await parseTargets(args, session.discovery), session, options) };
   if (doomed.length === 0) context.io.err('No resources found.\n');
   const gone: { target: Located; uid: string }[] = [];
   const code = await reportedInWaves(context, await childQueuesFirst(session.client, doomed), {
@@ -58,6 +59,13 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
       };
     },
   });
+  if (application !== undefined && request.dryRun === 'none') {
+    const { forgetDeleted } = await import('../../operations/apps/applied-release.ts');
+    await forgetDeleted(
+      await appAccess(context, application),
+      gone.map(({ target }) => target),
+    );
+  }
   if (!waits(options)) return code;
   const left = new Set(gone.map(({ target: one }) => shownName(one.resource, one.key.name)));
   const deadlineMs = context.clock.monotonicMs() + timeoutMs;
@@ -101,7 +109,7 @@ async function fromManifests(
   context: CommandContext,
   session: Session,
   options: DeleteOptions & GlobalOptions,
-): Promise<Located[]> {
+): Promise<{ doomed: Located[]; application?: string | undefined }> {
   const { manifests, project } = await readSources(context, options);
   const wanted = await desiredObjects(manifests, session, options);
   const ofProject = project
@@ -109,10 +117,8 @@ async function fromManifests(
     : [];
   // Delete in reverse order, because later objects may depend on an earlier Namespace or
   // CustomResourceDefinition.
-  return [
-    ...ofProject,
-    ...wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse(),
-  ];
+  const ofManifests = wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse();
+  return { doomed: [...ofProject, ...ofManifests], application: project?.name ?? options.projectName };
 }
 
 function deletedLine({ resource, key }: Located, { output, force, dryRun }: DeleteOptions): string {

@@ -16,7 +16,7 @@ import { defaultComposeFiles } from '../../operations/compose/detect.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { commandContext, openSession } from '../context.ts';
 import type { FileOptions } from '../manifests/manifest-files.ts';
-import { convertSources, writeManifests } from '../manifests/source-manifests.ts';
+import { convertSources } from '../manifests/source-manifests.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { untilInterrupted } from '../until-interrupted.ts';
 
@@ -55,9 +55,9 @@ export const up: CommandFunction<UpFlags> = async (context, _args, options) => {
       { ...sources, conversion: sources.conversion },
       options,
     );
-  const { applyManifests } = await import('./apply.ts');
+  const { applyFiles } = await import('./apply.ts');
   const settings = { namespace: options.namespace, wait: true, timeout: options.timeout ?? '5m', sources };
-  return writeManifests(context, settings, (manifests) => applyManifests(context, manifests, settings));
+  return applyFiles(context, settings);
 };
 
 async function isLocalContext(choice: ClusterChoice, context: CommandContext): Promise<boolean> {

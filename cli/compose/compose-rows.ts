@@ -5,7 +5,8 @@ import { type CommandFlag, filename } from '../command-flags.ts';
 export const projectFlags: readonly CommandFlag[] = [
   {
     flags: '--project-name <name>',
-    description: "name of the Compose project (default: the file's name key, or its directory)",
+    description:
+      'name of the application that the files form (default for a Compose file: its name key, or its directory)',
   },
   {
     flags: '--env-file <file>',

@@ -18,7 +18,7 @@ export async function warnOfOrphans(
     const command = `gantry delete ${types} -l ${projectLabel}=${project.name},${serviceLabel}=${service}${namespaceFlag}`;
     printServerWarning(
       context.io,
-      `the service ${service} is no longer in the Compose file, but still in the cluster; to remove it, run\n  ${command}`,
+      `the service ${service} is no longer in the Compose file, but still in the cluster; to remove it, apply with --prune, or run\n  ${command}`,
     );
   }
 }

@@ -1,5 +1,4 @@
 /** `gantry apply --atomic --wait`: follows all applied workloads, and rolls them back together if one fails. */
-import { setMaxListeners } from 'node:events';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -7,9 +6,7 @@ import type { AppliedObject } from '../../operations/apply/decide-rollback.ts';
 import { rollBack, withExactOriginals } from '../../operations/apply/rollback.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { type FollowOptions, followProgress } from '../../operations/progress/follow.ts';
-import { rollsOutUnattended } from '../../operations/progress/readers.ts';
-import type { WatchContext } from '../../operations/watch/streams.ts';
+import { followTogether } from '../../operations/progress/follow-together.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 
@@ -50,29 +47,4 @@ export async function followRelease(
     );
   }
   return exitCodes.failed;
-}
-
-/** Follows the workloads among `applied` concurrently, and fails as soon as one of them does. */
-async function followTogether(
-  context: WatchContext,
-  applied: readonly Fetched[],
-  { timeoutMs, onUpdate }: FollowOptions,
-): Promise<void> {
-  const workloads = applied.filter(({ object }) => rollsOutUnattended(object));
-  const ended = new AbortController();
-  const signal = AbortSignal.any([context.signal, ended.signal]);
-  setMaxListeners(0, signal);
-  const follow = ({ resource, object: { metadata: key } }: Fetched): Promise<void> =>
-    followProgress(
-      { ...context, signal },
-      { resource, key },
-      {
-        since: key.generation,
-        applied,
-        timeoutMs,
-        concurrency: workloads.length,
-        onUpdate: (text) => ended.signal.aborted || onUpdate(text),
-      },
-    );
-  await Promise.all(workloads.map(follow)).finally(() => ended.abort());
 }

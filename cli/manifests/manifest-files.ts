@@ -1,9 +1,10 @@
 /** Reads manifests and Compose files, in order, from the files, directories and standard input given with `-f`. */
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
+import { manifestFiles } from '../../operations/apply/manifest-directory.ts';
 import { defaultComposeFiles, looksLikeCompose } from '../../operations/compose/detect.ts';
 import type { SourceFile } from '../../operations/compose/file/local-file.ts';
 import type { Project } from '../../operations/compose/file/project.ts';
@@ -56,8 +57,8 @@ export async function readSources(context: CommandContext, options: FileOptions)
   }
   if (composeFiles.length > 0) return { manifests, project: await projectOf(context, composeFiles, options) };
   if (manifests.length === 0) throw new ApiError('BadRequest', `no objects found in ${sources.join(', ')}`);
-  if (options.projectName ?? options.envFile ?? options.profile)
-    throw new UsageError('--project-name, --env-file and --profile apply only to Compose files');
+  if (options.envFile ?? options.profile)
+    throw new UsageError('--env-file and --profile apply only to Compose files');
   return { manifests };
 }
 
@@ -101,15 +102,4 @@ async function filesOf(source: string, recursive: boolean): Promise<string[]> {
     );
   });
   return stats.isDirectory() ? manifestFiles(source, recursive) : [source];
-}
-
-async function manifestFiles(directory: string, recursive: boolean): Promise<string[]> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  const files: string[] = [];
-  for (const entry of entries.sort((left, right) => (left.name < right.name ? -1 : 1))) {
-    const path = join(directory, entry.name);
-    if (entry.isDirectory()) files.push(...(recursive ? await manifestFiles(path, true) : []));
-    else if (/\.(ya?ml|json)$/.test(entry.name)) files.push(path);
-  }
-  return files;
 }

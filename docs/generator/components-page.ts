@@ -24,9 +24,10 @@ interface Program {
 /** The entry points that only Gantry starts. They take no flags. */
 export const internalPrograms = {
   'nodeagent/distributed/mpi/main': 'Starts the daemons of Open MPI in the members of a distributed job.',
+  'operations/apps/deployer/main': 'Deploys an application from Git, in the task of its deployer.',
   'cluster/supervisor-main': 'Supervises the components of a local cluster.',
   'cluster/machines/main': 'Supervises the components of a server or node.',
-  'cluster/host-ports/main': 'forwards published ports of the machine to the Services of a local cluster',
+  'cluster/host-ports/main': 'Forwards published ports of the machine to the Services of a local cluster.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
   'controllers/volumes/block-copy/main':

@@ -20,6 +20,7 @@ const ownPrograms = new Map([
   // `gantry-ingress` configures HAProxy in the cluster's ingress proxy. It has nothing to do with downloads,
   // but the node provides it to containers in the same way as `gantry-fetch`.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
+  ['gantry-deploy', 'operations/apps/deployer/main.js'],
   ['gantry-storage', 'controllers/shared-storage/main.js'],
   [builderCommand, 'operations/builder/main.js'],
 ]);

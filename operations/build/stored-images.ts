@@ -2,10 +2,17 @@
 import { platformDigests, withoutReference } from '../../api/kinds/images/image-versions.ts';
 import { imageNameOf, repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
 import type { ImageVersion } from '../../api/kinds/images/stored-image.ts';
-import { ControllerRevision, Job, type Resource, StoredImage, Task } from '../../api/kinds/resources.ts';
+import {
+  Application,
+  ControllerRevision,
+  Job,
+  type Resource,
+  StoredImage,
+  Task,
+} from '../../api/kinds/resources.ts';
 import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { recordedVersions } from '../history/recorded-versions.ts';
@@ -127,5 +134,10 @@ async function usersByDigest({ client, namespace, signal }: NamespaceRequest): P
     }
   for (const task of tasks.items) if (!isTerminal(task.status.phase)) note(task);
   for (const object of earlier) note(object, 'an earlier version of ');
+  // A server of an earlier release has no applications.
+  const applications = await client
+    .list(Application, { namespace, signal })
+    .catch(undefinedIf('NotFound', 'Forbidden'));
+  for (const application of applications?.items ?? []) note(application, 'an earlier release of ');
   return users;
 }

@@ -60,7 +60,15 @@ async function lastExit(
   { metadata: { namespace, name, uid } }: Job,
 ): Promise<string[]> {
   const { items } = await context.client.list(Task, { namespace, labelSelector: `${jobNameLabel}=${name}` });
-  const exits = items.filter((task) => controllerOf(task)?.uid === uid).flatMap(failedContainers);
+  return lastExitAmong(
+    context,
+    items.filter((task) => controllerOf(task)?.uid === uid),
+  );
+}
+
+/** Describes the most recent container failure of the tasks, with the end of its log. */
+export async function lastExitAmong(context: WatchContext, tasks: readonly Task[]): Promise<string[]> {
+  const exits = tasks.flatMap(failedContainers);
   const [last] = exits.sort((left, right) => right.finishedAt.localeCompare(left.finishedAt));
   if (!last) return [];
   const head = `task/${last.task.metadata.name}: ${exitText(last)}`;

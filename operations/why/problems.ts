@@ -2,6 +2,7 @@
 
 import { names } from '../../api/kinds/names.ts';
 import {
+  Application,
   Backfill,
   BackupTarget,
   Deployment,
@@ -80,6 +81,7 @@ export const problemKinds: readonly Kind[] = [
   VolumeBackupSchedule,
   VolumeMove,
   VolumeRestore,
+  Application,
 ];
 
 /** The kinds whose failed runs are not listed. They report the failure themselves, unless a later run has succeeded. */

@@ -59,8 +59,12 @@ describe('imports', () => {
     expect(findCycles(imports)).toEqual([]);
   });
 
-  it.each(programs)('load no schemas when %s starts', (program) => {
-    const loaded = loadedAtStart(program);
-    expect(loaded.filter((file) => /^import (?!type )[^;]*from 'typebox'/m.test(textOf(file)))).toEqual([]);
-  });
+  // A deployer checks the `x-gantry` settings of Compose files against the schemas.
+  it.each(programs.filter((file) => !file.includes('/deployer/')))(
+    'load no schemas when %s starts',
+    (program) => {
+      const loaded = loadedAtStart(program);
+      expect(loaded.filter((file) => /^import (?!type )[^;]*from 'typebox'/m.test(textOf(file)))).toEqual([]);
+    },
+  );
 });

@@ -32,7 +32,7 @@ const orders: Record<string, readonly string[]> = {
   'api/kinds': [
     'health registry resources-by-trait',
     'resources',
-    'backups disruptions maintenance mesos networking reservations workflows workloads',
+    'applications backups disruptions maintenance mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',
     'autoscaling services snapshots stored-only',
     'fleet images pods scheduling storage',

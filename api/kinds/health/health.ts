@@ -10,8 +10,9 @@ import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
 import { type BuiltinNames, traitsOf } from '../names.ts';
-import { Job, type Resource, Service, Task } from '../resources.ts';
+import { type Application, Job, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
+import { applicationHealth, memberKinds } from './applications.ts';
 import {
   autoscalerHealth,
   maintenanceHealth,
@@ -65,6 +66,12 @@ const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
   batchCronJob: [batchCronJobHealth],
   workflow: [workflowHealth, Job],
   backfill: [backfillHealth],
+  application: [
+    (application: Application, related) => applicationHealth(application, related, healthOf),
+    ...memberKinds,
+    Service,
+    Task,
+  ],
   node: [nodeHealth],
   nodePool: [nodePoolHealth],
   maintenance: [maintenanceHealth],

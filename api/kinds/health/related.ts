@@ -3,7 +3,16 @@ import { addToGroup, groupBy } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 import { annotatedWorkload } from '../pods/pod-owner.ts';
-import { Job, type Resource, Service, Task } from '../resources.ts';
+import {
+  DaemonSet,
+  Deployment,
+  Ingress,
+  Job,
+  type Resource,
+  Service,
+  StatefulSet,
+  Task,
+} from '../resources.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
 
 export interface Related {
@@ -12,7 +21,7 @@ export interface Related {
   objects?: RelatedObjects;
 }
 
-/** Indexes the Jobs, Tasks and Services among `objects` in linear time. One result serves any object. */
+/** Indexes the workloads, Tasks, Services and Ingresses among `objects` in linear time. One result serves any object. */
 export function relatedIn(objects: Iterable<KubeObject>, nowMs: number): Related {
   return { nowMs, objects: new RelatedObjects(objects) };
 }
@@ -34,7 +43,7 @@ export class RelatedObjects {
     this.#byKind = groupBy(objects, ({ kind }) => kind);
   }
 
-  named<T extends Task | Service>(resource: Resource<T>, from: KubeObject, name: string): T | undefined {
+  named<T extends KubeObject>(resource: Resource<T>, from: KubeObject, name: string): T | undefined {
     return this.#find(resource, from, `name ${name}`)[0];
   }
 
@@ -72,9 +81,17 @@ function indexOf(objects: readonly KubeObject[]): Map<string, KubeObject[]> {
   return index;
 }
 
+const kindsFoundByName: readonly Resource<KubeObject>[] = [
+  Service,
+  Ingress,
+  Deployment,
+  StatefulSet,
+  DaemonSet,
+];
+
 function termsOf(object: KubeObject): string[] {
   const { metadata } = object;
-  if (isKind(object, Service)) return [`name ${metadata.name}`];
+  if (kindsFoundByName.some((kind) => isKind(object, kind))) return [`name ${metadata.name}`];
   if (!isKind(object, Task) && !isKind(object, Job)) return [];
   const workload = annotatedWorkload(metadata);
   return [

@@ -1,5 +1,8 @@
 /** Annotations that ask for behavior that Docker has and Kubernetes lacks (docs/design/0079). */
 
+/** Label on the objects of a Compose project, set by the Compose converter. The name of the project. */
+export const projectLabel = 'compose.gantry.dev/project';
+
 /** Annotation on Task, set by the Compose converter. Replaces the USER of its images, and can be a name. */
 export const userAnnotation = 'compose.gantry.dev/user';
 

@@ -132,6 +132,9 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'persistentvolumes', 'secrets', 'serviceaccounts'],
   },
+  // A preview gets a namespace with copies of its parent's policies (controllers/applications/previews).
+  { verbs: ['create'], group: '', resources: ['namespaces', 'limitranges', 'resourcequotas'] },
+  { verbs: ['create'], group: 'networking.k8s.io', resources: ['networkpolicies'] },
   // Each Gateway is exposed through a Service in kube-system.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
   // A fleet's hub checks objects with a dry run against its own admission before it sends them to member clusters.

@@ -57,6 +57,8 @@ const grants: readonly Grant[] = [
   ...Object.values(names).flatMap(grantsOf),
   { role: 'view', verbs: read, group: 'metrics.k8s.io', resource: 'pods' },
   { role: 'view', verbs: read, group: 'metrics.k8s.io', resource: 'tasks' },
+  // The releases of an application are recorded by its deployer or by `gantry apply`, and not by a controller.
+  { role: 'edit', verbs: ['update', 'patch'], group: 'gantry.dev', resource: 'applications/status' },
   // Users write StoredImages by pushing to the registry, which checks the image's name.
   { role: 'edit', verbs: ['delete', 'deletecollection'], group: 'gantry.dev', resource: 'storedimages' },
   { role: 'edit', verbs: ['get', 'create', 'delete'], group: 'gantry.dev', resource: 'storedimages/content' },

@@ -8,6 +8,7 @@ import { addToGroup } from '../../../lib/group-by.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import type { ClusterRole } from '../../kinds/access/role.ts';
 import type { ClusterRoleBinding, RoleBinding, Subject } from '../../kinds/access/role-binding.ts';
+import { inheritedRolesLabel } from '../../kinds/applications/application-names.ts';
 import { names } from '../../kinds/names.ts';
 import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -38,12 +39,15 @@ export class Grants {
     const everywhere = this.#cache.kind(names.ClusterRoleBinding).fact(bindingsBySubject);
     const inNamespaces = this.#cache.kind(names.RoleBinding).fact(bindingsBySubject);
     const subjects = [`User ${name}`, ...groups.map((group) => `Group ${group}`)];
-    const bound = subjects
-      .flatMap((subject) => [
-        ...(everywhere.get(subject) ?? []),
-        ...(namespace === undefined ? [] : (inNamespaces.get(within(subject, namespace)) ?? [])),
-      ])
-      .flatMap((binding) => this.rulesOf(binding) ?? []);
+    const bindings = subjects.flatMap((subject) => [
+      ...(everywhere.get(subject) ?? []),
+      ...(namespace === undefined ? [] : (inNamespaces.get(within(subject, namespace)) ?? [])),
+    ]);
+    const parent = namespace && this.#cache.kind(names.Namespace).get(namespace)?.fact(rolesFrom);
+    if (namespace && parent)
+      for (const subject of [...subjects, ...namesakes(name, { namespace, parent })])
+        bindings.push(...(inNamespaces.get(within(subject, parent)) ?? []));
+    const bound = bindings.flatMap((binding) => this.rulesOf(binding) ?? []);
     return namespace === undefined ? bound : bound.concat(builderRules(this.#cache, user, namespace));
   }
 
@@ -60,6 +64,19 @@ export class Grants {
     }
     return this.#cache.kind(names.Role).get(`${namespace}/${role.name}`)?.fact(ownRules);
   }
+}
+
+/** Returns the namespace whose RoleBindings also apply in this one, which is a preview of an application. */
+function rolesFrom({ metadata }: AnyObject): string | undefined {
+  return metadata.labels?.[inheritedRolesLabel];
+}
+
+/** If the user is a service account of the preview, returns the subject of the parent's account with the same name. */
+function namesakes(user: string, { namespace, parent }: { namespace: string; parent: string }): string[] {
+  const prefix = serviceAccountUser(namespace, '').name;
+  return user.startsWith(prefix)
+    ? [`User ${serviceAccountUser(parent, user.slice(prefix.length)).name}`]
+    : [];
 }
 
 function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding[]> {

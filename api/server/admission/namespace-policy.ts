@@ -2,6 +2,11 @@
  * The security policy that a namespace's labels impose on its tasks, and the permission needed to change
  * those labels (docs/security/pod-security.md).
  */
+import {
+  inheritedRolesLabel,
+  maxPreviewsLabel,
+  previewOfLabel,
+} from '../../kinds/applications/application-names.ts';
 import { queueLabel, runtimeClassLabel } from '../../kinds/jobs/job-labels.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -56,6 +61,9 @@ const protectedLabels = [
   runtimeClassLabel,
   queueLabel,
 ];
+
+/** The labels that give users roles and further namespaces. Even a new namespace gets them only from an administrator. */
+const previewLabels = [maxPreviewsLabel, previewOfLabel, inheritedRolesLabel];
 
 export interface Rule {
   /** The rule's name as it appears in messages to users, such as `security level baseline`. */
@@ -142,10 +150,15 @@ export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: Any
     const message = `${JSON.stringify(value)} is not one of ${values.join(', ')}`;
     return [{ field: `metadata.labels[${label}]`, message, reason: 'FieldValueNotSupported' }];
   });
+  if (!/^\d{1,4}$/.test(labels[maxPreviewsLabel] ?? '0'))
+    causes.push({ field: `metadata.labels[${maxPreviewsLabel}]`, message: 'must be a number, such as 5' });
   if (causes.length > 0) throw invalidError(call.served.kind, name, causes);
-  const changed = old && protectedLabels.find((label) => labels[label] !== old.metadata.labels?.[label]);
+  const changed = [...(old ? protectedLabels : []), ...previewLabels].find(
+    (label) => labels[label] !== old?.metadata.labels?.[label],
+  );
   if (changed === undefined) return;
-  const { user, verb, backend } = call;
+  const { user, backend } = call;
+  const verb = old ? call.verb : 'update';
   const attributes = { user, verb, group: names.Namespace.group, resource: names.Namespace.plural, name };
   if (!authorize(attributes, { of: (who: User) => backend.grants.of(who) }).allowed)
     throw forbidden(

@@ -7,6 +7,7 @@
  */
 import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
+import type { Application } from '../../kinds/resources.ts';
 import { resourcesWith } from '../../kinds/resources-by-trait.ts';
 import { unusedUploadMs } from '../../kinds/tasks/upload-volume.ts';
 import { undefinedIf } from '../../meta/api-error.ts';
@@ -72,6 +73,8 @@ export class UnusedUploads {
     for (const kind of templateKinds)
       for (const object of cache.kind(kind).list({ namespace }))
         if (object.bytes.includes('"upload":')) for (const name of object.fact(uploadsOf)) used.add(name);
+    for (const application of cache.kind(names.Application).list({ namespace }))
+      for (const name of application.fact(uploadsOfReleases)) used.add(name);
     for (const name of [...used])
       for (const part of cache.kind(names.Upload).get(`${namespace}/${name}`)?.fact(partsOfUpload) ?? [])
         used.add(part);
@@ -90,6 +93,11 @@ export class UnusedUploads {
     };
     await objects.change(kind, key, decide, { dryRun: false }).catch(undefinedIf('NotFound', 'Conflict'));
   }
+}
+
+/** Returns the Uploads that a rollback of an application may need. */
+function uploadsOfReleases(object: AnyObject): string[] {
+  return (object as Application).status.releases?.flatMap(({ uploads = [] }) => uploads) ?? [];
 }
 
 /** Returns the Uploads in all volumes of an object, wherever its kind keeps its task templates. */

@@ -5,6 +5,7 @@
 
 import { cordonOwnerOf } from '../../../api/kinds/nodes/cordon-owner.ts';
 import {
+  Application,
   Framework,
   Gateway,
   GRPCRoute,
@@ -24,6 +25,7 @@ import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { type Kind, type ObjectGraph, typeOf } from '../object-graph.ts';
+import { examineApplication } from './applications.ts';
 import type { Cause, Finding } from './finding.ts';
 import { Remedies } from './remedies.ts';
 import { examineGateway, examineIngress, examineRoute } from './routes.ts';
@@ -41,6 +43,7 @@ import {
 type Rule = (object: never, graph: ObjectGraph) => Finding;
 
 const kindsByRule: [Rule, ...Kind[]][] = [
+  [examineApplication, Application],
   [examineIngress, Ingress],
   [examineRoute, HTTPRoute, GRPCRoute, TLSRoute, TCPRoute],
   [examineGateway, Gateway],

@@ -1,0 +1,55 @@
+/** The labels, annotations, derived names and limits of applications. Loads no schema. */
+
+/**
+ * Annotation on any object, set by `gantry apply` and the deployer of an Application. The namespace and name of the
+ * application that may prune the object.
+ */
+export const applicationAnnotation = 'gantry.dev/application';
+
+/**
+ * Annotation on Application, set by `gantry app sync` and `gantry app rollback`. A request to the deployer: `sync/ID`,
+ * or `rollback/RELEASE/ID`.
+ */
+export const requestAnnotation = 'gantry.dev/request';
+
+/** Annotation on Application, set by the deployer of an Application. Marks a preview. The prefix of its host names. */
+export const previewNameAnnotation = 'gantry.dev/preview-name';
+
+/**
+ * Annotation on Application, set by the deployer of an Application. The newest commit of a preview's branch. A change
+ * makes the preview's deployer check the branch at once.
+ */
+export const previewCommitAnnotation = 'gantry.dev/preview-commit';
+
+/** Finalizer on Application, set by the API server. Keeps an application until its deployer and objects are deleted. */
+export const applicationFinalizer = 'gantry.dev/application-objects';
+
+/** Label on Job, set by the application controller. The UID of the application whose deployer the job runs. */
+export const deployerLabel = 'gantry.dev/deployer-of';
+
+/** Label on Namespace, set by administrators. How many previews the namespace's applications may have in all. */
+export const maxPreviewsLabel = 'gantry.dev/max-previews';
+
+/** Label on Namespace, set by the preview controller. Marks a preview. The namespace of its application. */
+export const previewOfLabel = 'gantry.dev/preview-of';
+
+/**
+ * Label on Namespace, set by the preview controller. The namespace whose RoleBindings also apply in this one. A service
+ * account of this namespace has, only here, the roles of its namesake.
+ */
+export const inheritedRolesLabel = 'gantry.dev/roles-from';
+
+/** The annotation by which a Helm chart marks the objects that run before or after a release. */
+export const hookAnnotation = 'helm.sh/hook';
+
+export const deployerName = (application: string): string => `${application}-deployer`;
+export const webhookSecretName = (application: string): string => `${application}-webhook`;
+export const webhookPort = 8080;
+
+/** The Secrets with a namespace's age keys. A preview gets the second under the name of the first. */
+export const ageKeySecrets = { own: 'gantry-age-key', previews: 'gantry-age-key-previews' } as const;
+
+/** The largest number of objects in one application. */
+export const maxObjects = 5000;
+/** The largest number of branches that an application lists for previews. */
+export const maxPreviews = 100;

@@ -1,0 +1,188 @@
+/** The schema of Application, and the types that follow from it. application.ts defines the kind. */
+import type { Static } from 'typebox';
+import { names } from '../names.ts';
+import {
+  closedObject,
+  conditionsShape,
+  count,
+  durationText,
+  list,
+  objectShape,
+  oneOf,
+  optional,
+  stringMap,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
+import { maxObjects, maxPreviews } from './application-names.ts';
+
+const pathsShape = (description: string) =>
+  list(
+    text('A path relative to the root of the repository.', { minLength: 1, maxLength: 1024 }),
+    description,
+    {
+      minItems: 1,
+      maxItems: 32,
+    },
+  );
+
+const sourceShape = closedObject(
+  {
+    url: text('The URL of the Git repository: https://, http://, ssh://, git://, or USER@HOST:PATH.', {
+      minLength: 1,
+      maxLength: 2048,
+    }),
+    ref: optional(
+      text("The branch or tag to follow. Defaults to the repository's default branch.", {
+        minLength: 1,
+        maxLength: 255,
+      }),
+    ),
+    paths: withDefault(
+      pathsShape(
+        'What to deploy: Compose files, of which later ones override earlier ones; files or folders of manifests; a Kustomization; or a Helm chart followed by its values files.',
+      ),
+      ['.'],
+    ),
+    secretName: optional(
+      text(
+        'A Secret with the credentials for the repository: username and password, or ssh-privatekey and known_hosts. Its key ca.crt replaces the trusted certificate authorities.',
+      ),
+    ),
+    interval: withDefault(durationText('The time between two checks for a new commit.'), '30s'),
+  },
+  {
+    description:
+      'The Git repository from which the cluster deploys the application. If unset, gantry apply deploys it.',
+  },
+);
+
+const previewsShape = closedObject(
+  {
+    branches: list(
+      text('A branch name, in which * matches any text.', { minLength: 1, maxLength: 255 }),
+      'The branches that get a preview.',
+      { minItems: 1, maxItems: 32 },
+    ),
+    paths: optional(pathsShape('What a preview deploys. Defaults to spec.source.paths.')),
+  },
+  {
+    description:
+      'Deploys each matching branch into a namespace of its own, which is deleted with its volumes when the branch is.',
+  },
+);
+
+const specShape = closedObject(
+  {
+    source: optional(sourceShape),
+    values: optional(stringMap('The variables of the Compose files, or the values of the Helm chart.')),
+    serviceAccountName: withDefault(
+      text('The service account with whose permissions the deployer clones, builds and applies.'),
+      'deployer',
+    ),
+    timeout: withDefault(
+      durationText(
+        'How long the workloads of a release may take to become ready before the release is rolled back. The time of a staged release does not count.',
+      ),
+      '10m',
+    ),
+    drift: withDefault(
+      oneOf(
+        ['Report', 'Revert'],
+        'What the deployer does with an object that no longer matches the running release.',
+      ),
+      'Report',
+    ),
+    previews: optional(previewsShape),
+  },
+  { description: 'Where the application comes from, and how it is released.' },
+);
+
+const memberShape = closedObject({
+  apiVersion: text('The API version of the object.'),
+  kind: text('The kind of the object.'),
+  namespace: optional(text('The namespace of the object. Unset if it is cluster-scoped.')),
+  name: text('The name of the object.'),
+  kept: optional(text('Why the object is still listed, although the running release does not have it.')),
+});
+
+const releaseShape = closedObject({
+  number: count('The number of the release. The first is 1.', { minimum: 1 }),
+  time: time('When the release began.'),
+  phase: oneOf(
+    ['Underway', 'Succeeded', 'Applied', 'Rejected', 'RollingBack', 'RolledBack', 'Failed', 'Superseded'],
+    'Applied: the objects were written, and the command did not wait for them. Rejected: the release failed before it changed anything. RolledBack: it failed, and the previous release was restored. Failed: it failed, and its objects are still in place.',
+  ),
+  commit: optional(text('The ID of the Git commit.')),
+  subject: optional(text("The first line of the commit's message.")),
+  author: optional(text("The name of the commit's author.")),
+  restores: optional(count('For a rollback, the number of the release that it returns to.')),
+  message: optional(text('Why the release failed.')),
+  warnings: optional(list(text('A warning.'), 'What the release could not do as its files say.')),
+  images: optional(
+    list(
+      text('An image that is pinned by digest.'),
+      'The stored images that a rollback to the release needs.',
+    ),
+  ),
+  uploads: optional(
+    list(text('The name of an Upload.'), 'The Uploads that a rollback to the release needs.'),
+  ),
+});
+
+const previewShape = closedObject({
+  branch: text('The name of the branch.'),
+  namespace: text('The namespace of the preview.'),
+  commit: optional(text('The commit that the preview runs.')),
+  urls: optional(list(text('A URL.'), 'The URLs of the preview.')),
+  message: optional(text('Why the preview does not run the newest commit of its branch.')),
+});
+
+const statusShape = closedObject(
+  {
+    observedGeneration: optional(count('The metadata.generation that the deployer has acted on.')),
+    release: optional(count('The number of the last release that succeeded or was applied.')),
+    releases: optional(list(releaseShape, 'The recent releases, oldest first.', { maxItems: 20 })),
+    progress: optional(text('What the deployer is doing. Unset while it is idle.')),
+    objects: optional(
+      list(memberShape, 'The objects of the application. An object is listed before it is created.', {
+        maxItems: 2 * maxObjects,
+      }),
+    ),
+    urls: optional(list(text('A URL.'), 'The URLs of the Ingresses and HTTPRoutes of the running release.')),
+    drift: optional(
+      list(
+        text('An object, and how it differs.'),
+        'The differences between the running release and the objects in the cluster.',
+      ),
+    ),
+    attempted: optional(
+      text(
+        'Identifies the last commit and settings that the deployer tried, so that it tries them only once.',
+      ),
+    ),
+    acceptedRequest: optional(
+      text('The last value of the annotation gantry.dev/request that the deployer acted on.'),
+    ),
+    previews: optional(list(previewShape, 'The branches that have a preview.', { maxItems: maxPreviews })),
+    conditions: optional(conditionsShape),
+  },
+  { description: 'The releases and objects of the application. Set by its deployer, or by gantry apply.' },
+);
+
+export const applicationDescription =
+  'A named set of objects that is deployed, pruned, rolled back and deleted as one. It can follow a Git repository.';
+
+export const applicationShape = objectShape(
+  names.Application,
+  { spec: withDefault(specShape, {}), status: withDefault(statusShape, {}) },
+  applicationDescription,
+);
+
+export type Application = Static<typeof applicationShape>;
+export type ApplicationStatus = Application['status'];
+export type GitSource = Static<typeof sourceShape>;
+export type Member = Static<typeof memberShape>;
+export type Release = Static<typeof releaseShape>;
+export type Preview = Static<typeof previewShape>;

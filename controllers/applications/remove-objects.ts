@@ -1,0 +1,109 @@
+/**
+ * Deletes objects of an application, for pruning and for the deletion of the application.
+ *
+ * Invariant: an object is deleted only if it names the application as its own, and only if no volume data goes with it.
+ * The list in the status is not trusted, because editors can write it.
+ */
+import { hookAnnotation } from '../../api/kinds/applications/application-names.ts';
+import type { Member } from '../../api/kinds/applications/application-shapes.ts';
+import { belongsTo } from '../../api/kinds/applications/application-state.ts';
+import { names, traitsOf } from '../../api/kinds/names.ts';
+import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
+import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+
+export interface RemovalContext {
+  client: Client;
+  /** Returns undefined for a kind that the cluster does not serve. */
+  resourceOf(type: Pick<Member, 'apiVersion' | 'kind'>): Promise<Resource<KubeObject> | undefined>;
+  dryRun?: boolean | undefined;
+  /** Returns whether an object stays a part of the application, and so is left out of the result. */
+  isSpared?: ((live: AnyObject) => boolean) | undefined;
+}
+
+/** `absent` means that the object does not exist, or no longer belongs to the application. */
+export type Removal = { member: Member } & (
+  | { outcome: 'deleted' | 'absent' }
+  | { outcome: 'kept'; reason: string }
+);
+
+/** Deletes the members in reverse order, because later objects may depend on earlier ones. */
+export async function removeObjects(
+  context: RemovalContext,
+  application: KubeObject,
+  members: readonly Member[],
+): Promise<Removal[]> {
+  const { client, resourceOf, dryRun, isSpared } = context;
+  const claimOwners = new Map<string | undefined, Map<string | undefined, string>>();
+  const removals: Removal[] = [];
+  for (const member of members.toReversed()) {
+    const resource = await resourceOf(member);
+    const live = resource && (await client.get(resource, member).catch(undefinedIfNotFound));
+    if (!resource || !live || !belongsTo(live, application)) {
+      removals.push({ member, outcome: 'absent' });
+      continue;
+    }
+    if (isSpared?.(live as AnyObject)) continue;
+    const { namespace, uid } = live.metadata;
+    if (!claimOwners.has(namespace)) claimOwners.set(namespace, await ownersOfClaims(context, namespace));
+    const reason = whyKept(live, claimOwners.get(namespace)?.get(uid));
+    if (reason === undefined)
+      await client
+        .delete(resource, member, { preconditions: { uid }, propagationPolicy: 'Background', dryRun })
+        .catch(undefinedIfNotFound);
+    removals.push(
+      reason === undefined ? { member, outcome: 'deleted' } : { member, outcome: 'kept', reason },
+    );
+  }
+  return removals;
+}
+
+export function isHook({ metadata }: KubeObject): boolean {
+  return metadata.annotations?.[hookAnnotation] !== undefined;
+}
+
+function whyKept(live: KubeObject, ownedClaim: string | undefined): string | undefined {
+  if (traitsOf(live).holds === 'data') return 'deleting it could delete data';
+  if (ownedClaim !== undefined) return `deleting it would delete the claim ${ownedClaim}`;
+  if (live.metadata.annotations?.['helm.sh/resource-policy'] === 'keep')
+    return 'it has helm.sh/resource-policy: keep';
+  return undefined;
+}
+
+/**
+ * Returns the name of a claim by the UID of each object whose deletion the garbage collector would pass on to it. The
+ * claims of ephemeral volumes do not count, because they end with their tasks.
+ */
+async function ownersOfClaims(
+  { client, resourceOf }: RemovalContext,
+  namespace: string | undefined,
+): Promise<Map<string | undefined, string>> {
+  const owners = new Map<string | undefined, string>();
+  const visit = async ({ metadata }: KubeObject, claim: string): Promise<void> => {
+    for (const reference of metadata.ownerReferences ?? []) {
+      const { kind, name, uid } = reference;
+      if (owners.has(uid) || kind === names.Task.kind || kind === names.Pod.kind) continue;
+      owners.set(uid, claim);
+      const resource = await resourceOf(reference);
+      const key = { namespace: metadata.namespace, name };
+      const owner = resource && (await client.get(resource, key).catch(undefinedIf('NotFound', 'Forbidden')));
+      if (owner) await visit(owner, claim);
+    }
+  };
+  // For a cluster-scoped object, this lists the claims of all namespaces, which the user may be forbidden to do.
+  const claims = await client.list(PersistentVolumeClaim, { namespace }).catch((error: unknown) => {
+    if (namespace !== undefined) throw error;
+    return undefinedIf('Forbidden')(error);
+  });
+  for (const claim of claims?.items ?? []) await visit(claim, claim.metadata.name);
+  return owners;
+}
+
+/**
+ * Returns whether the role `edit` in the application's namespace may write the member. The controller deletes only such
+ * members, so that permission to delete an application gives no further permission.
+ */
+export function isEditable(member: Member, application: KubeObject): boolean {
+  return member.namespace === application.metadata.namespace && traitsOf(member).roles.write === 'edit';
+}

@@ -1,0 +1,121 @@
+/** Writes the objects of a release: for the first time, or again for a rollback or to revert drift. */
+import { traitsOf } from '../../api/kinds/names.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { isHook } from '../../controllers/applications/remove-objects.ts';
+import { applyManifestObjects } from '../apply/apply-group.ts';
+import { type ApplySettings, applyManager } from '../apply/apply-objects.ts';
+import type { AppliedObject } from '../apply/decide-rollback.ts';
+import { isGantryJob, JobOrder } from '../apply/job-order.ts';
+import type { DesiredObject } from '../apply/manifest-objects.ts';
+import { ServerDryRun } from '../apply/server-dry-run.ts';
+import { planConsequences } from '../history/undo-safety.ts';
+import { shownName } from '../objects/resource-names.ts';
+import type { AppAccess } from './app-access.ts';
+
+export const writeSettings: ApplySettings = {
+  parameters: { fieldManager: applyManager, fieldValidation: 'Strict' },
+  clientDryRun: false,
+};
+export const dryRunSettings: ApplySettings = {
+  ...writeSettings,
+  parameters: { ...writeSettings.parameters, dryRun: true },
+};
+
+/** Sorts the objects so that each comes after those that it may need. A folder's files are in no such order. */
+export function inCreationOrder(wanted: readonly DesiredObject[]): readonly DesiredObject[] {
+  return new JobOrder(wanted.toSorted((left, right) => creationRank(left) - creationRank(right))).objects;
+}
+
+function creationRank({ resource }: DesiredObject): number {
+  const { kind, group, namespaced } = resource;
+  // A webhook or an extension API blocks requests until its workload runs.
+  if (group === 'admissionregistration.k8s.io' || group === 'apiregistration.k8s.io') return 5;
+  if (resource.verbs.length === 0) return 4;
+  if (kind.endsWith('RoleBinding')) return 2;
+  if (!namespaced) return 0;
+  return traitsOf(resource).template ? 3 : 1;
+}
+
+/** Throws the first error that applying the objects would cause, as far as a dry run can know it. */
+export async function validateRelease(
+  { client }: AppAccess,
+  wanted: readonly DesiredObject[],
+): Promise<void> {
+  const dryRun = new ServerDryRun(client, dryRunSettings);
+  /** The names of the roles and cluster-wide settings that the release creates, which admission looks up. */
+  const pending: string[] = [];
+  for (const one of wanted) {
+    // A hook replaces its earlier run, so the fields that cannot change do not matter.
+    if (
+      isHook(one.object) &&
+      (await client.get(one.resource, one.object.metadata).catch(undefinedIfNotFound))
+    )
+      continue;
+    try {
+      const { verb } = await dryRun.apply(one);
+      const isLookedUp = one.resource.kind === 'Role' || !one.resource.namespaced;
+      if (verb === 'created' && isLookedUp) pending.push(JSON.stringify(one.object.metadata.name));
+    } catch (error) {
+      const { metadata: _metadata, ...content } = one.object;
+      const needsPending = pending.some((name) => JSON.stringify(content).includes(name));
+      if (!needsPending || !hasReason(error, 'Forbidden', 'NotFound')) throw error;
+    }
+  }
+}
+
+/** Applies the objects in order, and stops at the first error. */
+export async function applyInOrder(
+  access: AppAccess,
+  wanted: readonly DesiredObject[],
+  timeoutMs: number,
+): Promise<AppliedObject[]> {
+  const { clock, signal, onProgress } = access;
+  const onWait = (job: string): void => onProgress(`job/${job}: waiting for the previous run to finish`);
+  const rerunWait = { clock, signal, onWait, deadlineMs: clock.monotonicMs() + timeoutMs };
+  const applied: AppliedObject[] = [];
+  for (const one of wanted) {
+    const [result] = await applyManifestObjects(access, [one], { ...writeSettings, rerunWait });
+    const { resource, object } = one;
+    applied.push({ ...result!, resource });
+    if (result!.verb !== 'unchanged')
+      onProgress(`${shownName(resource, object.metadata.name)} ${result!.verb}`);
+  }
+  return applied;
+}
+
+export function isRun({ object }: Pick<DesiredObject, 'object'>): boolean {
+  return traitsOf(object).holds === 'run' || (isGantryJob(object) && object.spec?.['type'] === 'Batch');
+}
+
+/** Returns whether an object can be applied again without repeating work, such as a migration, or touching data. */
+export function isRestorable(one: Pick<DesiredObject, 'object'>): boolean {
+  return traitsOf(one.object).holds === 'settings' && !isRun(one) && !isHook(one.object);
+}
+
+/** Applies the restorable objects again, with the protections of `gantry undo` for claims and backups. */
+export async function restoreObjects(
+  access: AppAccess,
+  wanted: readonly DesiredObject[],
+): Promise<AppliedObject[]> {
+  const { client, onProgress } = access;
+  const applied: AppliedObject[] = [];
+  for (const one of wanted.filter(isRestorable)) {
+    const { resource, object } = one;
+    const [preview] = await applyManifestObjects(access, [one], dryRunSettings);
+    try {
+      const rewind = { resource, key: object.metadata, now: preview!.before, wanted: preview!.object };
+      const { protections = [], notes = [] } =
+        preview!.verb === 'configured' ? await planConsequences(client, rewind) : {};
+      for (const { resource, object, patch } of protections)
+        await client.patch(resource, object.metadata, patch);
+      for (const note of notes) onProgress(note);
+    } catch (error) {
+      if (!hasReason(error, 'Conflict')) throw error;
+      onProgress(`${shownName(resource, object.metadata.name)} kept: ${error.message}`);
+      continue;
+    }
+    if (preview!.verb === 'unchanged') applied.push({ ...preview!, resource });
+    else applied.push(...(await applyInOrder(access, [one], 0)));
+  }
+  return applied;
+}

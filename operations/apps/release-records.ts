@@ -1,0 +1,211 @@
+/**
+ * Records the releases of an application: a summary in its status, and the objects in a Secret for each release.
+ *
+ * Invariant: an object is listed in the status before it is applied, so that pruning finds it after any crash.
+ */
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { maxObjects } from '../../api/kinds/applications/application-names.ts';
+import type { ApplicationStatus, Member, Release } from '../../api/kinds/applications/application-shapes.ts';
+import {
+  isActive,
+  isGood,
+  memberKey,
+  memberOf,
+  releaseSecretName,
+} from '../../api/kinds/applications/application-state.ts';
+import { type Application, Secret } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { type AnyObject, ownerReference, timestamp } from '../../api/meta/object-meta.ts';
+import type { Write } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
+import type { Manifest } from '../apply/manifest.ts';
+import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
+import { type AppAccess, changeStatus } from './app-access.ts';
+import { urlsOf } from './urls.ts';
+
+const keptReleases = 10;
+const maxSecretBytes = 1000 * 1024;
+const maxMessageLength = 4000;
+
+export type Origin = Pick<Release, 'commit' | 'subject' | 'author' | 'restores' | 'warnings'>;
+
+export interface NewRelease {
+  objects: readonly AnyObject[];
+  origin: Origin;
+  /** Objects that belong to the application, although no release has listed them. */
+  adopted?: readonly Member[];
+  /** Makes further changes to the status, in the same write. */
+  also?: (status: ApplicationStatus) => void;
+}
+
+/** Adds a release that is under way, in place of any other that is. Returns the application, and the release. */
+export async function beginRelease(
+  access: AppAccess,
+  { objects, origin, adopted = [], also }: NewRelease,
+): Promise<{ application: Application; release: Release }> {
+  const text = JSON.stringify(objects);
+  const packed = brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 6 } });
+  if (objects.length > maxObjects || packed.length > maxSecretBytes)
+    throw new ApiError(
+      'BadRequest',
+      `a release is limited to ${maxObjects} objects and 1 MB after compression, and this one has ${objects.length} objects and ${(packed.length / 1e6).toFixed(1)} MB; divide the application`,
+    );
+  const images = matchesIn(text, /"image":"([^"]+@sha256:[a-f0-9]{64})"/g);
+  const uploads = matchesIn(text, /"upload":\{"name":"([^"]+)"/g);
+  const fields = { ...origin, ...(images.length > 0 && { images }), ...(uploads.length > 0 && { uploads }) };
+  const application = await addRelease(access, { ...fields, phase: 'Underway' }, (status, owner) => {
+    for (const other of status.releases?.slice(0, -1) ?? []) if (isActive(other)) other.phase = 'Superseded';
+    const members = [...adopted, ...(status.objects ?? []), ...objects.map(memberOf)];
+    status.objects = [...new Map(members.map((member) => [memberKey(member), member])).values()];
+    also?.(status);
+    const metadata = {
+      namespace: access.namespace,
+      name: releaseSecretName(owner, status.releases!.at(-1)!.number),
+      ownerReferences: [ownerReference(owner)],
+    };
+    const draft = {
+      metadata,
+      type: 'gantry.dev/release',
+      immutable: true,
+      data: { objects: packed.toString('base64') },
+    };
+    return [{ verb: 'create', resource: Secret, draft }];
+  });
+  return { application, release: application.status.releases!.at(-1)! };
+}
+
+function matchesIn(text: string, pattern: RegExp): string[] {
+  return [...new Set([...text.matchAll(pattern)].map(([, value = '']) => value))];
+}
+
+/** Records a release that failed before it changed anything. Another attempt at the same commit replaces the record. */
+export async function rejectRelease(
+  access: AppAccess,
+  { origin, message, also }: Pick<NewRelease, 'origin' | 'also'> & { message: string },
+): Promise<void> {
+  await addRelease(access, { ...origin, phase: 'Rejected', message: shortened(message) }, (status) => {
+    also?.(status);
+    return [];
+  });
+}
+
+async function addRelease(
+  access: AppAccess,
+  fields: Omit<Release, 'number' | 'time'>,
+  change: (status: ApplicationStatus, application: Application) => readonly Write[],
+): Promise<Application> {
+  let expired: Release[] = [];
+  const application = await changeStatus(access, (status, owner) => {
+    const { releases = [] } = status;
+    const last = releases.at(-1);
+    const isRetry =
+      last?.phase === 'Rejected' && last.commit === fields.commit && last.restores === fields.restores;
+    if (isRetry) releases.pop();
+    releases.push({
+      number: (last?.number ?? 0) + (isRetry ? 0 : 1),
+      time: timestamp(access.clock.now()),
+      ...fields,
+    });
+    // A series of failures must not displace the releases to which a rollback can return.
+    const kept = new Set([
+      ...releases.slice(-keptReleases),
+      ...releases.filter(isGood).slice(-3),
+      ...releases.filter(isActive),
+    ]);
+    status.releases = releases.filter((release) => kept.has(release));
+    expired = releases.filter((release) => !kept.has(release) && release.phase !== 'Rejected');
+    return change(status, owner);
+  });
+  for (const { number } of expired) {
+    const key = { namespace: access.namespace, name: releaseSecretName(application, number) };
+    await access.client.delete(Secret, key).catch(undefinedIfNotFound);
+  }
+  return application;
+}
+
+export interface Outcome {
+  phase: Release['phase'];
+  message?: string;
+  /** The objects of a release that has become the running one. */
+  objects?: readonly AnyObject[];
+}
+
+/** Changes nothing if another release has taken the place of this one. */
+export function setOutcome(
+  access: AppAccess,
+  { number }: Release,
+  { phase, message, objects = [] }: Outcome,
+): Promise<Application> {
+  return changeStatus(access, (status) => {
+    const release = status.releases?.find((each) => each.number === number);
+    if (!release || !isActive(release)) return;
+    release.phase = phase;
+    if (message !== undefined) release.message = shortened(message);
+    if (!isActive(release)) delete status.progress;
+    if (isGood(release) || phase === 'RolledBack') delete status.drift;
+    if (!isGood(release)) return;
+    Object.assign(status, { release: number, urls: urlsOf(objects) });
+    const own = new Set(objects.map((object) => memberKey(memberOf(object))));
+    for (const member of status.objects ?? [])
+      if (!own.has(memberKey(member))) member.kept ??= 'it has not been pruned';
+  });
+}
+
+/** Keeps the beginning, which names the failure, and the end, where a log has its cause. */
+function shortened(message: string): string {
+  if (message.length <= maxMessageLength) return message;
+  return `${message.slice(0, maxMessageLength / 2)}\n…\n${message.slice(-maxMessageLength / 2)}`;
+}
+
+/** Throws ApiError NotFound if the Secret of the release is gone. */
+export async function readRelease(
+  { client, namespace }: AppAccess,
+  application: Application,
+  release: number,
+): Promise<AnyObject[]> {
+  const name = releaseSecretName(application, release);
+  const secret = await client.get(Secret, { namespace, name }).catch(undefinedIfNotFound);
+  if (!secret)
+    throw new ApiError(
+      'NotFound',
+      `the objects of release ${release} are lost, because secret/${name} is gone`,
+    );
+  try {
+    const packed = Buffer.from(secret.data?.['objects'] ?? '', 'base64');
+    return JSON.parse(
+      brotliDecompressSync(packed, { maxOutputLength: 256 * 1024 ** 2 }).toString(),
+    ) as AnyObject[];
+  } catch {
+    throw new ApiError(
+      'NotFound',
+      `the objects of release ${release} are lost, because secret/${name} is damaged`,
+    );
+  }
+}
+
+/** Returns whether the release has exactly these objects. */
+export async function hasObjects(
+  access: AppAccess,
+  application: Application,
+  { release, objects }: { release: Release; objects: readonly AnyObject[] },
+): Promise<boolean> {
+  const stored = await readRelease(access, application, release.number).catch(undefinedIfNotFound);
+  return sameJson(stored, JSON.parse(JSON.stringify(objects)));
+}
+
+/** Returns the objects of a release with their API resources. An error about one names the release and its position. */
+export async function desiredOfRelease(
+  access: AppAccess,
+  application: Application,
+  release: number,
+): Promise<DesiredObject[]> {
+  const manifests = (await readRelease(access, application, release)).map(
+    (object, index): Manifest => ({
+      object,
+      hasAmbiguousScalars: false,
+      written: () => undefined,
+      place: () => ({ file: `release ${release}`, line: index + 1, column: 1, text: `kind: ${object.kind}` }),
+    }),
+  );
+  return desiredObjects(manifests, access, {});
+}

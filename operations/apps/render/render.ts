@@ -1,0 +1,79 @@
+/** Recognizes what the paths of an application hold, and renders it. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, normalize } from 'node:path';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { isWithin } from '../../../lib/platform.ts';
+import { type Manifest, parseManifests } from '../../apply/manifest.ts';
+import { manifestFiles } from '../../apply/manifest-directory.ts';
+import { defaultComposeFiles, looksLikeCompose } from '../../compose/detect.ts';
+import { renderCompose } from './compose.ts';
+import { renderChart } from './helm.ts';
+import type { RenderRequest } from './rendering.ts';
+import { runTool } from './run-tool.ts';
+
+const kustomizationFiles = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
+
+/** Throws ApiError if the rendering fails or is empty, because releasing nothing would prune the whole application. */
+export async function render(given: RenderRequest): Promise<Manifest[]> {
+  const paths = given.paths.map((path) => normalize(path).replace(/(?<=.)\/$/, ''));
+  for (const path of paths)
+    if (!existsSync(join(given.directory, path)))
+      throw new ApiError('BadRequest', `the commit has no ${path}`);
+  const manifests = await renderPaths({ ...given, paths });
+  if (manifests.length > 0) return manifests;
+  throw new ApiError(
+    'BadRequest',
+    `${paths.join(', ')} yields no objects; to remove everything, delete the application`,
+  );
+}
+
+async function renderPaths(request: RenderRequest): Promise<Manifest[]> {
+  const { directory, paths, values } = request;
+  const [first = '', ...others] = paths;
+  const chart = folderWith(request, first, ['Chart.yaml']);
+  if (chart !== undefined) return renderChart({ ...request, paths: [chart, ...others] });
+  const composeFiles = paths.flatMap((path) => composeFilesAt(join(directory, path)));
+  if (composeFiles.length === 0 && Object.keys(values).length > 0)
+    throw new ApiError(
+      'BadRequest',
+      `spec.values applies to Compose files and Helm charts, and ${first} is neither`,
+    );
+  const manifests: Manifest[] = [];
+  for (const path of paths.filter((each) => composeFilesAt(join(directory, each)).length === 0))
+    manifests.push(...(await readManifests(request, path)));
+  return composeFiles.length === 0
+    ? manifests
+    : [...manifests, ...(await renderCompose(request, composeFiles))];
+}
+
+/** Returns the folder, if the path is one of the marker files or a folder that has one. */
+function folderWith(
+  { directory }: RenderRequest,
+  path: string,
+  markers: readonly string[],
+): string | undefined {
+  if (markers.includes(basename(path))) return dirname(path);
+  return markers.some((marker) => existsSync(join(directory, path, marker))) ? path : undefined;
+}
+
+function composeFilesAt(path: string): string[] {
+  const files = statSync(path).isDirectory() ? defaultComposeFiles(path) : [path];
+  return files.every((file) => looksLikeCompose(readFileSync(file), file)) ? files : [];
+}
+
+async function readManifests(request: RenderRequest, path: string): Promise<Manifest[]> {
+  const { directory, decrypted, onWarning } = request;
+  const kustomization = folderWith(request, path, kustomizationFiles);
+  if (kustomization !== undefined) {
+    const { stdout, stderr } = await runTool(request, ['kustomize', 'build', `./${kustomization}`]);
+    for (const line of stderr.split('\n'))
+      if (line.trim() !== '') onWarning(`kustomize: ${line.replace(/^# /, '')}`);
+    return parseManifests(Buffer.from(stdout), 'the output of kustomize');
+  }
+  const root = join(directory, path);
+  decrypted.require((file) => isWithin(root, join(directory, file)) && /\.(ya?ml|json)$/.test(file));
+  const files = statSync(root).isDirectory() ? await manifestFiles(root, true) : [root];
+  return files
+    .filter((file) => !/\/\./.test(file.slice(root.length)))
+    .flatMap((file) => parseManifests(readFileSync(file), file.slice(directory.length + 1)));
+}

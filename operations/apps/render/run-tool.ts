@@ -1,0 +1,41 @@
+/** Runs git, Helm or Kustomize for the deployer. */
+import { execa } from 'execa';
+import { ApiError } from '../../../api/meta/api-error.ts';
+
+export interface ToolContext {
+  /** The directory in which the program runs. */
+  directory: string;
+  env: Readonly<Record<string, string | undefined>>;
+  signal: AbortSignal;
+}
+
+const maxOutputBytes = 128 * 1024 ** 2;
+const errorLines = 15;
+
+/** Throws ApiError BadRequest with the end of the program's error output, or NotFound if the node lacks the program. */
+export async function runTool(
+  { directory, env, signal }: ToolContext,
+  [program = '', ...args]: readonly string[],
+  timeoutMs = 600_000,
+): Promise<{ stdout: string; stderr: string }> {
+  const result = await execa(program, args, {
+    cwd: directory,
+    env,
+    extendEnv: false,
+    stdin: 'ignore',
+    reject: false,
+    timeout: timeoutMs,
+    cancelSignal: signal,
+    maxBuffer: maxOutputBytes,
+  });
+  signal.throwIfAborted();
+  if (!result.failed) return result;
+  if (result.code === 'ENOENT')
+    throw new ApiError(
+      'NotFound',
+      `the deployer's node has no ${program}; Gantry's release brings it, and otherwise install it in /usr/local/bin of every node`,
+    );
+  const output = result.stderr.trim().split('\n').slice(-errorLines).join('\n');
+  const problem = result.timedOut ? `no result after ${timeoutMs / 1000} s` : output || result.shortMessage;
+  throw new ApiError('BadRequest', `${program} ${args[0]}: ${problem}`);
+}

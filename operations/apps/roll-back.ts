@@ -1,0 +1,110 @@
+/** Returns an application to an earlier release. A rollback is a new release with the objects of the earlier one. */
+import type { Release } from '../../api/kinds/applications/application-shapes.ts';
+import {
+  appliedRelease,
+  isGood,
+  memberOf,
+  previousRelease,
+  releaseName,
+} from '../../api/kinds/applications/application-state.ts';
+import type { Application } from '../../api/kinds/resources.ts';
+import { hostPortsAnnotation } from '../../api/kinds/services/host-ports.ts';
+import { hostAccessAnnotation } from '../../api/kinds/tasks/access-grant.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { isEditable } from '../../controllers/applications/remove-objects.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { DesiredObject } from '../apply/manifest-objects.ts';
+import { type AppAccess, readApplication } from './app-access.ts';
+import { isRestorable, isRun, restoreObjects } from './apply-release.ts';
+import { followRelease } from './follow-release.ts';
+import { prune, shownMember } from './prune.ts';
+import { beginRelease, desiredOfRelease, type Origin, readRelease, setOutcome } from './release-records.ts';
+import { sendRequest, type Wait, waitForRequest } from './requests.ts';
+
+/** Returns the release with the number, or else the previous one. Throws ApiError if a rollback cannot return to it. */
+export function rollbackTarget({ metadata, status }: Application, number: number | undefined): Release {
+  const target =
+    number === undefined ? previousRelease(status) : status.releases?.find((each) => each.number === number);
+  if (target && isGood(target)) return target;
+  const good = status.releases?.filter(isGood).map((each) => each.number) ?? [];
+  if (number === undefined)
+    throw new ApiError('Conflict', `application/${metadata.name} has no earlier release that succeeded`);
+  const problem = target ? `did not succeed (${target.phase})` : 'is not in the history';
+  throw new ApiError(
+    'Conflict',
+    `release ${number} ${problem}; a rollback can return to: ${good.join(', ') || 'none'}`,
+  );
+}
+
+export function originOfRollback({ number, commit, subject, author }: Release): Origin {
+  return { commit, subject, author, restores: number } as Origin;
+}
+
+/**
+ * Rolls back to the release `to`, or to the previous one, and returns that release. The deployer does the work if the
+ * application has one. Without `wait`, the function returns once the request or the objects are written.
+ */
+export async function rollBackApplication(
+  access: AppAccess,
+  { to, wait }: { to?: number | undefined; wait?: Wait | undefined },
+): Promise<Release> {
+  const application = await readApplication(access);
+  const target = rollbackTarget(application, to);
+  if (!application.spec.source) {
+    await restoreRelease(access, application, { target, wait });
+    return target;
+  }
+  const request = await sendRequest(access, `rollback/${target.number}`);
+  if (wait) await waitForRequest(access, request, wait);
+  return target;
+}
+
+/** Rolls back an application that has no deployer, with the permissions of the user. */
+export async function restoreRelease(
+  access: AppAccess,
+  application: Application,
+  { target, wait }: { target: Release; wait?: Wait | undefined },
+): Promise<void> {
+  const wanted = await desiredOfRelease(access, application, target.number);
+  const objects = wanted.map(({ object }) => object);
+  const left = appliedRelease(application.status);
+  const leftObjects =
+    left && (await readRelease(access, application, left.number).catch(undefinedIfNotFound));
+  const { release } = await beginRelease(access, { objects, origin: originOfRollback(target) });
+  const trusted: DesiredObject[] = [];
+  for (const one of wanted.filter(isRestorable))
+    if (await isWithinEditorsReach(access, application, one)) trusted.push(one);
+    else
+      access.onProgress(
+        `${shownMember(memberOf(one.object))} kept: the role edit may not restore it; apply its earlier file`,
+      );
+  try {
+    const applied = await restoreObjects(access, trusted);
+    if (wait) await followRelease(access, applied, wait);
+    const candidates = leftObjects?.map(memberOf) ?? [];
+    await prune(access, application, {
+      wanted: objects,
+      candidates,
+      isSpared: (object) => isRun({ object }),
+    });
+  } catch (error) {
+    if (access.signal.aborted) throw error;
+    await setOutcome(access, release, { phase: 'Failed', message: messageOf(error) });
+    throw new ApiError('Conflict', `the rollback to ${releaseName(target)} failed: ${messageOf(error)}`);
+  }
+  await setOutcome(access, release, { phase: wait ? 'Succeeded' : 'Applied', objects });
+}
+
+/** An editor can rewrite the Secret of a release, and must not gain the permissions of the user who rolls back. */
+async function isWithinEditorsReach(
+  { client }: AppAccess,
+  application: Application,
+  { resource, object }: DesiredObject,
+): Promise<boolean> {
+  if (!isEditable(memberOf(object), application)) return false;
+  const { annotations = {} } = object.metadata;
+  const grants = [hostAccessAnnotation, hostPortsAnnotation].filter((key) => annotations[key] !== undefined);
+  if (grants.length === 0) return true;
+  const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
+  return grants.every((key) => live?.metadata.annotations?.[key] === annotations[key]);
+}

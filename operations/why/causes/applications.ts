@@ -1,0 +1,22 @@
+/** Finds why an application is unhealthy: one of its workloads, its deployer, or its last release. Pure functions. */
+import { deployerName } from '../../../api/kinds/applications/application-names.ts';
+import { memberHealths } from '../../../api/kinds/health/applications.ts';
+import { relatedKindsOf } from '../../../api/kinds/health/health.ts';
+import { type Application, Job } from '../../../api/kinds/resources.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import type { ObjectGraph } from '../object-graph.ts';
+import type { Finding } from './finding.ts';
+import { Remedies } from './remedies.ts';
+
+export function examineApplication(application: Application, graph: ObjectGraph): Finding {
+  const health = graph.health(application);
+  if (!health || !isProblem(health)) return {};
+  const { name } = application.metadata;
+  const objects = graph.related(...relatedKindsOf(application));
+  const [worst] = memberHealths(application, { nowMs: 0, objects }, (each) => graph.health(each));
+  if (worst?.object && worst.reason === health.reason) return { next: worst.object };
+  const deployer = graph.get(Job, application, deployerName(name));
+  if (deployer && isProblem(graph.health(deployer))) return { next: deployer };
+  const inspect = new Remedies(application, graph).inNamespace('Show its releases', 'app', 'history', name);
+  return { cause: { reason: health.reason, message: `application/${name}: ${health.message}`, inspect } };
+}
