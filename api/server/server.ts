@@ -51,6 +51,7 @@ import { type Listener, type ListenOptions, listen } from './http/listener.ts';
 import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { ImageVerifier } from './images/image-verifier.ts';
+import { ReplicaRepair } from './images/replica-repair.ts';
 import { Journal } from './journal/journal.ts';
 import { MeasurementRecorder } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
@@ -165,6 +166,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const announcements = certificateExpiryWarnings(backend);
   const quotaStatus = new QuotaStatus(backend);
   const unusedUploads = new UnusedUploads(backend);
+  const imageReplicas = new ReplicaRepair(backend);
   const orphanedEvents = eventTrimmer(backend);
   const measurements = new MeasurementRecorder(backend);
   let closing = false;
@@ -177,7 +179,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     issuers: options.issuers,
     documents: new ApiDocuments(backend.kinds),
     limits: new RequestLimits(new InFlightLimits(backend.metrics, options.capacities), backend.grants),
-    healthChecks: healthChecks(backend, () => closing),
+    healthChecks: [...healthChecks(backend, () => closing), imageReplicas.healthCheck],
     auditor: options.audit && new Auditor(options.audit, clock, options.auditPolicy),
     dashboardSocket: options.dashboardSocket,
     version: versionInfo(),
@@ -209,6 +211,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       announcements.start();
       quotaStatus.start();
       unusedUploads.start();
+      imageReplicas.start();
       orphanedEvents.start();
       backend.history.start();
       backend.journal.start();
@@ -244,6 +247,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           announcements,
           quotaStatus,
           unusedUploads,
+          imageReplicas,
           orphanedEvents,
           backend.history,
           backend.secretKeys,

@@ -12,7 +12,7 @@
 
 import { mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
+import { isReplicaKey } from '../../api/kinds/images/registry-names.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, keptVolumeAnnotation, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -88,11 +88,11 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
 }
 
 /**
- * Returns whether this is the image registry's volume. `gantry down` does not keep it, because the images'
+ * Returns whether this is a volume of the image registry. `gantry down` does not keep it, because the images'
  * names and tags are stored in the cluster's objects, which it deletes.
  */
 function holdsImages({ spec }: NodeVolume): boolean {
-  return spec?.claimRef?.namespace === imageRegistry.namespace && spec.claimRef.name === imageRegistry.name;
+  return isReplicaKey(spec?.claimRef ?? {});
 }
 
 /**

@@ -1,5 +1,6 @@
 /**
- * Frees the space of everything in the registry that no StoredImage lists, by a script in the registry's task.
+ * Frees the space of everything in the registry that no StoredImage lists, by a script in the registry's tasks.
+ * The replicas stop one after the other, so pulls go on.
  *
  * Invariant: the list of versions to keep is read after the registry has stopped, and nothing is deleted unless
  * the whole list arrives. The registry starts again when the script ends, however it ends.
@@ -9,6 +10,7 @@ import {
   garbagePath,
   imageRegistry,
   registryFiles,
+  replicaNames,
   revisionPath,
 } from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -42,17 +44,29 @@ for repository in ./*; do grep -qF "$repository/" $keep || rm -rf "$repository";
 if [ -d ../blobs ]; then env -i PATH="$PATH" $registry garbage-collect ${config} >/dev/null; fi
 echo "freed $((before - $(du -sk ${data} | cut -f1)))"`;
 
-/** Returns the number of bytes freed. Throws ApiError Forbidden unless the user is an administrator. */
-export async function collectGarbage({ client, openStream }: CollectionRequest): Promise<number> {
-  const { namespace, name } = imageRegistry;
-  const { items: tasks } = await client.list(Task, { namespace, labelSelector: `${jobNameLabel}=${name}` });
-  if (tasks.length === 0) return 0;
-  const task = tasks.find(({ status }) => status.phase === 'Running')?.metadata.name;
-  if (task === undefined)
+/**
+ * Returns the number of bytes freed on all volumes. A replica that is not running keeps its garbage until a later call.
+ * Throws ApiError Forbidden unless the user is an administrator.
+ */
+export async function collectGarbage(request: CollectionRequest): Promise<number> {
+  const { namespace } = imageRegistry;
+  const labelSelector = `${jobNameLabel} in (${replicaNames.join(',')})`;
+  const { items: tasks } = await request.client.list(Task, { namespace, labelSelector });
+  const running = tasks.filter(
+    ({ metadata, status }) => status.phase === 'Running' && !metadata.deletionTimestamp,
+  );
+  if (tasks.length > 0 && running.length === 0)
     throw new ApiError(
       'ServiceUnavailable',
-      `the image registry is not running; run 'gantry why job/${name} -n ${namespace}'`,
+      `the image registry is not running; run 'gantry why job/${tasks[0]!.spec.job} -n ${namespace}'`,
     );
+  let freedBytes = 0;
+  for (const { metadata } of running) freedBytes += await collectIn(request, metadata.name);
+  return freedBytes;
+}
+
+async function collectIn({ client, openStream }: CollectionRequest, task: string): Promise<number> {
+  const { namespace } = imageRegistry;
   const socket = await openExec(
     { openStream, namespace },
     { task, container: undefined },

@@ -1,4 +1,5 @@
 /** Finds the volumes that would be lost with a node, and refuses its removal while claims still use them. */
+import { isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
 import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
 import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
@@ -71,7 +72,7 @@ export function notMovedError(node: string, claims: readonly string[]): ApiError
   );
 }
 
-/** Returns the claims that have their data on the node, except those that are ephemeral or being deleted. */
+/** Returns the claims that have their data on the node, except those that are ephemeral, replicated or being deleted. */
 async function claimsOn(check: VolumeCheck, node: string): Promise<ClaimedVolume[]> {
   const volumes = (await volumesWithDataOn(check, node)).filter((volume) => !isDataMissing(volume));
   if (volumes.length === 0) return [];
@@ -83,6 +84,7 @@ async function claimsOn(check: VolumeCheck, node: string): Promise<ClaimedVolume
   }
   return claims.items.flatMap((claim) => {
     const volume = volumes.find(({ spec }) => spec.claimRef?.uid === claim.metadata.uid);
-    return volume && !isEphemeral(claim) && !claim.metadata.deletionTimestamp ? [{ claim, volume }] : [];
+    const isNeeded = !isEphemeral(claim) && !isReplicatedClaim(claim) && !claim.metadata.deletionTimestamp;
+    return volume && isNeeded ? [{ claim, volume }] : [];
   });
 }

@@ -1,4 +1,5 @@
 /** Predicts which local volumes a drain would move, to which nodes, and how long that would take. */
+import { isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import {
   type ClaimedVolume,
@@ -65,7 +66,10 @@ export function planVolumeMoves(
       downtimeSeconds: Math.ceil(fixedSeconds + bytes / hashBytesPerSecond),
     };
   });
-  return { moves, claims: after.claims };
+  // A replica of the image registry that has nowhere to go may stay behind, if another replica has its images.
+  const matters = ({ node }: PlannedMove, index: number): boolean =>
+    node !== undefined || !groups[index]!.every(({ claim }) => isReplicatedClaim(claim));
+  return { moves: moves.filter(matters), claims: after.claims };
 }
 
 function groupsOf({ claims: storage, tasks }: ClusterSnapshot, scope: VolumeScope): ClaimedVolume[][] {

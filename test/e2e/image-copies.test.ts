@@ -7,10 +7,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { imageRegistry, isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
 import {
   ImagePolicy,
   Namespace,
   Node,
+  PersistentVolumeClaim,
   RoleBinding,
   ServiceAccount,
   StoredImage,
@@ -28,11 +30,12 @@ import { readAll } from '../../lib/read-all.ts';
 import { architecture } from '../../nodeagent/node/machine.ts';
 import { type CopyRequest, copyImage, copyStoredImage } from '../../operations/build/copy-image.ts';
 import { createSigner, type Signer } from '../kit/cosign.ts';
-import { eventuallyPasses } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { needs, program, root } from '../kit/prerequisites.ts';
 import { TestRegistry } from '../kit/registry.ts';
 import { commandInProcess } from './command-in-process.ts';
 import { LocalCluster } from './local-cluster.ts';
+import { powerOffNode } from './power-off.ts';
 
 const manifestType = 'application/vnd.oci.image.manifest.v1+json';
 const indexType = 'application/vnd.oci.image.index.v1+json';
@@ -260,6 +263,21 @@ describe('a copied image', needs(root, program('cosign')), () => {
       (await requestServer(config, { method: 'POST', path: `${mount}&from=default/app`, signal })).resume()
         .statusCode;
     expect([await statusOf(editor), await statusOf(admin)]).toEqual([202, 201]);
+  });
+
+  // test/e2e/image-replicas.test.ts covers separate machines, and the replacement of a lost replica.
+  it('gets a second copy on a node that joins, which serves pulls and pushes after the loss of the first', async () => {
+    await cluster.up('--nodes', '2');
+    await eventually('the second replica has all images', async () =>
+      isReplicatedClaim(await admin.client.get(PersistentVolumeClaim, imageRegistry)),
+    );
+    await powerOffNode(cluster, 'n1');
+    const get = async (url: string) =>
+      readAll(await requestServer(editor.config, { path: `/v2/team/large/${url}`, signal }));
+    const [layer] = JSON.parse(`${await get('manifests/1')}`).layers;
+    expect(sha256(await get(`blobs/${layer.digest}`))).toBe(layer.digest);
+    await copy('large:1', { namespace: 'preview' });
+    expect((await stored('large', 'preview')).versions).toHaveLength(1);
   });
 
   it('has a platform for each architecture of the nodes', async () => {

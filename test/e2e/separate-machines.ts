@@ -157,12 +157,17 @@ export class SeparateMachine {
   /** Cuts the power and reconnects the machine. Components that start afterwards see a new boot ID. */
   async powerCycle(): Promise<void> {
     await this.cutPower();
+    this.useNewBootId();
+    await this.plug('up');
+  }
+
+  /** Components that start afterwards see a boot ID that no other machine has. */
+  useNewBootId(): void {
     writeFileSync(join(this.directory, 'boot-id'), `${randomUUID()}\n`);
     // A container in a user namespace may mount /proc only if an unmodified mount of it exists.
     const script = `mkdir -p "$0/proc"; mount -t proc proc "$0/proc"
 mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
     this.#withBootId = ['unshare', '--mount', 'sh', '-ec', script, this.directory];
-    await this.plug('up');
   }
 
   /** Kills the machine and deletes its disk. */

@@ -4,9 +4,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { replicatedAnnotation } from '../../api/kinds/images/registry-names.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { eventually } from '../kit/eventually.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { root } from '../structure/source-tree.ts';
+import { registryOf } from './machine-registry.ts';
 import { hasHistory, previousRelease } from './previous-release.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
@@ -62,6 +65,8 @@ it('an upgrade moves all machines to the new build while tasks keep running', ne
   expect(before).toHaveLength(2);
   expect((await server.run('upgrade', '--dry-run')).stdout).toMatch(/2 machines would get .* \(dry run\)$/);
   expect(await versions()).not.toContain(current);
+  const registry = await registryOf(server);
+  const digest = await registry.push('old:1');
   const supervisors = [server.supervisor, node.supervisor];
   const { stdout, stderr } = await server.run('upgrade', '--to', root);
   expect(stderr).not.toContain('cannot check');
@@ -69,6 +74,25 @@ it('an upgrade moves all machines to the new build while tasks keep running', ne
   expect(await versions()).toEqual([current, current]);
   expect((await server.gantry('version')).stdout).toContain(`.${current} (commit `);
   expect(await pids()).toEqual(before);
+  // The stored image opens whole, also from the copy that the new release makes on the other node.
+  expect(await registry.pull('old:1')).toBe(digest);
+  await eventually('the image has a second copy', async () =>
+    (await server.kubectl('get', 'pvc/image-registry', '-n', 'kube-system', '-o', 'json')).includes(
+      `"${replicatedAnnotation}": "true"`,
+    ),
+  );
+  await server.kubectl('scale', 'gj/image-registry', '-n', 'kube-system', '--replicas=0');
+  await server.kubectl(
+    'wait',
+    'tasks',
+    '-n',
+    'kube-system',
+    '-l',
+    `${jobNameLabel}=image-registry`,
+    '--for=delete',
+    '--timeout=90s',
+  );
+  expect(await registry.pull('old:1')).toBe(digest);
   for (const [at, machine] of [server, node].entries()) {
     expect(machine.supervisor).not.toBe(supervisors[at]);
     expect(readFileSync(`/proc/${machine.supervisor}/cmdline`, 'utf8')).toContain(`${current}/dist`);

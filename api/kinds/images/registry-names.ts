@@ -2,11 +2,32 @@
  * Names in the cluster's image registry. The image `team/shop:2` of the namespace `web` is in the repository
  * `team/shop`, which the API server serves under `/v2/web/team/shop`. Pure functions.
  */
+import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
 import { type ImageName, shortName } from '../tasks/image-reference.ts';
 
-/** The name of the registry's Job, PersistentVolumeClaim and Secret. */
+/** The name of the registry's Secret, and of the Job and the PersistentVolumeClaim of its first replica. */
 export const imageRegistry = { namespace: systemNamespace, name: 'image-registry' };
+
+/** The names that replicas can have. There are two replicas, and more while one is being replaced. */
+export const replicaNames: readonly string[] = ['', '-2', '-3', '-4', '-5', '-6', '-7', '-8', '-9'].map(
+  (suffix) => `${imageRegistry.name}${suffix}`,
+);
+
+/**
+ * Annotation on PersistentVolumeClaim, set by the API server. On a claim of the image registry, `true` means that
+ * another running replica has all of its images.
+ */
+export const replicatedAnnotation = 'gantry.dev/images-replicated';
+
+export function isReplicaKey({ namespace, name = '' }: { namespace?: string; name?: string }): boolean {
+  return namespace === imageRegistry.namespace && replicaNames.includes(name);
+}
+
+/** Returns whether the claim belongs to a replica of the registry that the cluster can lose without losing an image. */
+export function isReplicatedClaim({ metadata }: { metadata: ObjectMeta }): boolean {
+  return isReplicaKey(metadata) && metadata.annotations?.[replicatedAnnotation] === 'true';
+}
 
 export const registryRoot = '/v2';
 

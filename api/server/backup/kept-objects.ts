@@ -4,7 +4,7 @@
  * Pure functions.
  */
 import { isJsonObject, sameJson } from '../../../lib/json.ts';
-import { imageRegistry } from '../../kinds/images/registry-names.ts';
+import { imageRegistry, replicaNames } from '../../kinds/images/registry-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { BackupTarget, PersistentVolumeClaim, Task } from '../../kinds/resources.ts';
 import { isEphemeral } from '../../kinds/storage/move-rules.ts';
@@ -36,9 +36,10 @@ const dataKinds = new Set([
 const operationKinds = new Set([names.VolumeMove, names.VolumeRestore].map(kindId));
 
 const systemSecret = (name: string): string => storeKey(names.Secret, `${systemNamespace}/${name}`);
-const registryKeys = [names.Secret, names.Job].map((kind) =>
-  storeKey(kind, `${imageRegistry.namespace}/${imageRegistry.name}`),
-);
+const registryKeys = [
+  systemSecret(imageRegistry.name),
+  ...replicaNames.map((name) => storeKey(names.Job, `${imageRegistry.namespace}/${name}`)),
+];
 
 export class KeptObjects {
   readonly #now: RegistryState;

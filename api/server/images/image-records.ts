@@ -144,7 +144,7 @@ function hasStarted({ spec, status }: Task, image: string): boolean {
   );
 }
 
-function servedKind(
+export function servedKind(
   { kinds }: Backend,
   { group, version, plural }: Pick<AnyKind, 'group' | 'version' | 'plural'>,
 ): ServedKind {

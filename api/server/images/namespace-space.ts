@@ -1,6 +1,6 @@
 /**
- * Measures and frees one namespace's space on the registry's volume, with scripts in the registry's task. The
- * registry keeps running, so a tenant cannot disturb the others.
+ * Measures and frees one namespace's space on the registry's volumes, with scripts in the registry's tasks. The
+ * registry keeps running, so a tenant cannot disturb the others. Each result is the largest of any replica.
  *
  * docker-registry stores each blob once, in `blobs`. A repository has a directory for each blob that it may serve,
  * in `_layers` or `_manifests`. A blob counts for every namespace that has such a link.
@@ -130,12 +130,13 @@ async function run(
   { backend, namespace, namespaceUid }: SpaceOwner,
   { args = [], ...script }: Omit<RegistryScript, 'args'> & { args?: string[] },
 ): Promise<number> {
-  const { output, errors } = await runInRegistry(backend, {
+  const results = await runInRegistry(backend, {
     ...script,
     args: [storageName(namespaceUid, ''), ...args],
   });
-  const [, bytes] = /^bytes (\d+)$/m.exec(output) ?? [];
-  if (bytes !== undefined) return Number(bytes);
+  const amounts = results.map(({ output }) => Number(/^bytes (\d+)$/m.exec(output)?.[1]));
+  if (!amounts.some(Number.isNaN)) return Math.max(...amounts);
+  const errors = results.map((result) => result.errors).join('\n');
   backend.logger.warn({ namespace, errors }, "a script failed in the image registry's task");
   throw new ApiError(
     'ServiceUnavailable',

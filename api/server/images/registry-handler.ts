@@ -3,7 +3,8 @@
  * Tags are only in the StoredImage, so that tasks can be created while the registry is down.
  *
  * Invariant: requests to docker-registry are built from checked parts, and name only repositories for which the
- * user was authorized. A version is recorded only after docker-registry has all of it.
+ * user was authorized. A version is recorded only after docker-registry has all of it, on two machines if the
+ * cluster has them (docs/design/0115).
  */
 
 import { Readable } from 'node:stream';
@@ -17,6 +18,7 @@ import {
   withVersion,
 } from '../../kinds/images/image-versions.ts';
 import {
+  imageRegistry,
   manifestMediaTypes,
   registryRoot,
   repositoryPath,
@@ -25,7 +27,7 @@ import {
 import type { ImageVersion } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { namespaceUidOf } from '../admission/stored-images.ts';
@@ -33,12 +35,20 @@ import type { Backend } from '../call.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
+import { warningHeaders } from '../responses/object-response.ts';
 import { nodeNameOf } from '../user.ts';
 import { changeVersions, pinWaitingTasks, versionsOf } from './image-records.ts';
 import { hasImageQuota, LimitedUpload } from './limited-upload.ts';
 import { discardUpload, freeSpace, waitForCollection } from './namespace-space.ts';
 import { contentOf, type PushedManifest, parseManifest } from './pushed-manifest.ts';
-import { registryWaitMs, requestRegistry } from './registry-connection.ts';
+import {
+  hasJustFailed,
+  type RegistryResponse,
+  type RegistryTarget,
+  registryWaitMs,
+  requestRegistry,
+} from './registry-connection.ts';
+import { ensureRegistry, wantedCopies } from './registry-job.ts';
 import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
 import {
   parseGarbagePath,
@@ -47,6 +57,8 @@ import {
   type RegistryPath,
   versionHeader,
 } from './registry-protocol.ts';
+import { hasSeveral, isMember, replicasOf } from './registry-replicas.ts';
+import { type CopyTarget, copyParts, copyPushedVersion } from './replica-copies.ts';
 
 interface RegistryCall extends RegistryRequest, RegistryPath {
   backend: Backend;
@@ -54,6 +66,8 @@ interface RegistryCall extends RegistryRequest, RegistryPath {
 }
 
 const noBody = Buffer.alloc(0);
+const singleCopyWarning =
+  "the image is stored on only one node for now; an administrator can run 'gantry doctor'";
 const acceptManifests = { accept: manifestMediaTypes.join(', ') };
 
 export async function handleRegistry(backend: Backend, asked: RegistryRequest): Promise<ApiResponse> {
@@ -114,8 +128,14 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     ...Object.entries(mountParameters(call)),
   ]);
   const path = `blobs/uploads/${reference}?${passed}`;
+  // An upload stays with the replica that began it. A server of an earlier release knew only the first one.
+  const target =
+    reference === ''
+      ? {}
+      : { replica: query.get('replica') ?? imageRegistry.name, waitMs: registryWaitMs.node };
   // Forward no body with a GET or DELETE. Node.js would not frame it, so it could pass as a second request.
-  if (request.method === 'GET' || request.method === 'DELETE') return forward(call, path, { headers: {} });
+  if (request.method === 'GET' || request.method === 'DELETE')
+    return forward(call, path, { headers: {}, ...target });
   // Force a binary content type. With that of a form, docker-registry would read mount parameters from the body.
   const headers = {
     ...headersOf(call, ['content-length', 'content-range']),
@@ -125,7 +145,13 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
   const limit = new LimitedUpload(call);
   try {
     await limit.begin(Number(request.headers['content-length'] ?? 0));
-    return await forward(call, path, { headers, bodyStream: () => limit.chunks(request) });
+    const response = await forward(call, path, {
+      headers,
+      bodyStream: () => limit.chunks(request),
+      ...target,
+    });
+    if (reference === '') await prepareOtherReplicas(call, response, passed);
+    return response;
   } catch (error) {
     // Drain the body first. A client that cannot send its whole layer reports a broken pipe instead of the error.
     await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
@@ -133,6 +159,23 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
     if (limit.refusal && reference !== '') await discardUpload(call, reference).catch(() => {});
     throw limit.refusal ?? error;
   }
+}
+
+/** Starts the second replica while the client uploads, and repeats a mount there, which saves copying the blob later. */
+async function prepareOtherReplicas(
+  call: RegistryCall,
+  first: RegistryResponse,
+  query: URLSearchParams,
+): Promise<void> {
+  const { backend } = call;
+  if (!hasSeveral(backend.cache, 'machine')) return;
+  await ensureRegistry(backend, wantedCopies);
+  if (first.status !== 201 || !query.has('mount')) return;
+  for (const replica of replicasOf(backend.cache).filter(isMember))
+    if (replica.name !== first.replica && !hasJustFailed(backend, replica))
+      await forward(call, `blobs/uploads/?${query}`, { headers: {}, replica: replica.name, waitMs: 0 }).catch(
+        () => {},
+      );
 }
 
 /** Allows a blob to be reused from a repository that the user may pull. Otherwise the client has to upload it. */
@@ -161,9 +204,13 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   const manifest = parseManifest(body, type);
   // A new tag for a stored version takes no space.
   if (!findVersion(versionsOf(backend, call), digest)) await new LimitedUpload(call).reserve(body.length);
-  const response = await forward(call, `manifests/${digest}`, { headers: { 'content-type': type }, body });
+  const response = await storeManifest(call, { digest, type, manifest });
   if (response.status !== 201) return response;
   const sizes = await blobSizes(call, manifest);
+  // On one machine, a second copy would not outlive the first, so the push does not wait for replica-repair.ts to make it.
+  const { holders, isSafe } = hasSeveral(backend.cache, 'machine')
+    ? await copyPushedVersion(copyTargetOf(call, response), digest)
+    : { holders: [response.replica], isSafe: true };
   if (namespaceUidOf(backend.cache, namespace) !== call.namespaceUid)
     throw notFound(names.Namespace, namespace);
   const pushed = {
@@ -174,26 +221,43 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   await changeVersions(backend, { ...call, isMirror: call.query.has('mirror') }, (versions) =>
     withVersion(versions, { ...pushed, ...contentOf(manifest, sizes, versions) }),
   );
-  await requireUncollected(call, digest, manifest);
+  await requireUncollected(call, { digest, manifest, holders });
   await pinWaitingTasks(call, digest);
+  if (!isSafe) Object.assign(response.headers, warningHeaders({ warnings: [singleCopyWarning] }));
   return response;
+}
+
+/** Stores the manifest in one replica. After a failover, that replica may first need blobs that another one received. */
+async function storeManifest(
+  call: RegistryCall,
+  { digest, type, manifest }: { digest: string; type: string; manifest: PushedManifest },
+): Promise<RegistryResponse> {
+  const fields = { headers: { 'content-type': type }, body: call.request.body };
+  const response = await forward(call, `manifests/${digest}`, fields);
+  if (response.status !== 400 || replicasOf(call.backend.cache).length === 1) return response;
+  await copyParts(copyTargetOf(call, response), manifest).catch(undefinedIfNotFound);
+  return forward(call, `manifests/${digest}`, { ...fields, replica: response.replica });
+}
+
+function copyTargetOf(call: RegistryCall, { replica }: RegistryResponse): CopyTarget {
+  return { backend: call.backend, root: rootOf(call), replica, signal: call.request.signal };
 }
 
 /** Throws ApiError Conflict if a garbage collection that began before the version was recorded has removed its data. */
 async function requireUncollected(
   call: RegistryCall,
-  digest: string,
-  { blobs }: PushedManifest,
+  { digest, manifest, holders }: { digest: string; manifest: PushedManifest; holders: readonly string[] },
 ): Promise<void> {
   const paths = [`manifests/${digest}`];
   // A namespace's garbage collection runs concurrently with pushes, so it may have removed layers of this manifest.
   if (hasImageQuota(call)) {
     await waitForCollection(call);
-    paths.push(...new Set(blobs.map((blob) => `blobs/${blob}`)));
+    paths.push(...new Set(manifest.blobs.map((blob) => `blobs/${blob}`)));
   }
-  for (const path of paths)
-    if ((await forward(call, path, { method: 'HEAD', headers: acceptManifests })).status !== 200)
-      throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
+  for (const replica of holders)
+    for (const path of paths)
+      if ((await forward(call, path, { method: 'HEAD', headers: acceptManifests, replica })).status !== 200)
+        throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
 }
 
 /** Reads the sizes of the stored blobs for the quota, as docker-registry accepts any size that a manifest states. */
@@ -234,26 +298,31 @@ function headersOf({ request }: RegistryCall, passed: readonly string[]): ApiReq
   return Object.fromEntries(Object.entries(request.headers).filter(([name]) => passed.includes(name)));
 }
 
+function rootOf({ namespaceUid, repository }: RegistryCall): string {
+  return `${registryRoot}/${storageName(namespaceUid, storedImageName(repository))}`;
+}
+
 async function forward(
-  { backend, request: { method, signal }, user, namespace, namespaceUid, repository }: RegistryCall,
+  call: RegistryCall,
   path: string,
-  fields: Pick<ApiRequest, 'headers'> & Partial<ApiRequest>,
-): Promise<ApiResponse> {
-  const root = `${registryRoot}/${storageName(namespaceUid, storedImageName(repository))}`;
+  { replica, waitMs, ...fields }: Pick<ApiRequest, 'headers'> & Partial<ApiRequest & RegistryTarget>,
+): Promise<RegistryResponse> {
+  const { backend, request, user, namespace, repository } = call;
+  const root = rootOf(call);
   const response = await requestRegistry(
     backend,
+    { method: request.method, signal: request.signal, url: `${root}/${path}`, body: noBody, ...fields },
     {
-      method,
-      signal,
-      url: `${root}/${path}`,
-      body: noBody,
-      ...fields,
+      replica,
+      waitMs: waitMs ?? (nodeNameOf(user) === undefined ? registryWaitMs.user : registryWaitMs.node),
     },
-    nodeNameOf(user) === undefined ? registryWaitMs.user : registryWaitMs.node,
   );
   const { headers } = response;
+  // Only the location of an upload has a query.
   if (typeof headers['location'] === 'string')
-    headers['location'] = headers['location'].replace(root, repositoryPath(namespace, repository));
+    headers['location'] = headers['location']
+      .replace(root, repositoryPath(namespace, repository))
+      .replace('?', `?replica=${response.replica}&`);
   // A browser must not run a blob as a page, as the dashboard has the same origin. No shared cache may store a blob.
   Object.assign(headers, { 'x-content-type-options': 'nosniff', 'cache-control': 'no-store' });
   return response;

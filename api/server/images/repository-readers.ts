@@ -39,7 +39,7 @@ export function storedRepository(
   const read = async (path: string): Promise<Buffer> => {
     const headers = { accept: manifestMediaTypes.join(', ') };
     const request = { method: 'GET', url: `${root}/${path}`, headers, body: Buffer.alloc(0), signal };
-    const { status, body } = await requestRegistry(backend, request, 0);
+    const { status, body } = await requestRegistry(backend, request, { waitMs: 0 });
     if (status !== 200) throw missing(path);
     return readBody(body as AsyncIterable<Buffer>, maxManifestBytes);
   };

@@ -61,7 +61,7 @@ export function objectResponse(context: ResponseContext, object: CachedObject, s
   }
 }
 
-export function warningHeaders({ warnings }: ResponseContext): Record<string, string[]> {
+export function warningHeaders({ warnings }: Pick<ResponseContext, 'warnings'>): Record<string, string[]> {
   return warnings.length === 0 ? {} : limitedWarningHeaders(warnings.map(warningLine));
 }
 

@@ -55,7 +55,9 @@ export async function transferImage(
     blobs.delete(blob.digest);
   }
   await transferBlobs(source, [...blobs.values()], request);
-  for (const manifest of plan.manifests) await putManifest(request, manifest);
+  let warning: string | undefined;
+  for (const manifest of plan.manifests) warning = (await putManifest(request, manifest)) ?? warning;
+  if (warning !== undefined) request.onOutput(`Warning: ${warning}`);
 }
 
 async function transferBlobs(
@@ -164,13 +166,20 @@ function uploadBlob(
   });
 }
 
-async function putManifest(request: TransferRequest, { reference, bytes }: PlannedManifest): Promise<void> {
+/** Returns the server's warning, if there is one. */
+async function putManifest(
+  request: TransferRequest,
+  { reference, bytes }: PlannedManifest,
+): Promise<string | undefined> {
   const { namespace, repository, isMirror } = request;
   // Only the OCI format may omit its media type.
   const ociType = `application/vnd.oci.image.${indexEntries(bytes) ? 'index' : 'manifest'}.v1+json`;
   const headers = { 'content-type': String(JSON.parse(bytes.toString()).mediaType ?? ociType) };
   const path = `${repositoryPath(namespace, repository)}/manifests/${reference}${isMirror ? '?mirror' : ''}`;
-  await withRetries(request, () => send(request, { method: 'PUT', path, headers, body: bytes }));
+  const response = await withRetries(request, () =>
+    send(request, { method: 'PUT', path, headers, body: bytes }),
+  );
+  return /^299 - "(.*)"$/.exec(response.headers.warning ?? '')?.[1];
 }
 
 async function send(
