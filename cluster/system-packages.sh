@@ -81,6 +81,9 @@ for set in "$@"; do
       prefer rsync rsync
       prefer mkfs.xfs xfsprogs
       prefer restic restic
+      # The task that deploys an Application runs the node's git.
+      prefer git git
+      prefer ssh openssh-client
       if [ "$set" = node ]; then
         prefer docker-registry docker-registry docker-registry
         prefer buildah buildah

@@ -46,11 +46,13 @@ const currentPrograms: Record<Platform, Engine[]> = {
     ...['conmon', 'buildah', 'skopeo', 'restic'].map((name) =>
       engine('conda-forge', name, ['bin', `bin/${name}`]),
     ),
+    engine('conda-forge', 'kubernetes-helm=4', ['bin', 'bin/helm']),
+    engine('conda-forge', 'kustomize', ['bin', 'bin/kustomize']),
     engine('conda-forge', 'cni-plugins', ['cni', ...cniPlugins.map((name) => `lib/cni/${name}`)]),
   ],
-  // This archive has no Node.js, because Debian's cannot be moved to another directory.
+  // This archive has no Node.js, because Debian's cannot be moved to another directory, and no Helm, which Debian lacks.
   arm64: [
-    ...['conmon', 'buildah', 'skopeo', 'restic'].map((name) =>
+    ...['conmon', 'buildah', 'skopeo', 'restic', 'kustomize'].map((name) =>
       engine('trixie', name, ['bin', `usr/bin/${name}`]),
     ),
     engine('trixie', 'runc', ['bin', 'usr/bin/runc']),
@@ -75,8 +77,21 @@ export function enginesOf(platform: Platform): Engine[] {
     engine('bookworm', 'busybox-static', ['bin', 'bin/busybox']),
     engine('bookworm', 'cgroup-tools', ['fallback', 'usr/bin/cgcreate']),
     engine('bookworm', 'conntrack', ['fallback', 'usr/sbin/conntrack']),
+    // This is the part of git that fetches and checks out. `ownFiles` has the script that starts it.
+    engine('bookworm', 'git', [
+      'lib/git-core',
+      ...[
+        'git',
+        'git-remote-http',
+        'git-submodule',
+        'git-sh-setup',
+        'git-sh-i18n',
+        'git-sh-i18n--envsubst',
+      ].map((name) => `usr/lib/git-core/${name}`),
+    ]),
     engine('bookworm', 'iproute2', ['fallback', 'bin/ip', 'sbin/tc']),
     engine('bookworm', 'nftables', ['fallback', 'usr/sbin/nft']),
+    engine('bookworm', 'openssh-client', ['fallback', 'usr/bin/ssh']),
     engine('bookworm', 'procps', ['fallback', 'sbin/sysctl']),
     engine('bookworm', 'rclone', ['fallback', 'usr/bin/rclone']),
     engine('bookworm', 'rsync', ['fallback', 'usr/bin/rsync']),
@@ -97,10 +112,20 @@ const iptablesScript = `#!/bin/sh
 XTABLES_LIBDIR="\${0%/*}/../lib/xtables" exec "\${0%/*}/xtables-nft-multi" "\${0##*/}" "$@"
 `;
 
+/** Debian's git looks for its helpers, its templates and the machine's CAs where Debian has them. */
+const gitScript = `#!/bin/sh
+export GIT_EXEC_PATH="\${0%/*}/../lib/git-core" GIT_TEMPLATE_DIR="\${GIT_TEMPLATE_DIR-}"
+[ -e /etc/ssl/certs/ca-certificates.crt ] || export GIT_SSL_CAINFO="\${GIT_SSL_CAINFO:-/etc/pki/tls/certs/ca-bundle.crt}"
+exec "$GIT_EXEC_PATH/git" "$@"
+`;
+
 /** The files in dist/engines that no package has. */
 export const ownFiles: Record<string, string> = {
   // This is also the policy that the distributions install. Gantry's own ImagePolicy checks signatures.
   'policy.json': '{ "default": [{ "type": "insecureAcceptAnything" }] }\n',
+  'fallback/git': gitScript,
+  'lib/git-core/git-remote-https': `#!/bin/sh\nexec "\${0%s}" "$@"\n`,
+  'lib/git-core/git-upload-pack': `#!/bin/sh\nexec "\${0%/*}/git" upload-pack "$@"\n`,
   ...Object.fromEntries(
     ['iptables', 'ip6tables'].flatMap((family) =>
       ['', '-save', '-restore'].map((verb) => [`fallback/${family}${verb}`, iptablesScript]),

@@ -30,6 +30,10 @@ it.each(both)(
       'mkfs.xfs',
       'restic',
       'docker-registry',
+      'git',
+      'ssh',
+      'kustomize',
+      ...(platform === 'x64' ? ['helm'] : []),
     ];
     const files = [
       ...enginesOf(platform).flatMap((engine) => Object.keys(engine.files)),
