@@ -181,7 +181,9 @@ describe('a copied image', needs(root, program('cosign')), () => {
     });
   });
 
-  it('survives server errors and cut connections, and a later copy resumes an interrupted one', async () => {
+  it('survives server errors and cut connections, and a later copy resumes an interrupted one', {
+    tags: ['release'],
+  }, async () => {
     const { platforms } = await publish('large', 2 ** 22);
     const interrupt = new AbortController();
     const ranges: (string | undefined)[] = [];
@@ -273,14 +275,14 @@ describe('a copied image', needs(root, program('cosign')), () => {
     );
     await powerOffNode(cluster, 'n1');
     const get = async (url: string) =>
-      readAll(await requestServer(editor.config, { path: `/v2/team/large/${url}`, signal }));
+      readAll(await requestServer(editor.config, { path: `/v2/team/old/${url}`, signal }));
     const [layer] = JSON.parse(`${await get('manifests/1')}`).layers;
     expect(sha256(await get(`blobs/${layer.digest}`))).toBe(layer.digest);
-    await copy('large:1', { namespace: 'preview' });
-    expect((await stored('large', 'preview')).versions).toHaveLength(1);
+    await copy('old:1', { ...admin, namespace: 'other' });
+    await admit('old:1', 'other');
   });
 
-  it('has a platform for each architecture of the nodes', async () => {
+  it('has a platform for each architecture of the nodes', { tags: ['release'] }, async () => {
     const { status } = await admin.client.get(Node, { name: 'n1' });
     await admin.client.create(Node, {
       metadata: { name: 'mainframe' },
