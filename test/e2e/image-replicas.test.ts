@@ -49,29 +49,37 @@ describe('stored images', { ...needs(root), timeout: 300_000 }, () => {
   }, 300_000);
   afterAll(() => remove?.(), 300_000);
 
-  it('get a second copy when a node joins a cluster of one', async () => {
+  it('get a second copy when a node joins a cluster of one, although the API server is killed', async () => {
     await push('first:1');
     expect(await system('pvc')).toHaveLength(1);
     await join(machines.ir2);
+    await eventuallyPasses(async () => expect(await system('pvc')).toHaveLength(2));
+    process.kill(machines.ir0.parts['apiserver']!, 'SIGKILL');
     await untilReplicatedOn('ir1', 'ir2');
   });
 
-  it('survive the loss of a node right after their push, and pushes go on', async () => {
+  it('move off a drained node to one that has no copy', async () => {
     await join(machines.ir3);
+    await machines.ir0.gantry('drain', 'ir1');
+    await untilReplicatedOn('ir2', 'ir3');
+    await machines.ir0.gantry('uncordon', 'ir1');
+  });
+
+  it('survive the loss of a node right after their push, and pushes go on', async () => {
     await push('second:1');
-    await machines.ir1.cutPower();
+    await machines.ir3.cutPower();
     await pullAll();
     await push('third:1');
   });
 
   it('survive the loss of the next node', async () => {
-    await untilReplicatedOn('ir2', 'ir3');
+    await untilReplicatedOn('ir1', 'ir2');
     await push('fourth:1');
     await machines.ir2.cutPower();
     await pullAll();
     const container = { name: 'main', image: 'first:1', command: ['echo', 'hello'] };
     const spec = {
-      template: { spec: { nodeSelector: { 'kubernetes.io/hostname': 'ir3' }, containers: [container] } },
+      template: { spec: { nodeSelector: { 'kubernetes.io/hostname': 'ir1' }, containers: [container] } },
     };
     await machines.ir0.apply({ apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'hello' }, spec });
     await push('fifth:1');
@@ -79,14 +87,14 @@ describe('stored images', { ...needs(root), timeout: 300_000 }, () => {
 
   it('are reported by gantry doctor until a new node has their second copy', async () => {
     await eventuallyPasses(async () =>
-      expect(await warning()).toContain('5 stored images would be lost with node ir3'),
+      expect(await warning()).toContain('5 stored images would be lost with node ir1'),
     );
     expect((await machines.ir0.tryGantry('doctor', '--only', 'cluster')).stdout).toContain(
-      'would be lost with node ir3',
+      'would be lost with node ir1',
     );
-    for (const node of ['ir1', 'ir2']) await machines.ir0.gantry('remove', node);
+    for (const node of ['ir2', 'ir3']) await machines.ir0.gantry('remove', node);
     await join(machines.ir4);
-    await untilReplicatedOn('ir3', 'ir4');
+    await untilReplicatedOn('ir1', 'ir4');
     await eventuallyPasses(async () =>
       expect([await system('pvc'), await system('gj')].map(({ length }) => length)).toEqual([2, 2]),
     );
@@ -115,11 +123,11 @@ describe('stored images', { ...needs(root), timeout: 300_000 }, () => {
   });
 
   it('do not keep the last but one node from being drained and removed', async () => {
-    await machines.ir0.gantry('drain', 'ir3');
+    await machines.ir0.gantry('drain', 'ir1');
     await pullAll();
     await push('seventh:1');
-    await machines.ir0.gantry('uncordon', 'ir3');
-    await untilReplicatedOn('ir3', 'ir4');
+    await machines.ir0.gantry('uncordon', 'ir1');
+    await untilReplicatedOn('ir1', 'ir4');
     const { stdout, stderr } = await machines.ir0.gantry('remove', 'ir4');
     expect(stdout + stderr).not.toContain('cannot move');
     await pullAll();
