@@ -178,6 +178,8 @@ export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: Node
     // gantry.dev/unconfined taint, which this flag disables. All nodes of a local cluster share one host, so
     // they would all be tainted, and ordinary tasks could not be scheduled anywhere.
     'plain-for-all': true,
+    // Compose files set such parameters. Pod Security still decides which tasks may.
+    'allowed-unsafe-sysctls': 'net.*,kernel.shm*,kernel.msg*,kernel.sem,fs.mqueue.*',
     mount: record.mounts?.join(',') || undefined,
   });
 }

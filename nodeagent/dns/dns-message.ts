@@ -20,16 +20,18 @@ import { answerFromZone, type ZoneAnswer, type ZoneOptions, type Question as Zon
 const udpPayloadSize = 1232;
 const smallestUdp = 512;
 const headerLength = 12;
-const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4 } as const;
+const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5 } as const;
 
 export interface ResolverOptions {
   zone: ZoneOptions;
   forwarder: Forwarder;
+  /** If false, names outside the cluster are refused, so that the client asks its next nameserver. */
+  isRecursive?: boolean;
 }
 
 /** Returns the response to a DNS message, or undefined if no response should be sent. */
 export async function answerMessage(
-  { zone, forwarder }: ResolverOptions,
+  { zone, forwarder, isRecursive = true }: ResolverOptions,
   message: Buffer,
   transport: Transport,
 ): Promise<Buffer | undefined> {
@@ -42,6 +44,13 @@ export async function answerMessage(
   const question = query?.questions?.[0];
   if (!query || !question || query.questions?.length !== 1) return errorResponse(message, codes.FORMERR);
   const answer = answerFromZone(zone, question);
+  if (!answer && !isRecursive)
+    return encode({
+      ...query,
+      type: 'response',
+      flags: RECURSION_AVAILABLE | codes.REFUSED,
+      additionals: [],
+    });
   if (!answer)
     return (await forwarder.forward(message, transport)) ?? encodeAnswer(query, failure, transport);
   return encodeAnswer(query, await withAliases(answer, question.type, { zone, forwarder }), transport);

@@ -6,11 +6,13 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
 import { answerMessage, type ResolverOptions } from './dns-message.ts';
-import { FrameReader, framed } from './forwarder.ts';
+import { FrameReader, framed, type Transport } from './forwarder.ts';
 
 export interface DnsServerOptions extends ResolverOptions {
   /** Whether a client address belongs to this node or one of its tasks. */
   isOwn: (address: string) => boolean;
+  /** Whether a client address belongs to a task that has its own nameservers for names outside the cluster. */
+  hasOwnResolvers?: (address: string) => boolean;
   logger: Logger;
 }
 
@@ -56,7 +58,7 @@ export class DnsServer {
     const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
     socket.on('message', (message, { address: from, port: fromPort }) => {
       if (!this.#options.isOwn(from)) return;
-      this.#respond(message, 'udp', (answer) => {
+      this.#respond(message, { transport: 'udp', from }, (answer) => {
         if (this.#udp === socket) socket.send(answer, fromPort, from, () => {});
       });
     });
@@ -95,12 +97,21 @@ export class DnsServer {
     connection.on('error', () => connection.destroy());
     connection.on('data', (chunk) => {
       for (const message of frames.read(chunk))
-        this.#respond(message, 'tcp', (answer) => connection.writable && connection.write(framed(answer)));
+        this.#respond(
+          message,
+          { transport: 'tcp', from: connection.remoteAddress ?? '' },
+          (answer) => connection.writable && connection.write(framed(answer)),
+        );
     });
   }
 
-  #respond(message: Buffer, transport: 'udp' | 'tcp', reply: (answer: Buffer) => void): void {
-    answerMessage(this.#options, message, transport)
+  #respond(
+    message: Buffer,
+    { transport, from }: { transport: Transport; from: string },
+    reply: (answer: Buffer) => void,
+  ): void {
+    const isRecursive = !this.#options.hasOwnResolvers?.(from);
+    answerMessage({ ...this.#options, isRecursive }, message, transport)
       .then((answer) => answer && reply(answer))
       .catch((error: unknown) => {
         this.#options.logger.warn({ err: error }, 'failed to respond to a DNS query');

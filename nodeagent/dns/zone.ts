@@ -22,10 +22,11 @@ import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import { hostAliasesAnnotation, serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { withinShares } from '../../api/kinds/services/traffic-share.ts';
-import { composeObjectName, hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
+import { hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import { type Random, shuffled } from '../../lib/random.ts';
+import { composeHost } from './compose-names.ts';
 
 export interface ServiceNames {
   /**
@@ -104,6 +105,8 @@ interface ZoneQuery extends Question {
  */
 interface Target extends Pick<Endpoint, 'hints'> {
   host: string;
+  /** The name of the endpoint's task, if it has one. */
+  task?: string | undefined;
   address: string;
   ports: readonly EndpointPort[];
 }
@@ -132,7 +135,8 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   if (!isRoot(root)) return unknown;
   const namespace = labels.pop();
   if (namespace === undefined) return nothing;
-  const composeName = root === 'svc' && composeServiceName(options.names, namespace, labels.join('.'));
+  const { name: composeName, taskPrefix = '' } =
+    (root === 'svc' ? composeHost(options.names, namespace, labels.join('.')) : undefined) ?? {};
   if (composeName) labels.splice(0, labels.length, composeName);
   const name = labels.pop();
   // Return NXDOMAIN for an unknown namespace. Some resolvers take an empty NOERROR as final and skip the
@@ -147,7 +151,7 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
     return aliasAnswer(asked.name, service.spec.externalName ?? '');
   const all =
     root === 'svc'
-      ? service && serviceTargets(options, service)
+      ? service && serviceTargets(options, service).filter(({ task = '' }) => task.startsWith(taskPrefix))
       : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
   // Return an empty answer. After NXDOMAIN, resolvers would retry `db.internal` as Service db in namespace `internal`.
   if (composeName && all?.length === 0) return nothing;
@@ -159,12 +163,6 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   if (host !== undefined && places.length === 0) return unknown;
   if (!port && asked.type !== 'SRV') return addressAnswer(asked, places);
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
-}
-
-/** Returns the name of the Service that stands for a host of a Compose file, such as `my_db` or `db.internal`. */
-function composeServiceName(names: ServiceNames, namespace: string, host: string): string | undefined {
-  const metadata = names.service(namespace, composeObjectName(host))?.metadata;
-  return metadata?.annotations?.[hostAnnotation] === host ? metadata.name : undefined;
 }
 
 const isHeadless = (service: Service | undefined): boolean => service?.spec.clusterIP === 'None';
@@ -235,10 +233,16 @@ export function isReady({ conditions }: Endpoint): boolean {
 }
 
 function targetOf(
-  { addresses: [address = ''], hostname, hints }: Endpoint,
+  { addresses: [address = ''], hostname, hints, targetRef }: Endpoint,
   ports: readonly EndpointPort[],
 ): Target {
-  return { host: hostname ?? writtenWithDashes(address), address, ports, ...(hints ? { hints } : {}) };
+  return {
+    host: hostname ?? writtenWithDashes(address),
+    task: targetRef?.name,
+    address,
+    ports,
+    ...(hints ? { hints } : {}),
+  };
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { otherMemberHosts } from '../distributed/members.ts';
 import { containerHostName, hostNameProblem } from '../dns/container-host-name.ts';
@@ -12,6 +13,7 @@ import { hostsFile } from '../dns/hosts-file.ts';
 import { parseResolvConf, type ResolvConf, resolvConfText, taskResolvConf } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { allAddresses } from '../network/ip-family.ts';
+import { machineAddress } from '../network/machine-address.ts';
 import { type AccountFiles, accountFilesFor } from '../runtime/account-files.ts';
 import { containerDirectory, taskDirectory } from '../volumes/task-directory.ts';
 import { isPlainProcess, type Start, type StartHook } from './hook.ts';
@@ -26,13 +28,15 @@ export const namesHook: StartHook = async (start) => {
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];
+  const isWritable =
+    containerSettingsOf(record.task, start.container.name).writableNameFiles && start.root.from === 'image';
   for (const [name, text] of Object.entries({ ...filesOf(start), ...accountsOf(start) })) {
     const destination = `/etc/${name}`;
     // Do not generate this file if the task mounts its own volume at the same path.
     if (mounts.some((mount) => mount.destination === destination)) continue;
     const source = join(directory, name);
     writeFileSync(source, text, { mode: 0o644 });
-    mounts.push({ source, destination, readOnly: true });
+    mounts.push({ source, destination, readOnly: !isWritable });
   }
   spec.mounts = mounts;
   return undefined;
@@ -43,7 +47,7 @@ function accountsOf({ root, spec: { user, security, mounts = [] } }: Start): Par
   return accountFilesFor(user, security?.groups ?? []);
 }
 
-function filesOf({ node, record, members }: Start): Record<string, string> {
+function filesOf({ node, record, container, members }: Start): Record<string, string> {
   const { metadata, spec } = record.task;
   const { namespace = '' } = metadata;
   const { resolution } = node;
@@ -58,6 +62,8 @@ function filesOf({ node, record, members }: Start): Record<string, string> {
     spec.subdomain === undefined
       ? [hostname]
       : [...new Set([nameIn(kubernetesZone), hostname, nameIn(zone)])];
+  const { hostGatewayNames: hostnames } = containerSettingsOf(record.task, container.name);
+  const machine = hostnames ? [{ ip: machineAddress(node), hostnames }] : [];
   const facts = { namespace, resolution, node: nodeResolvConf(hostNetwork) };
   return {
     'resolv.conf': resolvConfText(taskResolvConf(spec, facts)),
@@ -66,7 +72,11 @@ function filesOf({ node, record, members }: Start): Record<string, string> {
       addresses: allAddresses(record.address === undefined ? node : record),
       names: spec.hostnameOverride === undefined ? names : [spec.hostnameOverride],
       nodeHosts,
-      hostAliases: [...(spec.hostAliases ?? []), ...(members ? otherMemberHosts(spec, members) : [])],
+      hostAliases: [
+        ...(spec.hostAliases ?? []),
+        ...machine,
+        ...(members ? otherMemberHosts(spec, members) : []),
+      ],
     }),
   };
 }

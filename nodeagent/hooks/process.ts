@@ -3,8 +3,9 @@
  * The task's settings override the image's.
  */
 import { userAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
+import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import { groupsOf, userOf } from '../images/image-config.ts';
+import { groupIdOf, groupsOf, userOf } from '../images/image-config.ts';
 import { containerSecurity } from '../task/container-security.ts';
 import type { ContainerRecord } from '../task/task-record.ts';
 import type { Start, StartHook } from './hook.ts';
@@ -20,7 +21,8 @@ export const processHook: StartHook = async (start) => {
     };
   const security = { ...record.task.spec.securityContext, ...container.securityContext };
   const rootfs = root.from === 'image' ? root.rootfs : undefined;
-  const named = record.task.metadata.annotations?.[userAnnotation];
+  const settings = containerSettingsOf(record.task, container.name);
+  const named = settings.user ?? record.task.metadata.annotations?.[userAnnotation];
   const user = await userOf(security, named ? { User: named } : imageConfig, rootfs);
   if (!user)
     return {
@@ -52,6 +54,15 @@ export const processHook: StartHook = async (start) => {
   spec.security = containerSecurity(record.task.spec, container);
   if (rootfs !== undefined && security.supplementalGroupsPolicy !== 'Strict')
     spec.security.groups = [...new Set([...spec.security.groups, ...(await groupsOf(user, rootfs))])];
+  for (const group of settings.groups ?? []) {
+    const gid = await groupIdOf(group, rootfs);
+    if (gid === undefined)
+      return {
+        reason: 'ContainerCannotRun',
+        message: `the group ${group} was not found in the image's /etc/group`,
+      };
+    spec.security.groups.push(gid);
+  }
   // CDI forbids a device to add the root group.
   const ofDevices = (spec.deviceEdits ?? [])
     .flatMap(({ additionalGids = [] }) => additionalGids)

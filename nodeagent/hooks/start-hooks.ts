@@ -22,6 +22,7 @@ import { executorHook } from './executor.ts';
 import { fenceHook } from './fence.ts';
 import { blockCopyHook, fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
+import { hostDevicesHook } from './host-devices.ts';
 import { imageHook } from './image.ts';
 import { ipcHook } from './ipc.ts';
 import { keptFilesHook } from './kept-files.ts';
@@ -39,8 +40,10 @@ import { prepareVolumesHook } from './prepare-volumes.ts';
 import { processHook } from './process.ts';
 import { runtimeHandlerHook } from './runtime-handler.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
+import { startOrderHook } from './start-order.ts';
 import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
+import { ulimitsHook } from './ulimits.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
 
@@ -50,6 +53,7 @@ import { volumesHook } from './volumes.ts';
  */
 export const startHooks: readonly StartHook[] = [
   allowedSysctlsHook,
+  startOrderHook,
   portsHook,
   devicesHook,
   runtimeHandlerHook,
@@ -66,9 +70,11 @@ export const startHooks: readonly StartHook[] = [
   environmentHook,
   argumentsHook,
   limitsHook,
+  ulimitsHook,
   cpusHook,
   logHook,
   volumesHook,
+  hostDevicesHook,
   pointInTimeHook,
   populateVolumesHook,
   copyVolumesHook,

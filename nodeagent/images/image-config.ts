@@ -49,11 +49,16 @@ export async function userOf(
   const passwd = await table(rootfs, 'passwd');
   const account = passwd.find(([name, , uid]) => user === (isNumber(user) ? uid : name));
   const uid = user === '' ? 0 : isNumber(user) ? Number(user) : Number(account?.[2] ?? Number.NaN);
-  const ownGroup = group === '' ? (account?.[3] ?? '0') : group;
-  const gid = isNumber(ownGroup)
-    ? Number(ownGroup)
-    : Number((await table(rootfs, 'group')).find(([name]) => name === ownGroup)?.[2] ?? Number.NaN);
-  return Number.isInteger(uid) && Number.isInteger(gid) ? { uid, gid: runAsGroup ?? gid } : undefined;
+  const gid = await groupIdOf(group === '' ? (account?.[3] ?? '0') : group, rootfs);
+  return Number.isInteger(uid) && gid !== undefined ? { uid, gid: runAsGroup ?? gid } : undefined;
+}
+
+/** Resolves a group's name or number. Returns undefined if the image's /etc/group lacks the name. */
+export async function groupIdOf(group: string, rootfs: string | undefined): Promise<number | undefined> {
+  const gid = Number(
+    isNumber(group) ? group : (await table(rootfs, 'group')).find(([name]) => name === group)?.[2],
+  );
+  return Number.isInteger(gid) ? gid : undefined;
 }
 
 /** Returns the user's supplementary groups from the image's /etc/group. */

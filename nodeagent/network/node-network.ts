@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import { awaitsRange } from '../../api/kinds/nodes/node-ranges.ts';
 import type { Service } from '../../api/kinds/resources.ts';
+import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -313,6 +314,15 @@ export class NodeNetwork {
         random: systemRandom,
       },
       forwarder: new Forwarder({ resolvers: () => resolversOf(addresses), clock }),
+      hasOwnResolvers: (client: string) =>
+        this.#options
+          .tasks()
+          .some(
+            ({ address, task }) =>
+              address === client &&
+              task.spec.dnsConfig?.nameservers &&
+              task.spec.containers.some(({ name }) => containerSettingsOf(task, name).ownResolvers),
+          ),
       isOwn: ownAddresses(addresses, () => this.taskRanges),
       logger,
     };

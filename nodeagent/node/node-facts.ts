@@ -70,6 +70,8 @@ export interface NodeFacts {
   sharedDirectories?: readonly AllowedPath[];
   /** The unsafe sysctls that tasks may set, as names or as prefixes that end in `*`. Defaults to none. */
   allowedUnsafeSysctls?: readonly string[];
+  /** Whether the node is one of several on its machine, as in a local cluster. */
+  sharedMachine?: boolean;
   /** The OCI runtimes that RuntimeClasses can select. Defaults to none. */
   runtimeHandlers?: readonly RuntimeHandler[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */

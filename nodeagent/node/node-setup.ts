@@ -223,6 +223,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     hostRoot,
     sharedDirectories,
     allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
+    sharedMachine: flags.sharedMachine,
     runtimeHandlers: await findHandlers({
       configured: flags.runtimeHandlers,
       driver,

@@ -5,6 +5,7 @@
  * Invariant: a container outlives the agent, and its exit code can be read later. Every method except
  * `create` and `start` is safe to repeat. A container ID (cid) is never reused.
  */
+import type { Ulimit } from '../../api/kinds/tasks/container-settings.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';
 import type { ContainerEdits } from '../cpus-and-devices/cdi-spec.ts';
@@ -70,6 +71,8 @@ export interface ContainerSpec {
   userRange?: UserRange;
   mounts: BindMount[];
   limits: ContainerLimits;
+  /** Replace the default limits of the container's processes. Only the `oci` driver applies them. */
+  ulimits?: Ulimit[];
   /**
    * The changes to the container's configuration that its devices require, as defined by CDI (Container
    * Device Interface).

@@ -1,4 +1,5 @@
 /** Decides whether a container that has exited is restarted or stays terminated. Pure functions. */
+import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import { decideRestart, restartPolicyOf } from './restart-policy.ts';
 import { isEnding } from './task-order.ts';
 import type { ContainerLife, ContainerRecord, TaskRecord, Termination } from './task-record.ts';
@@ -33,11 +34,12 @@ export function decideAfterExit(
   // A container that the agent stopped, for example after a failed probe, counts as failed even if it exits
   // with code 0.
   const outcome = { ...termination, exitCode: end.exitCode || (stop ? 1 : 0) };
-  const verdict = isEnding(record, container)
-    ? { restart: false as const }
-    : stop?.isReplacement
-      ? { restart: true as const, failures: container.failures, delayMs: 0 }
-      : decideRestart(restartPolicyOf(record.task.spec, container), container, outcome);
+  const verdict =
+    isEnding(record, container) || (!stop && isLastRun(record, container, termination))
+      ? { restart: false as const }
+      : stop?.isReplacement
+        ? { restart: true as const, failures: container.failures, delayMs: 0 }
+        : decideRestart(restartPolicyOf(record.task.spec, container), container, outcome);
   if (!verdict.restart)
     return { changes: { life: { state: 'ended', termination, knownSinceMs: nowMs } }, warnings };
   const { failures, delayMs } = verdict;
@@ -45,6 +47,21 @@ export function decideAfterExit(
   if (delayMs > 0) warn('BackOff', pause.message);
   const life = { state: 'waiting', ...pause, retryAtMs: nowMs + delayMs } as const;
   return { changes: { life, last: termination, failures }, warnings };
+}
+
+/**
+ * Applies the container's own restart rule, if it has one. The rule covers only exits of the program itself: a
+ * container that could not start, or that its node has stopped, starts again.
+ */
+function isLastRun({ task }: TaskRecord, { name, failures }: ContainerRecord, end: Termination): boolean {
+  const { retries } = containerSettingsOf(task, name);
+  if (
+    retries === undefined ||
+    end.isInterruption ||
+    !['Completed', 'Error', 'OOMKilled'].includes(end.reason)
+  )
+    return false;
+  return end.exitCode === 0 || (retries >= 0 && failures >= retries);
 }
 
 /** Returns the waiting reason and message for a container that is about to be restarted. */

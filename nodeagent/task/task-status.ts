@@ -2,6 +2,7 @@
  * Derives a task's API status from the agent's stored state of the task. Pure functions; the caller sends the
  * status to the API server when it changes.
  */
+import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import { invalidOutputReason } from '../../api/kinds/tasks/output-values.ts';
 import type { ContainerStatus, Task, TaskStatus } from '../../api/kinds/tasks/task.ts';
 import {
@@ -115,11 +116,18 @@ function firstFailure(containers: readonly ContainerRecord[]): Termination | und
 
 function conditionsOf(record: TaskRecord, phase: TaskPhase, nowMs: number): Condition[] {
   const { task, containers, startedAtMs } = record;
+  const over = phase === 'Succeeded' || phase === 'Failed';
+  // A container that has its own restart rule may finish while the others go on serving.
+  const isDone = (container: ContainerRecord): boolean =>
+    !over && hasSucceeded(container) && containerSettingsOf(task, container.name).retries !== undefined;
   const ready = containers.every(
     (container) =>
-      container.role === 'init' || container.isFinal || isEphemeral(container) || isReady(container),
+      container.role === 'init' ||
+      container.isFinal ||
+      isEphemeral(container) ||
+      isReady(container) ||
+      isDone(container),
   );
-  const over = phase === 'Succeeded' || phase === 'Failed';
   const readiness = {
     status: ready ? ('True' as const) : ('False' as const),
     ...(ready ? {} : over ? { reason: 'TaskCompleted' } : whyNotReady(containers)),

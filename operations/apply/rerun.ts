@@ -37,6 +37,7 @@ const pollMs = 500;
 
 /** The fields of a Batch job's spec that cannot be changed in place. */
 const runFields = [
+  'type',
   'template',
   'completions',
   'completionMode',
@@ -54,7 +55,11 @@ export function isRerunnable({ resource, object }: DesiredObject): boolean {
 
 /** Returns the live object if applying `wanted` may replace it. */
 export function previousRun(wanted: DesiredObject, live: AnyObject | undefined): Job | undefined {
-  const job = isRerunnable(wanted) ? (live as Job | undefined) : undefined;
+  // A job that becomes long-running has no annotation any more, so the one of its previous run counts.
+  const changesType = live !== undefined && (wanted.object.spec?.['type'] ?? 'Batch') !== 'Batch';
+  const job = isRerunnable(changesType ? { ...wanted, object: live } : wanted)
+    ? (live as Job | undefined)
+    : undefined;
   return job?.spec.type === 'Batch' ? job : undefined;
 }
 

@@ -122,10 +122,12 @@ export function deployedImages(project: Project, { defined }: ProjectObjects): M
   const built = buildGroups(project).flatMap(({ users }) => users);
   for (const service of project.services) {
     const { name, pullPolicy } = service;
-    const live = defined.find(
-      ({ resource, object }) => resource === Job && object.metadata.name === objectName(name),
-    );
-    const image = (live?.object as Job | undefined)?.spec.template.spec.containers[0]?.image;
+    const { image } =
+      defined
+        .flatMap(({ resource, object }) =>
+          resource === Job ? (object as Job).spec.template.spec.containers : [],
+        )
+        .find((container) => container.name === objectName(name)) ?? {};
     if (image?.includes('@') && (built.includes(service) || pullPolicy === 'always')) images.set(name, image);
   }
   return images;

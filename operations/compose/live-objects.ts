@@ -5,6 +5,7 @@ import {
   Ingress,
   Job,
   Namespace,
+  NetworkPolicy,
   PersistentVolumeClaim,
   type Resource,
   Secret,
@@ -33,7 +34,12 @@ export interface LiveObject {
 }
 
 /** The kinds that only some projects have. A project without them needs no permission to list them. */
-const optionalResources: readonly Resource<KubeObject>[] = [Secret, Ingress, VolumeBackupSchedule];
+const optionalResources: readonly Resource<KubeObject>[] = [
+  Secret,
+  Ingress,
+  NetworkPolicy,
+  VolumeBackupSchedule,
+];
 const resources: readonly Resource<KubeObject>[] = [
   Job,
   Service,
@@ -148,11 +154,15 @@ export function serviceOf({ metadata }: KubeObject): string {
 export function staleObjects({ defined }: ProjectObjects, wanted: readonly ComposeObject[]): LiveObject[] {
   const isWanted = (kind: string, name: string): boolean =>
     wanted.some(({ object }) => object.kind === kind && object.metadata.name === name);
+  // A service that has moved into the task of another has a container, but no job of its own.
+  const active = wanted
+    .flatMap(({ object }) => (object.kind === Job.kind ? (object as Job).spec.template.spec.containers : []))
+    .map(({ name }) => name);
   return defined.filter(
     ({ resource, object }) =>
       resource !== ConfigMap &&
       resource !== Secret &&
-      isWanted(Job.kind, serviceOf(object)) &&
+      active.includes(serviceOf(object)) &&
       !isWanted(resource.kind, object.metadata.name),
   );
 }

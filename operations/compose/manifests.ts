@@ -16,6 +16,7 @@ const composeKeys = new Map(
     notify: 'x-gantry',
     priorityClassName: 'x-gantry',
     release: 'x-gantry',
+    runtimeClassName: 'runtime',
     resources: 'deploy',
     volumeMounts: 'volumes',
     workingDir: 'working_dir',

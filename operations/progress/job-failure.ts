@@ -2,7 +2,7 @@
 
 import { readDependencies, unmetDependencies } from '../../api/kinds/jobs/dependencies.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { dependencyWait, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { dependencyWait, desiredTaskCount, taskExitedReason } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -31,8 +31,8 @@ export async function explainStuck(
     text: [progress.text, ...lines].join('\n  '),
   });
   const wait = dependencyWait(job);
-  if (!wait || job.spec.suspend)
-    return job.spec.type === 'Batch' ? withLines(await lastExit(context, job)) : progress;
+  const hasExited = job.spec.type === 'Batch' || job.status.problem?.reason === taskExitedReason;
+  if (!wait || job.spec.suspend) return hasExited ? withLines(await lastExit(context, job)) : progress;
   const { namespace } = job.metadata;
   const jobNamed = await readDependencies(job, (name) =>
     context.client.get(Job, { namespace, name }).catch(undefinedIfNotFound),

@@ -48,6 +48,7 @@ export function jobProgress(
     const text = `${serviceText(job, nowMs)}; to update the remaining tasks, run gantry rollout promote job/${metadata.name}`;
     return { state: 'done', text };
   }
+  if (status.phase === 'Complete') return { state: 'done', text: batchText(job) };
   if (progressing?.reason === 'NewTasksAvailable')
     return { state: 'done', text: serviceText(job, undefined) };
   return { state: 'underway', text: serviceText(job, nowMs) + refusal };

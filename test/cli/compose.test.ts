@@ -98,8 +98,8 @@ test('the override file counts for a directory, and is mentioned for a file', as
 });
 
 test("an error of the API server points at the Compose file's line", async () => {
-  const stdin = 'services:\n  app:\n    image: a\n    cap_add: [FLY]\n';
-  expect((await line.gantry('apply -f -', { stdin })).err).toMatch(/stdin:4:5: .*FLY/);
+  const stdin = 'services:\n  app:\n    image: a\n    working_dir: src\n';
+  expect((await line.gantry('apply -f -', { stdin })).err).toMatch(/stdin:4:5: .*absolute path/);
 });
 
 test('a new file in a bind-mounted directory does not detach its claim', async () => {
@@ -171,4 +171,26 @@ test('removing hosts and backup from x-gantry deletes their objects, and so does
   await run('apply');
   await run('delete --no-wait --cascade background');
   expect((await line.gantry('get ingress,volumebackupschedules -o name -n extended')).out).toBe('');
+});
+
+test('a Batch job whose service becomes long-running is replaced', async () => {
+  const { run, edit } = await deployed(
+    'retyped',
+    'services: {seed: {image: "a:1", deploy: {mode: replicated-job}}}',
+  );
+  edit('services: {seed: {image: "a:1"}}');
+  expect(await run('apply')).toMatchObject({ code: 0, out: expect.stringContaining('job/seed replaced') });
+});
+
+test('a service that moves into the network of another loses its own job', async () => {
+  const { run, edit } = await deployed('joined', 'services: {vpn: {image: "a:1"}, client: {image: "b:1"}}');
+  edit('services: {vpn: {image: "a:1"}, client: {image: "b:1", network_mode: "service:vpn"}}');
+  expect((await run('apply')).out).toContain('job/client deleted');
+});
+
+test('the API server accepts a range of several hundred ports', async () => {
+  await deployed(
+    'ranges',
+    'services: {turn: {image: "a:1", ports: ["3478:3478", "49160-49900:49160-49900/udp"]}}',
+  );
 });

@@ -9,6 +9,7 @@ import {
   dependenciesCondition,
   dependencyWait,
   desiredTaskCount,
+  taskExitedReason,
   waitingForDependency,
 } from './job-state.ts';
 
@@ -181,9 +182,9 @@ function hasServiceReached(job: Job, awaited: Awaited): boolean {
 function failureOf({ status: { conditions } }: Job): string | undefined {
   if (isConditionTrue(conditions, 'Failed')) return 'failed';
   if (isConditionTrue(conditions, 'Reverted')) return 'was rolled back automatically; update or restart it';
-  return conditionOf(conditions, 'Progressing')?.status === 'False'
-    ? 'exceeded its progress deadline'
-    : undefined;
+  const { status, reason } = conditionOf(conditions, 'Progressing') ?? {};
+  if (status !== 'False') return undefined;
+  return reason === taskExitedReason ? 'has exited, and is not restarted' : 'exceeded its progress deadline';
 }
 
 function obstacleOf({ spec, status }: Job): string {

@@ -122,6 +122,9 @@ export const dependenciesCondition = 'DependenciesMet';
 /** The reason of that condition, and of Progressing, during a wait that needs no action. */
 export const waitingForDependency = 'WaitingForDependency';
 
+/** The reason of Progressing, and of the job's problem, if a task has failed and its restart rule keeps it down. */
+export const taskExitedReason = 'TaskExited';
+
 /** Returns the DependenciesMet condition if it reports that the job is waiting. */
 export function dependencyWait({ status }: { status: { conditions?: Condition[] } }): Condition | undefined {
   const condition = conditionOf(status.conditions, dependenciesCondition);

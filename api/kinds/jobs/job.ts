@@ -11,7 +11,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { whyCell } from '../../meta/health.ts';
 import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
@@ -472,6 +472,12 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
     ...(old ? changeCauses(job, old) : []),
     ...templatesOf(job.spec).flatMap(({ template, path }) => [
       ...labelCauses(template.metadata.labels, `${path}.metadata.labels`),
+      ...causeIf(
+        `${path}.spec.offline`,
+        template.spec.offline === true &&
+          template.spec.hostNetwork !== false &&
+          'requires hostNetwork: false',
+      ),
       ...validateTemplateSpec(withClaims(template.spec, job.spec.identity), `${path}.spec`),
     ]),
   ];

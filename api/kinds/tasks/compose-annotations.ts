@@ -42,6 +42,12 @@ export const unhealthyAfterAnnotation = 'compose.gantry.dev/unhealthy-after-seco
  */
 export const hostAnnotation = 'compose.gantry.dev/host';
 
+/**
+ * Label on the objects of a Compose service, set by the Compose converter. The name of the service. Claims do not
+ * have this label, because they outlive the services.
+ */
+export const serviceLabel = 'compose.gantry.dev/service';
+
 /** Returns the object name for a name in a Compose file: `my_db` becomes `my-db`. */
 export function composeObjectName(name: string): string {
   return (name.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-');

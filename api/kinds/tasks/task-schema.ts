@@ -144,11 +144,6 @@ export const taskSpecShape = closedObject(
         'If the task runs in a Reservation, the name of the placeholder task whose reserved capacity it uses. Set when the task is bound.',
       ),
     ),
-    offline: optional(
-      flag(
-        'If true, the task has no network access: it has only a loopback interface. Requires hostNetwork: false.',
-      ),
-    ),
     outputs: optional(
       outputsShape(
         'The small results that the containers write to the files $GANTRY_OUTPUTS/NAME. The task fails if one is missing or invalid.',

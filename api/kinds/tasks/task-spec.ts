@@ -227,6 +227,11 @@ export const templateSpecFields = {
       "If true, the task shares its node's IP address and ports. If false, it has its own network namespace and IP address. Defaults to true, unless the namespace forbids host networking or the task runs under gVisor.",
     ),
   ),
+  offline: optional(
+    flag(
+      'If true, the task has no network access: it has only a loopback interface. Requires hostNetwork: false.',
+    ),
+  ),
   ...taskNameFields,
 };
 

@@ -20,6 +20,7 @@ import type { Job } from '../../../api/kinds/resources.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 import { resolveCount } from '../../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
+import { keepingExited } from './exited-tasks.ts';
 import { type Action, type DeleteReason, type DeleteTask, earlier, type Plan } from './plan.ts';
 import { planResizes } from './plan-resize.ts';
 import { isUnproven, withPreviousVersion } from './proportional-scaling.ts';
@@ -72,7 +73,7 @@ export function planIndexes(job: Job, facts: readonly TaskFacts[], wanted: Index
   const resizes = planResizes(job, facts, { ...wanted, atOnce: Math.max(maxSurge, maxUnavailable) });
   const classes = surplusClasses(job, wanted.indexes);
   const checked = resizes.facts.map((fact) => checkedForSurplus(fact, classes));
-  const replacements = planReplacements(job, checked, wanted);
+  const replacements = planReplacements(job, keepingExited(job, checked), wanted);
   const wakeAtMs = earlier(resizes.wakeAtMs, replacements.wakeAtMs);
   return {
     actions: [...replacements.actions.map((action) => withSurplusClass(action, classes)), ...resizes.actions],

@@ -5,7 +5,12 @@
  * Invariant: a job that starts, scales or rolls out normally gets neither field, and so no extra writes.
  */
 import { minRepeatedOutages, notQueuedReason } from '../../../api/kinds/jobs/job-health.ts';
-import { admittedTasks, desiredTaskCount, isFinished } from '../../../api/kinds/jobs/job-state.ts';
+import {
+  admittedTasks,
+  desiredTaskCount,
+  isFinished,
+  taskExitedReason,
+} from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf, repeatedCrashOf } from '../../../api/kinds/tasks/container-health.ts';
 import { taskHealth, unschedulableReasons } from '../../../api/kinds/tasks/task-health.ts';
@@ -14,6 +19,7 @@ import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
 import { isProblem, unprocessedGraceMs } from '../../../api/meta/health.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { exitsOf } from './exited-tasks.ts';
 import { runsStatefulSet } from './stateful-set-order.ts';
 import type { TaskFacts } from './task-facts.ts';
 
@@ -78,8 +84,10 @@ function queueProblem({ job, status, time }: Observed): Explanation | undefined 
 function serviceProblem(observed: Observed): { cause?: Explanation | undefined; outages?: Outages } {
   const { job, status } = observed;
   const { readyReplicas: ready = 0 } = status;
-  const wanted = wantedTasks({ ...job, status });
-  if (wanted === 0) return {};
+  const { complete, failure } = exitsOf(job, observed.facts);
+  const wanted = wantedTasks({ ...job, status }) - complete;
+  if (wanted <= 0) return {};
+  if (failure) return { cause: { reason: taskExitedReason, message: failure } };
   const isShort = ready < wanted;
   const hasLostTask = isShort && ready < (job.status.readyReplicas ?? 0);
   const current =

@@ -8,6 +8,7 @@ import {
   dependencyWait,
   desiredTaskCount,
   progressSeconds,
+  taskExitedReason,
   waitingForDependency,
 } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
@@ -35,6 +36,8 @@ export interface Counts extends RolloutCounts {
   available: number;
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
+  /** Describes an up-to-date task that has failed and is not restarted. */
+  exitFailure?: string | undefined;
 }
 
 /** The status fields and conditions that report rollout progress. */
@@ -65,7 +68,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
     !isReleasing && available === wanted && haveCanaries(job, updatedReplicas) && areCanariesReady;
   const { isStableFailing = false } = record;
   const hasDeadline = !isSettled && !isTriedOut && mayProgress(job) && !(isReleasing && isStableFailing);
-  const isStuck = hasDeadline && (isLate || keepsFailing);
+  const isStuck = hasDeadline && (isLate || keepsFailing || counts.exitFailure !== undefined);
   const isProven = isSettled && nowMs >= (probationEndMs(job, record) ?? 0);
   const { stableTemplate, condition: reverted } = revertStateOf(job, {
     isSettled: isProven,
@@ -86,7 +89,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
     : isTriedOut
       ? is('True', triedOutReason, `${count} ${promotionText(job, updatedReplicas)}`)
       : isStuck
-        ? is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${details}`)
+        ? stuckCondition(counts, details)
         : is('True', updatingReason, details);
   return {
     fields: {
@@ -100,6 +103,12 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
       ...(isReleasing ? [releasing(activeRelease(job))] : []),
     ],
   };
+}
+
+function stuckCondition({ exitFailure }: Counts, details: string): NewCondition {
+  return exitFailure
+    ? is('False', taskExitedReason, `The ${exitFailure}.`)
+    : is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${details}`);
 }
 
 function promotionText({ spec: { update } }: Job, updatedReplicas: number): string {

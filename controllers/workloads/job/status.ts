@@ -9,6 +9,7 @@
 import { formatRanges } from '../../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import {
+  dependencyWait,
   desiredTaskCount,
   firstIndex,
   isFinished,
@@ -27,6 +28,7 @@ import {
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { admissionStatus, admittedCondition, isQueued } from './admission.ts';
 import { batchProgress, recordedFailures } from './batch/batch-progress.ts';
+import { exitsOf, keepingExited } from './exited-tasks.ts';
 import { kstatusConditions, kstatusTypes } from './kstatus.ts';
 import { allNodesUpToDate, type NodeAssignments } from './node-assignments.ts';
 import type { Outcome } from './plan.ts';
@@ -52,7 +54,9 @@ export interface StatusInput {
   nowMs: number;
 }
 
-export function statusOf(input: StatusInput): JobStatus {
+export function statusOf(observed: StatusInput): JobStatus {
+  const exits = exitsOf(observed.job, observed.facts);
+  const input = { ...observed, facts: keepingExited(observed.job, observed.facts) };
   const { job, facts, outcome, places, nowMs } = input;
   const counts = countTasks(job, facts);
   const aborted = abortedTasks(input);
@@ -67,6 +71,7 @@ export function statusOf(input: StatusInput): JobStatus {
             ...withoutMoves(counts, facts),
             available,
             isServed,
+            exitFailure: exits.failure,
             latest: versionHealthOf(facts.filter(({ latest }) => latest)),
             older: versionHealthOf(facts.filter(({ latest }) => !latest)),
           },
@@ -77,7 +82,8 @@ export function statusOf(input: StatusInput): JobStatus {
     progress,
   );
   const completionTime = job.status.completionTime ?? (outcome ? timestamp(nowMs) : undefined);
-  const phase = phaseOf(job, conditions, counts);
+  const hasRunOnce = exits.complete > 0 && exits.complete === counts.replicas && !dependencyWait(job);
+  const phase = hasRunOnce && !job.spec.suspend ? 'Complete' : phaseOf(job, conditions, counts);
   // Leave startTime unset while the job is suspended or queued, so that waiting does not count toward its
   // deadline.
   const mayRun = phase !== 'Suspended' && phase !== 'Queued';

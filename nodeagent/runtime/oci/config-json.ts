@@ -59,8 +59,6 @@ export function configJson(
   const capabilities = privileged
     ? security.capabilities.filter((name) => host.capabilities.includes(name))
     : security.capabilities;
-  // Images expect the limit that containerd 1.x and CRI-O give them, and many servers never raise a lower soft limit.
-  const openFiles = Math.min(host.maxOpenFiles, 1_048_576);
   return {
     ociVersion: '1.0.2',
     process: {
@@ -72,7 +70,7 @@ export function configJson(
       noNewPrivileges: security.noNewPrivileges,
       oomScoreAdj: Math.max(spec.limits.oomScoreAdj, host.minOomScoreAdj),
       capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
-      rlimits: [{ type: 'RLIMIT_NOFILE', soft: openFiles, hard: openFiles }],
+      rlimits: rlimitsOf(spec, host),
     },
     root: { path: rootPath, readonly: spec.readOnlyRoot },
     ...(usesHostName(spec) ? {} : { hostname: spec.hostname }),
@@ -97,6 +95,28 @@ export function configJson(
       ...(seccomp ? { seccomp } : {}),
     },
   };
+}
+
+/** The number that is closest to RLIM_INFINITY, 2^64 - 1. */
+const unlimited = 2 ** 64;
+
+/** Serializes a configuration or its process, with the exact value of RLIM_INFINITY. */
+export function ociJson(config: object): string {
+  return JSON.stringify(config).replaceAll(
+    new RegExp(`("(?:soft|hard)":)${unlimited}`, 'g'),
+    (_all, key: string) => `${key}${2n ** 64n - 1n}`,
+  );
+}
+
+function rlimitsOf({ ulimits = [] }: ContainerSpec, host: HostFacts): object[] {
+  // Images expect the limit that containerd 1.x and CRI-O give them, and many servers never raise a lower soft limit.
+  const openFiles = Math.min(host.maxOpenFiles, 1_048_576);
+  const all = [{ name: 'nofile', soft: openFiles, hard: openFiles }, ...ulimits];
+  return [...new Map(all.map((limit) => [limit.name, limit])).values()].map(({ name, soft, hard }) => ({
+    type: `RLIMIT_${name.toUpperCase()}`,
+    soft: soft < 0 ? unlimited : soft,
+    hard: hard < 0 ? unlimited : hard,
+  }));
 }
 
 /** Reports whether mounts that the container makes propagate to the node. */

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
+import { ociJson } from './config-json.ts';
 
 export interface ExecParams {
   args: string[];
@@ -83,7 +84,7 @@ export async function runtimeExec(
     const consoleSize = size && { height: size.rows, width: size.columns };
     // Make the file readable only by its owner, because it contains environment variables, which may hold
     // secrets.
-    writeFileSync(processFile, JSON.stringify({ ...own, args, terminal, env, consoleSize }), {
+    writeFileSync(processFile, ociJson({ ...own, args, terminal, env, consoleSize }), {
       mode: 0o600,
     });
   };

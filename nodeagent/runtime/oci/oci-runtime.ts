@@ -43,7 +43,7 @@ import type {
   Signal,
 } from '../runtime.ts';
 import { attachBy } from './attach-command.ts';
-import { defaultSecurity, linuxResources } from './config-json.ts';
+import { defaultSecurity, linuxResources, ociJson } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
 import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
@@ -122,7 +122,7 @@ export class OciRuntime implements Runtime {
     const devices = await deviceParts(spec.deviceEdits ?? [], spec.user);
     const [program, container] = [this.#programFor(spec.handler), this.#container(spec.cid)];
     const inputs = { ...files, host, devices, seccomp, holderPid: holder?.pid };
-    const config = JSON.stringify(await program.config(container, { ...spec, mounts }, inputs));
+    const config = ociJson(await program.config(container, { ...spec, mounts }, inputs));
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });

@@ -20,6 +20,13 @@ export interface VolumeDefinition extends Storage {
   isExternal: boolean;
 }
 
+export interface NetworkDefinition {
+  name: string;
+  isExternal: boolean;
+  /** Whether the network has no route to the outside. */
+  isInternal: boolean;
+}
+
 export type FileDefinition = { externalName: string } | { content: Buffer; path?: string };
 
 /** Every method throws if the name is not defined. */
@@ -63,17 +70,24 @@ export class Definitions {
     return { content: Buffer.from(value) };
   }
 
-  checkNetwork(reference: Reference): void {
-    if (reference.source === 'default' && !this.#root.get('networks')?.get('default')) return;
-    const { driver } = this.#find('networks', reference).fields(
-      ['name', 'driver', 'external', 'attachable'],
+  network(reference: Reference): NetworkDefinition {
+    if (reference.source === 'default' && !this.#root.get('networks')?.get('default'))
+      return { name: 'default', isExternal: false, isInternal: false };
+    const fields = this.#find('networks', reference).fields(
+      ['name', 'driver', 'external', 'attachable', 'internal'],
       {
-        keys: 'driver_opts enable_ipv4 enable_ipv6 internal ipam labels',
+        keys: 'driver_opts enable_ipv4 enable_ipv6 ipam labels',
         warn: this.#warn,
       },
     );
+    const { driver, internal } = fields;
+    const identity = identityOf(fields, reference);
+    const isBuiltIn = ['host', 'none', 'null'];
+    if (isBuiltIn.includes(driver?.text() ?? (identity.isExternal ? identity.name : '')))
+      throw reference.at.error('for the host network or for no network, use network_mode');
     if (driver && !['bridge', 'overlay'].includes(driver.text()))
-      this.#warn(driver, 'is not supported, and has no effect');
+      this.#warn(driver, 'is not supported, so the services get addresses in the cluster network');
+    return { ...identity, isInternal: internal?.flag() ?? false };
   }
 
   #find(section: string, { at, source }: Reference): Value {

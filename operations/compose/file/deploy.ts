@@ -6,6 +6,9 @@ export const deployKeys = [
   'scale',
   'restart',
   'cpus',
+  'cpu_quota',
+  'cpu_period',
+  'pids_limit',
   'mem_limit',
   'mem_reservation',
   'gpus',
@@ -27,6 +30,8 @@ export interface Deploy {
   replicas: number;
   limits: Amounts;
   reservations: Amounts;
+  /** The limit of processes and threads. -1 means none. */
+  pids: number | undefined;
   gpus: number;
   restart: Restart | undefined;
   updateOrder: 'start-first' | 'stop-first' | undefined;
@@ -42,7 +47,7 @@ export function readDeploy(service: Fields<(typeof deployKeys)[number]>, warn: W
     },
   );
   const resources = deploy?.resources?.fields(['limits', 'reservations']);
-  const limits = resources?.limits?.fields(['cpus', 'memory'], { keys: 'pids', warn });
+  const limits = resources?.limits?.fields(['cpus', 'memory', 'pids']);
   const reserved = resources?.reservations?.fields(['cpus', 'memory', 'devices'], {
     keys: 'generic_resources',
     warn,
@@ -51,25 +56,38 @@ export function readDeploy(service: Fields<(typeof deployKeys)[number]>, warn: W
     keys: 'delay failure_action max_failure_ratio monitor',
     warn,
   });
+  const pids = limits?.pids ?? service.pids_limit;
   const devices = [...(reserved?.devices?.list() ?? []), ...(service.gpus?.oneOrMore() ?? [])];
   return {
     mode: deploy?.mode?.oneOf(['replicated', 'global', 'replicated-job']) ?? 'replicated',
     replicas: (deploy?.replicas ?? service.scale)?.count() ?? 1,
     limits: {
-      cpus: (limits?.cpus ?? service.cpus)?.number(),
+      cpus: (limits?.cpus ?? service.cpus)?.number() ?? quotaCpus(service),
       memoryBytes: (limits?.memory ?? service.mem_limit)?.bytes(),
     },
     reservations: {
       cpus: reserved?.cpus?.number(),
       memoryBytes: (reserved?.memory ?? service.mem_reservation)?.bytes(),
     },
+    pids: pids && (pids.text() === '-1' ? -1 : pids.count()),
     gpus: devices.reduce((sum, device) => sum + gpuCount(device, warn), 0),
     restart: deploy?.restart_policy
       ? readRestartPolicy(deploy.restart_policy, warn)
-      : service.restart && readRestart(service.restart),
+      : service.restart?.text()
+        ? readRestart(service.restart)
+        : undefined,
     updateOrder: update?.order?.oneOf(['start-first', 'stop-first']),
     updateParallelism: update?.parallelism?.count(),
   };
+}
+
+function quotaCpus({
+  cpu_quota: quota,
+  cpu_period: period,
+}: Fields<'cpu_quota' | 'cpu_period'>): number | undefined {
+  if (!quota || quota.text() === '-1') return undefined;
+  const microseconds = (at: Value): number => (/^\d+$/.test(at.text()) ? at.count() : at.durationMs() * 1000);
+  return microseconds(quota) / ((period && microseconds(period)) || 100_000);
 }
 
 function gpuCount(device: Value, warn: Warn): number {

@@ -5,9 +5,11 @@ import { combineFiles, type Scope, withEnvFiles } from './combine.ts';
 import { Definitions } from './definitions.ts';
 import { extensionKey } from './extension.ts';
 import { readLocalFile, type SourceFile } from './local-file.ts';
+import { containerNamesOf } from './network-mode.ts';
 import { parseFile, withVariables } from './parse.ts';
 import { type ComposeService, readService, serviceFields } from './service.ts';
 import { suggestion, type Value, type Warn } from './value.ts';
+import { withVolumesFrom } from './volumes-from.ts';
 
 export interface ProjectRequest {
   /** Later files override earlier ones. Relative paths start from the directory of the first. */
@@ -53,8 +55,9 @@ export function loadProject(request: ProjectRequest): Project {
   if (misplaced && !all.some(([, service]) => service.get(extensionKey)))
     warn(misplaced, 'has no effect at the top level; move it into a service');
   const profiles = request.profiles ?? environment.get('COMPOSE_PROFILES')?.match(/[^\s,]+/g) ?? [];
+  const containers = containerNamesOf(all, name);
   const services = activeServices(all, profiles, onWarning).map(([key, at]) =>
-    readService(key, at, { environment, warn, onWarning }),
+    readService(key, at, { environment, containers, warn, onWarning }),
   );
   if (services.length === 0) throw root.error('every service has a profile; select one with --profile');
   const serviceNames = all.map(([key]) => key);
@@ -147,7 +150,7 @@ function inDependencyOrder(
         throw at.error(`service "${name}" is in no active profile; select one with --profile`);
     }
     const dependencies = service.dependencies.filter((dependency) => active.has(dependency.service));
-    ordered.set(service.name, { ...service, dependencies });
+    ordered.set(service.name, { ...service, dependencies, mounts: withVolumesFrom(service, ordered) });
   };
   for (const service of services) visit(service, [service.name]);
   return [...ordered.values()];

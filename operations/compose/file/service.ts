@@ -1,5 +1,6 @@
 /** Reads one service of a combined Compose file. The key lists here decide what is supported. */
 import { existsSync } from 'node:fs';
+import type { Ulimit } from '../../../api/kinds/tasks/container-settings.ts';
 import { readCommand } from './command.ts';
 import { type Deploy, deployKeys, readDeploy } from './deploy.ts';
 import { type Environment, parseEnvFile } from './env-file.ts';
@@ -13,8 +14,17 @@ import {
   readVolume,
   uniqueTargets,
 } from './mounts.ts';
+import {
+  type ContainerNames,
+  type NetworkMode,
+  readNetworkMode,
+  readReference,
+  type ServiceReference,
+} from './network-mode.ts';
 import { type Port, readPorts } from './ports.ts';
+import { type Device, readDevices, readHook, readUlimits } from './process-settings.ts';
 import type { Fields, Value, Warn } from './value.ts';
+import { readVolumesFrom, type VolumesFrom } from './volumes-from.ts';
 
 // biome-ignore format: one line for each subject
 const supportedKeys = [
@@ -22,18 +32,27 @@ const supportedKeys = [
   'image', 'build', 'pull_policy', 'extends', 'profiles', 'labels', 'annotations', 'depends_on', 'healthcheck',
   'develop',
   'command', 'entrypoint', 'working_dir', 'environment', 'env_file', 'init', 'tty', 'stdin_open',
-  'stop_signal', 'stop_grace_period',
+  'stop_signal', 'stop_grace_period', 'post_start', 'pre_stop', 'ulimits', 'platform', 'runtime',
   'ports', 'expose', 'networks', 'network_mode', 'links', 'container_name', 'hostname', 'extra_hosts',
-  'dns_search', 'dns_opt',
-  'volumes', 'tmpfs', 'shm_size', 'secrets', 'configs',
+  'dns', 'dns_search', 'dns_opt',
+  'volumes', 'volumes_from', 'tmpfs', 'shm_size', 'secrets', 'configs', 'devices',
   'user', 'group_add', 'read_only', 'privileged', 'cap_add', 'cap_drop', 'security_opt', 'sysctls', 'pid', 'ipc',
+  'userns_mode',
 ] as const;
 
-const unsupportedKeys = `attach blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota
-  cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns
-  domainname external_links isolation label_file logging mac_address mem_swappiness memswap_limit models
-  oom_kill_disable oom_score_adj pids_limit platform post_start pre_start pre_stop provider pull_refresh_after
-  runtime storage_opt ulimits use_api_socket userns_mode uts volumes_from`;
+/** The keys that only tune a service, which runs without them. */
+const unsupportedKeys = `attach blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_rt_period cpu_rt_runtime
+  cpu_shares cpuset device_cgroup_rules domainname external_links isolation label_file logging mac_address
+  mem_swappiness memswap_limit oom_kill_disable oom_score_adj pull_refresh_after storage_opt uts`;
+
+/** The keys without which a service would do something else than its file says, each with advice. */
+const refusedKeys = new Map([
+  ['credential_spec', 'it is only for Windows containers'],
+  ['models', 'run the model server as a service'],
+  ['pre_start', 'move each step into a service, and wait for it with service_completed_successfully'],
+  ['provider', 'create the resource outside the Compose file'],
+  ['use_api_socket', 'a cluster has no Docker socket'],
+]);
 
 type ServiceFields = Fields<(typeof supportedKeys)[number]>;
 
@@ -57,6 +76,15 @@ export interface ComposeService {
   configs: FileMount[];
   healthCheck: HealthCheck | undefined;
   dependencies: Dependency[];
+  network: NetworkMode;
+  /** The services whose process and IPC namespaces this one shares. */
+  joins: Record<'pid' | 'ipc', ServiceReference | undefined>;
+  /** The services whose mounts `loadProject` adds to this one's. */
+  volumesFrom: VolumesFrom[];
+  ulimits: Ulimit[];
+  devices: Device[];
+  postStart: string[] | undefined;
+  preStop: string[] | undefined;
   deploy: Deploy;
   extension: Extension;
 }
@@ -98,18 +126,37 @@ export interface Dependency {
 }
 
 export interface ServiceScope {
+  containers: ContainerNames;
   environment: Environment;
   warn: Warn;
   onWarning: (text: string) => void;
 }
 
 export function serviceFields(at: Value, warn: Warn): ServiceFields {
-  return at.fields(supportedKeys, { keys: unsupportedKeys, warn });
+  return at.fields(supportedKeys, { keys: [unsupportedKeys, ...refusedKeys.keys()].join(' '), warn });
 }
 
 export function readService(name: string, at: Value, scope: ServiceScope): ComposeService {
   const { warn } = scope;
+  for (const [key, advice] of refusedKeys) {
+    const value = at.get(key);
+    if (value && value.content !== 'false') throw value.error(`is not supported; ${advice}`);
+  }
   const fields = serviceFields(at, warn);
+  const network = readNetworkMode(fields, scope.containers);
+  const joins = {
+    pid: fields.pid && readReference(fields.pid, scope.containers),
+    ipc: fields.ipc && readReference(fields.ipc, scope.containers),
+  };
+  const volumesFrom = (fields.volumes_from?.list() ?? []).map((item) =>
+    readVolumesFrom(item, scope.containers),
+  );
+  const shared = [
+    network.type === 'shared' ? network.owner : undefined,
+    joins.pid,
+    joins.ipc,
+    ...volumesFrom,
+  ];
   const image = fields.image?.text() || undefined;
   if (!image && !fields.build) throw at.error('a service needs an image or a build');
   const [ports, exposed] = [readPorts(fields.ports), readPorts(fields.expose)];
@@ -134,7 +181,14 @@ export function readService(name: string, at: Value, scope: ServiceScope): Compo
     secrets: readFileMounts(fields.secrets, '/run/secrets', warn),
     configs: readFileMounts(fields.configs, '/', warn),
     healthCheck: fields.healthcheck && readHealthCheck(fields.healthcheck, warn),
-    dependencies: readDependencies(fields),
+    dependencies: readDependencies(fields, shared),
+    network,
+    joins,
+    volumesFrom,
+    ulimits: readUlimits(fields.ulimits),
+    devices: readDevices(fields.devices),
+    postStart: readHook(fields.post_start, warn),
+    preStop: readHook(fields.pre_stop, warn),
     deploy: readDeploy(fields, warn),
     extension,
   };
@@ -246,8 +300,14 @@ function readHealthCheck(at: Value, warn: Warn): HealthCheck | undefined {
   };
 }
 
-function readDependencies({ links, depends_on }: ServiceFields): Dependency[] {
+/** `shared` are the services whose namespaces or volumes the service uses. */
+function readDependencies(
+  { links, depends_on }: ServiceFields,
+  shared: readonly (ServiceReference | undefined)[],
+): Dependency[] {
   const found = new Map<string, Dependency>();
+  for (const { at, service } of shared.filter((each) => each !== undefined))
+    found.set(service, { at, service, condition: 'service_started', isRequired: true, restarts: false });
   for (const at of links?.list() ?? []) {
     const [service = ''] = at.text().split(':');
     found.set(service, { at, service, condition: 'service_started', isRequired: true, restarts: true });
@@ -258,7 +318,7 @@ function readDependencies({ links, depends_on }: ServiceFields): Dependency[] {
       at,
       service,
       condition: condition?.oneOf(conditions) ?? 'service_started',
-      isRequired: required?.flag() ?? true,
+      isRequired: found.has(service) || (required?.flag() ?? true),
       restarts: restart?.flag() ?? false,
     });
   }

@@ -1,5 +1,9 @@
 /** The objects that a Compose project becomes, and their names and labels. */
-import { composeObjectName, projectLabel } from '../../../api/kinds/tasks/compose-annotations.ts';
+import {
+  composeObjectName,
+  projectLabel,
+  serviceLabel,
+} from '../../../api/kinds/tasks/compose-annotations.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
@@ -7,13 +11,7 @@ import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import type { Value } from '../file/value.ts';
 
-export { projectLabel };
-
-/**
- * Label on the objects of a Compose service, set by the Compose converter. The name of the service. Claims do not
- * have this label, because they outlive the services.
- */
-export const serviceLabel = 'compose.gantry.dev/service';
+export { projectLabel, serviceLabel };
 
 export interface ComposeObject {
   object: AnyObject;

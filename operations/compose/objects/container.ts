@@ -3,14 +3,19 @@ import { nvidiaGpu } from '../../../api/kinds/nodes/gpus.ts';
 import { stopSignal } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
 import { escapeVariables } from '../../../api/kinds/tasks/escape-variables.ts';
 import { formatBytes, formatMilliCpu } from '../../../api/meta/quantity.ts';
-import type { Amounts, Deploy } from '../file/deploy.ts';
+import type { Amounts } from '../file/deploy.ts';
 import type { ComposeService } from '../file/service.ts';
 import type { Warn } from '../file/value.ts';
 import { compact, type Json, objectName } from './compose-object.ts';
 import { probesOf } from './probes.ts';
-import { containerSecurity } from './security.ts';
+import { containerSecurity, type SecurityTarget } from './security.ts';
 
-interface ContainerParts {
+/** Docker sets no limit, and the default of a task is too low for a server with many threads. */
+const defaultPids = 8192;
+/** The most process IDs that Linux has. */
+const mostPids = 4_194_304;
+
+interface ContainerParts extends SecurityTarget {
   image: string;
   volumeMounts: Json[];
   /** The Secret that holds the variables of `env_file`. */
@@ -21,8 +26,9 @@ interface ContainerParts {
 
 /** The container declares no ports, because Gantry would then set PORT, which overrides the image's value. */
 export function containerOf(service: ComposeService, parts: ContainerParts, warn: Warn): Json {
-  const { fields, environment, fileEnvironment } = service;
+  const { fields, environment, fileEnvironment, postStart, preStop } = service;
   const signal = fields.stop_signal?.text();
+  const drain = parts.drainSeconds ? { sleep: { seconds: parts.drainSeconds } } : undefined;
   return compact({
     name: objectName(service.name),
     image: parts.image,
@@ -32,13 +38,14 @@ export function containerOf(service: ComposeService, parts: ContainerParts, warn
     env: [...environment].map(([name, value]) => ({ name, value: escapeVariables(value) })),
     envFrom: fileEnvironment.size > 0 ? [{ secretRef: { name: parts.envSecret } }] : [],
     volumeMounts: parts.volumeMounts,
-    resources: resourcesOf(service.deploy),
+    resources: resourcesOf(service, warn),
     ...probesOf(service),
     lifecycle: compact({
-      preStop: parts.drainSeconds ? { sleep: { seconds: parts.drainSeconds } } : undefined,
+      postStart: postStart && { exec: { command: postStart } },
+      preStop: preStop ? { exec: { command: preStop } } : drain,
       stopSignal: signal && (stopSignal(signal) ?? signal),
     }),
-    securityContext: containerSecurity(service, warn),
+    securityContext: containerSecurity(service, parts),
     stdin: fields.stdin_open?.flag(),
     tty: fields.tty?.flag(),
   });
@@ -63,7 +70,12 @@ function commandLineOf({ entrypoint, command, fields }: ComposeService, warn: Wa
  * Sets a request of 0 for a resource that has only a limit. The request would otherwise default to the limit, but
  * in Compose a limit reserves nothing.
  */
-function resourcesOf({ limits, reservations, gpus }: Deploy): Json {
+function resourcesOf({ deploy, fields }: ComposeService, warn: Warn): Json {
+  const { limits, reservations, pids = defaultPids } = deploy;
+  const hasNvidiaRuntime = fields.runtime?.text() === 'nvidia';
+  if (fields.runtime && hasNvidiaRuntime && !deploy.gpus)
+    warn(fields.runtime, 'the container gets one GPU; set gpus for more');
+  const gpus = deploy.gpus || Number(hasNvidiaRuntime);
   const quantities = ({ cpus, memoryBytes }: Amounts): Json =>
     compact({
       cpu: cpus ? formatMilliCpu(Math.max(1, Math.round(cpus * 1000))) : undefined,
@@ -72,6 +84,10 @@ function resourcesOf({ limits, reservations, gpus }: Deploy): Json {
   const nothing = Object.fromEntries(Object.keys(quantities(limits)).map((name) => [name, '0']));
   return compact({
     requests: { ...nothing, ...quantities(reservations) },
-    limits: compact({ ...quantities(limits), [nvidiaGpu]: gpus ? `${gpus}` : undefined }),
+    limits: compact({
+      ...quantities(limits),
+      pids: `${pids > 0 ? pids : mostPids}`,
+      [nvidiaGpu]: gpus ? `${gpus}` : undefined,
+    }),
   });
 }

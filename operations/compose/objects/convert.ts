@@ -13,7 +13,9 @@ import { ingressObjects } from './ingress.ts';
 import { type ConvertedJob, convertJob } from './job.ts';
 import { runsOnce } from './job-policy.ts';
 import { forLocalCluster } from './local-cluster.ts';
-import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
+import { serviceObjects } from './network.ts';
+import { networkPolicyObjects } from './network-policies.ts';
+import { taskGroupsOf } from './task-groups.ts';
 import type { ProjectStorage } from './task-volumes.ts';
 
 export interface ConvertOptions {
@@ -43,7 +45,6 @@ export async function convertProject(
   const project = withNestedClaims(written, { local, keptClaims });
   const binds = await readBindSources(project, { local, keptClaims });
   const inputs = { project, binds, local };
-  warnOfSeparateNetworks(project);
   const objects = objectsOf(inputs, new Map());
   requireUniqueNames(objects);
   return {
@@ -68,11 +69,14 @@ function objectsOf(
     imageNameOf(service, project);
   const converted = new Map<string, ConvertedJob>();
   const objects = labeledClaims(project, claims);
-  for (const service of project.services) {
-    const result = convertJob(service, { project, local, binds, claims, imageOf, converted });
-    converted.set(service.name, result);
+  for (const group of taskGroupsOf(project)) {
+    const [service] = group;
+    const result = convertJob(group, { project, local, binds, claims, imageOf, converted });
+    for (const { name } of group) converted.set(name, result);
     const services = serviceObjects(service, project, local);
     const needsName = !runsOnce(service, project) || service.ports.length + service.exposed.length > 0;
+    // The policy comes before the job, so that no task runs without it.
+    objects.push(...networkPolicyObjects(service, project));
     objects.push(...result.configuration, ...(needsName ? services : []), result.job);
     objects.push(...ingressObjects(service, project), ...backupObjects(service, project, claims));
   }

@@ -3,7 +3,7 @@ import { utilizationTargets } from '../../../api/kinds/jobs/job-state.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService, Dependency } from '../file/service.ts';
 import { compact, type Json, objectName } from './compose-object.ts';
-import { usesHostNetwork } from './network.ts';
+import { outsideDependencies, type TaskGroup, taskOwnerOf } from './task-groups.ts';
 import type { ProjectStorage } from './task-volumes.ts';
 
 /** Returns the services that depend on this one, with the given condition or with any. */
@@ -17,23 +17,39 @@ export function dependentsOf(
   );
 }
 
-/** Infers whether a service is meant to exit from how the file uses it, because Compose has no key for that. */
+/** Returns whether the file says that the service runs to completion, which makes its job a Batch job. */
 export function runsOnce(service: ComposeService, project: Project): boolean {
-  const { deploy, ports, exposed, healthCheck } = service;
-  if (deploy.mode === 'replicated-job') return true;
-  if (dependentsOf(service, project, 'service_completed_successfully').length > 0) return true;
-  const serves = healthCheck || [...ports, ...exposed, ...dependentsOf(service, project)].length > 0;
-  return deploy.restart?.policy === 'no' && !serves;
+  return (
+    service.deploy.mode === 'replicated-job' ||
+    dependentsOf(service, project, 'service_completed_successfully').length > 0
+  );
 }
 
-export function jobPolicyOf(service: ComposeService, storage: ProjectStorage): Json {
+/**
+ * Returns how often a failed container is restarted, with -1 for no limit. Returns undefined if the container is
+ * restarted after every exit, or if a Batch job decides that.
+ */
+export function retriesOf(service: ComposeService, group: TaskGroup, project: Project): number | undefined {
+  const { mode, restart } = service.deploy;
+  if (group.length === 1 && runsOnce(service, project)) return undefined;
+  const { ingress, release, scale } = service.extension;
+  // As in Docker the default is "no", except for services whose settings only make sense if they keep running.
+  const { policy = ingress || release || scale || mode === 'global' ? 'always' : 'no', maxRetries } =
+    restart ?? {};
+  if (restart && mode === 'global' && policy !== 'always')
+    project.warn(restart.at, 'a global service is restarted whenever it exits');
+  if (restart && policy === 'always' && maxRetries)
+    project.warn(restart.at, 'the number of attempts applies only to on-failure');
+  if (policy === 'always' || mode === 'global') return undefined;
+  return policy === 'no' ? 0 : maxRetries || -1;
+}
+
+export function jobPolicyOf(group: TaskGroup, storage: ProjectStorage): Json {
+  const [service] = group;
   const { project } = storage;
   const { mode, replicas, restart } = service.deploy;
   const count = replicas === 1 ? undefined : replicas;
-  const after = service.dependencies.map((dependency) => ({
-    job: objectName(dependency.service),
-    condition: conditionOf(dependency, project),
-  }));
+  const after = afterOf(group, project);
   const { notify, priority, scale, release, fields } = service.extension;
   const common = { after, priorityClassName: priority, notify };
   const misplaced = fields.release ?? fields.scale;
@@ -43,14 +59,9 @@ export function jobPolicyOf(service: ComposeService, storage: ProjectStorage): J
     const backoffLimit = !restart || restart.policy === 'no' ? 0 : restart.maxRetries;
     return { type: 'Batch', completions: count, backoffLimit, ...common };
   }
-  if (restart && (restart.policy === 'no' || restart.maxRetries !== undefined))
-    project.warn(
-      restart.at,
-      'a long-running service is restarted whenever it exits; to run it once, set deploy.mode to replicated-job',
-    );
   if (mode === 'global') return { type: 'PerNode', ...common };
   requireReservations(service);
-  const update = compact({ ...updateOf(service, storage), release });
+  const update = compact({ ...updateOf(group, storage), release });
   return { type: 'Service', replicas: count, scale, ...common, update };
 }
 
@@ -73,18 +84,37 @@ function requireReservations({
     );
 }
 
-function conditionOf({ at, service, condition }: Dependency, { services, warn }: Project): string {
-  if (condition === 'service_completed_successfully') return 'Complete';
-  if (condition === 'service_started') return 'Started';
-  if (!services.find(({ name }) => name === service)?.healthCheck)
-    warn(at, `${service} has no healthcheck in this file, so it counts as healthy as soon as it runs`);
-  return 'Ready';
+export const awaitedConditions = {
+  service_started: 'Started',
+  service_healthy: 'Ready',
+  service_completed_successfully: 'Complete',
+} as const;
+
+function afterOf(group: TaskGroup, project: Project): Json[] {
+  for (const { at, service, condition } of group.flatMap(({ dependencies }) => dependencies))
+    if (
+      condition === 'service_healthy' &&
+      !project.services.find(({ name }) => name === service)?.healthCheck
+    )
+      project.warn(
+        at,
+        `${service} has no healthcheck in this file, so it counts as healthy as soon as it runs`,
+      );
+  const conditions = new Map<string, string>();
+  for (const { service, condition } of outsideDependencies(group)) {
+    const job = objectName(taskOwnerOf(service, project)?.name ?? service);
+    // Several dependencies can lead to one job. The condition that is reached last counts.
+    const reached = [conditions.get(job), awaitedConditions[condition]];
+    conditions.set(job, Object.values(awaitedConditions).findLast((each) => reached.includes(each))!);
+  }
+  return [...conditions].map(([job, condition]) => ({ job, condition }));
 }
 
-/** Returns whether two versions of the service would write the same data, or use the same ports of a node. */
+/** Returns whether two versions of the service would write the same data, or use the same ports or devices of a node. */
 function isExclusive(service: ComposeService, { claims, binds }: ProjectStorage): boolean {
   return (
-    usesHostNetwork(service) ||
+    service.network.type === 'host' ||
+    service.devices.length > 0 ||
     service.mounts.some(
       (mount) => !mount.readOnly && (claims.names.has(mount) || binds.get(mount)?.type === 'hostPath'),
     )
@@ -92,20 +122,22 @@ function isExclusive(service: ComposeService, { claims, binds }: ProjectStorage)
 }
 
 /** Returns whether an update starts each new task before it stops an old one. */
-export function startsFirst(service: ComposeService, storage: ProjectStorage): boolean {
+export function startsFirst(group: TaskGroup, storage: ProjectStorage): boolean {
+  const [service] = group;
   const { deploy, healthCheck, extension } = service;
-  if (!isReplicated(service, storage.project) || isExclusive(service, storage)) return false;
+  if (!isReplicated(service, storage.project) || group.some((each) => isExclusive(each, storage)))
+    return false;
   return deploy.updateOrder
     ? deploy.updateOrder === 'start-first'
     : Boolean(healthCheck ?? extension.release);
 }
 
-function updateOf(service: ComposeService, storage: ProjectStorage): Json {
-  const { deploy, fields, extension } = service;
+function updateOf(group: TaskGroup, storage: ProjectStorage): Json {
+  const [{ deploy, fields, extension }] = group;
   const step = deploy.updateParallelism === 0 ? '100%' : deploy.updateParallelism;
-  if (startsFirst(service, storage)) return { maxSurge: step ?? 1, maxUnavailable: 0 };
-  const cause = isExclusive(service, storage)
-    ? 'a service that writes to a volume or uses the host network'
+  if (startsFirst(group, storage)) return { maxSurge: step ?? 1, maxUnavailable: 0 };
+  const cause = group.some((each) => isExclusive(each, storage))
+    ? 'a service that writes to a volume or uses devices or the host network'
     : 'a service with the update order stop-first';
   if (fields.deploy && deploy.updateOrder === 'start-first')
     storage.project.warn(fields.deploy, `start-first has no effect on ${cause}`);

@@ -6,11 +6,12 @@ import { isIP } from 'node:net';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { hostAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
+import { groupBy } from '../../../lib/group-by.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import type { Port } from '../file/ports.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
-import type { Value, Warn } from '../file/value.ts';
+import type { Value } from '../file/value.ts';
 import {
   type ComposeObject,
   compact,
@@ -19,16 +20,27 @@ import {
   labelsOf,
   objectName,
 } from './compose-object.ts';
+import { isInternal } from './network-policies.ts';
 
 /** The maximum number of ports in one Service object. */
-const maxPorts = 100;
-
-export function usesHostNetwork({ fields }: ComposeService): boolean {
-  return fields.network_mode?.text() === 'host';
-}
+const maxPorts = 1000;
+/** A Service with more ports gets no node ports, of which the whole cluster has fewer than 3,000. */
+const maxNodePorts = 100;
+/** Resolvers use three nameservers, and the cluster's own is the first. */
+const maxNameservers = 3;
 
 export function serviceObjects(service: ComposeService, project: Project, local: boolean): ComposeObject[] {
-  const { name, ports, exposed, healthCheck, fields } = service;
+  const { name, exposed, healthCheck, fields, network } = service;
+  const isCutOff = network.type === 'none' || (network.type === 'own' && isInternal(service, project));
+  if (isCutOff && fields.ports && service.ports.length > 0)
+    project.warn(fields.ports, 'as in Docker, a service without a route to the outside publishes no ports');
+  if (network.type === 'none') return [];
+  if (network.type === 'host' && fields.network_mode && local)
+    project.warn(
+      fields.network_mode,
+      "the service uses its node's network, not this machine's; only what it lists under ports is on localhost",
+    );
+  const ports = isCutOff ? [] : service.ports;
   const selector = { [jobNameLabel]: objectName(name) };
   const objectOf = (at: Value, metadata: Json, { ports, ...spec }: Json): ComposeObject =>
     composeObject(at, {
@@ -37,7 +49,7 @@ export function serviceObjects(service: ComposeService, project: Project, local:
       metadata: { ...metadata, labels: labelsOf(project, service) },
       spec: compact({ ...spec, selector, ports }),
     });
-  const own = servicePorts([...ports, ...exposed].map((port) => ({ ...port, published: undefined })));
+  const own = servicePorts([...service.ports, ...exposed].map((port) => ({ ...port, published: undefined })));
   const named = ownHostsOf(service, project).map(([host, at]) => {
     const annotations = healthCheck || host !== objectName(host) ? { [hostAnnotation]: host } : {};
     return objectOf(at, { name: objectName(host), annotations }, { clusterIP: 'None', ports: own });
@@ -48,7 +60,12 @@ export function serviceObjects(service: ComposeService, project: Project, local:
           objectOf(
             fields.ports,
             { name: objectName(`${name}-${suffix}`) },
-            { type, ports: servicePorts(list) },
+            {
+              type,
+              allocateLoadBalancerNodePorts:
+                type === 'LoadBalancer' && list.length > maxNodePorts ? false : undefined,
+              ports: servicePorts(list),
+            },
           ),
         ]
       : [];
@@ -104,17 +121,12 @@ function ownHostsOf(service: ComposeService, project: Project): [string, Value][
 }
 
 /** Returns the names by which other services reach this one, each with its place in the file. */
-function hostsOf(
-  { name, at, fields }: ComposeService,
-  { services, definitions, warn }: Project,
-): [string, Value][] {
-  const aliases = (fields.networks?.entries() ?? []).flatMap(([source, network]) => {
-    definitions.checkNetwork({ at: network, source });
+function hostsOf({ name, at, fields }: ComposeService, { services, warn }: Project): [string, Value][] {
+  const aliases = (fields.networks?.entries() ?? []).flatMap(([, network]) => {
     const keys =
       'driver_opts gw_priority interface_name ipv4_address ipv6_address link_local_ips mac_address priority';
     return network.fields(['aliases'], { keys, warn }).aliases?.list() ?? [];
   });
-  if (!fields.networks) definitions.checkNetwork({ at, source: 'default' });
   const links = services
     .flatMap((other) => other.fields.links?.list() ?? [])
     .filter((link) => link.text().startsWith(`${name}:`))
@@ -129,50 +141,80 @@ function hostsOf(
   return [...hosts.values()];
 }
 
-export function warnOfSeparateNetworks({ services, warn }: Project): void {
-  const networksOf = ({ fields }: ComposeService): string[] =>
-    fields.networks?.entries().map(([name]) => name) ?? ['default'];
-  for (const service of services) {
-    const own = networksOf(service);
-    const other = services.find((each) => !networksOf(each).some((network) => own.includes(network)));
-    if (!other || !service.fields.networks) continue;
-    warn(
-      service.fields.networks,
-      `networks do not isolate services, so ${other.name} can reach ${service.name}; use a NetworkPolicy to prevent that`,
-    );
-    return;
-  }
-}
-
 /** Returns the network settings of the service's tasks. */
-export function taskNetwork(service: ComposeService, warn: Warn): Json {
-  const { network_mode, hostname, extra_hosts, dns_search, dns_opt } = service.fields;
-  const hostNetwork = usesHostNetwork(service);
-  if (network_mode && !['host', 'bridge', 'default'].includes(network_mode.text()))
-    warn(
-      network_mode,
-      'only "host" and "bridge" are supported; the service gets its own address in the cluster network',
-    );
+export function taskNetwork(service: ComposeService, project: Project): Json {
+  const { hostname, dns_search, dns_opt } = service.fields;
+  const hostNetwork = service.network.type === 'host';
   const host = hostname?.text() || undefined;
-  const validHost = host && dnsSubdomainError(host) ? objectName(host) : host;
+  // A task in the host network cannot have a host name with dots.
+  const isValid = host && !dnsSubdomainError(host) && !(hostNetwork && host.includes('.'));
+  const validHost = host && !isValid ? objectName(host) : host;
   if (hostname && validHost !== host)
-    warn(hostname, `is not a valid host name, so the container sees "${validHost}"`);
+    project.warn(hostname, `is not a valid host name for a task, so the container sees "${validHost}"`);
   const options = dns_opt?.texts().map((option) => option.split(':'));
+  const nameservers = nameserversOf(service, project);
+  const aliases = extraHosts(service).filter(({ ip }) => ip !== hostGateway);
+  for (const { at, ip } of aliases) requireRealAddress(at, ip, project);
   return {
     hostNetwork,
+    offline: service.network.type === 'none' || undefined,
     [validHost?.includes('.') ? 'hostnameOverride' : 'hostname']: validHost,
-    hostAliases: extra_hosts?.list().flatMap((entry) => hostAlias(entry, warn)),
+    hostAliases: [...groupBy(aliases, ({ ip }) => ip)].map(([ip, own]) => ({
+      ip,
+      hostnames: own.map(({ host }) => host),
+    })),
+    dnsPolicy: hostNetwork && nameservers.length > 0 ? 'None' : undefined,
     dnsConfig: compact({
+      nameservers,
       searches: dns_search?.texts(),
       options: options?.map(([name, value]) => compact({ name, value })),
     }),
   };
 }
 
-function hostAlias(at: Value, warn: Warn): Json[] {
-  const [, host, ip = ''] = /^([^=:]+)[=:]\[?(.*?)\]?$/.exec(at.text()) ?? [];
-  if (isIP(ip)) return [{ ip, hostnames: [host] }];
-  if (ip !== 'host-gateway') throw at.error(`expected HOST=IP, got ${JSON.stringify(at.text())}`);
-  warn(at, "host-gateway is not supported, and has no effect; write the machine's IP address");
-  return [];
+function nameserversOf({ fields, network }: ComposeService, project: Project): string[] {
+  const servers = fields.dns?.list() ?? [];
+  for (const at of servers) {
+    if (!isIP(at.text())) throw at.unexpected('an IP address');
+    requireRealAddress(at, at.text(), project);
+  }
+  const room = network.type === 'host' ? maxNameservers : maxNameservers - 1;
+  for (const at of servers.slice(room))
+    project.warn(at, `is left out, because a container can ask only ${room} servers`);
+  if (servers[0] && network.type === 'own' && project.services.length > 1)
+    project.warn(
+      servers[0],
+      "resolvers that ask all servers at once, such as Alpine's, can now and then miss the name of a service",
+    );
+  return servers.slice(0, room).map((at) => at.text());
+}
+
+/** Throws if the address is the fixed one of a service, because tasks get their addresses from the cluster. */
+function requireRealAddress(at: Value, address: string, { services }: Project): void {
+  const holder = services.find(({ fields }) =>
+    fields.networks
+      ?.entries()
+      .some(([, network]) =>
+        ['ipv4_address', 'ipv6_address'].some((key) => network.get(key)?.text() === address),
+      ),
+  );
+  if (holder)
+    throw at.error(
+      `${address} would be the address of ${holder.name}, but a task cannot have a fixed address`,
+    );
+}
+
+const hostGateway = 'host-gateway';
+
+/** Returns the names that stand for the machine. Only the agent knows its address. */
+export function hostGatewayNames(service: ComposeService): string[] {
+  return extraHosts(service).flatMap(({ host, ip }) => (ip === hostGateway ? [host] : []));
+}
+
+function extraHosts({ fields }: ComposeService): { at: Value; host: string; ip: string }[] {
+  return (fields.extra_hosts?.list() ?? []).map((at) => {
+    const [, host = '', ip = ''] = /^([\w.-]+)[=:]\[?(.*?)\]?$/.exec(at.text()) ?? [];
+    if (!isIP(ip) && ip !== hostGateway) throw at.unexpected('HOST=IP');
+    return { at, host: host.toLowerCase(), ip };
+  });
 }

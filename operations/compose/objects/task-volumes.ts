@@ -23,14 +23,18 @@ export interface ProjectStorage {
 export class TaskVolumes {
   readonly mounts: Json[] = [];
   /** The names of the volumes that are initialized with the image's files at their mount path. */
-  readonly populated = new Set<string>();
+  readonly populated: Set<string>;
   readonly configMap: FileSet;
   readonly secret: FileSet;
   /** The annotations that the mounts need on the task. */
   readonly annotations: Record<string, string> = {};
-  readonly #sources = new Map<string, Json>();
+  readonly #sources: Map<string, Json>;
 
-  constructor(service: ComposeService, { project, local, binds, claims }: ProjectStorage) {
+  /** `previous` belongs to another service of the same task. This object takes over its volumes and annotations. */
+  constructor(service: ComposeService, { project, local, binds, claims }: ProjectStorage, previous?: TaskVolumes) {
+    this.#sources = new Map(previous ? previous.#sources : []);
+    this.populated = new Set(previous?.populated);
+    Object.assign(this.annotations, previous?.annotations);
     this.configMap = new FileSet('ConfigMap', objectName(`${service.name}-files`));
     this.secret = new FileSet('Secret', this.configMap.name);
     for (const claimName of colocatedClaims(service, project, claims))
@@ -45,6 +49,7 @@ export class TaskVolumes {
     }
     for (const section of ['secrets', 'configs'] as const)
       for (const mount of service[section]) this.#addDefinedFile(section, mount, project);
+    for (const { source, target } of service.devices) this.#add({ target }, { hostPath: { path: source } });
     const sharedBytes = service.fields.shm_size?.bytes();
     if (sharedBytes) this.#add({ target: '/dev/shm' }, memorySource(sharedBytes));
   }

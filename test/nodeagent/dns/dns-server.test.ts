@@ -289,3 +289,12 @@ describe('a malformed message', () => {
     expect(answer && answer[3]! & 0xf).toBe(code);
   });
 });
+
+test('a client with its own nameservers is refused the names outside the cluster', async () => {
+  const forwarder = new Forwarder({ resolvers: () => [], clock: systemClock });
+  const codeFor = async (name: string): Promise<number> => {
+    const query = encode({ type: 'query', id: 1, questions: [{ type: 'A', name }] });
+    return (await answerMessage({ zone, forwarder, isRecursive: false }, query, 'udp'))![3]! & 0xf;
+  };
+  expect([await codeFor('web.default.svc.cluster.local'), await codeFor('example.com')]).toEqual([0, 5]);
+});

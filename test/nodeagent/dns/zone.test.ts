@@ -238,6 +238,22 @@ describe('a host of a Compose file', () => {
     expect(addresses('my-db', `${host}.default`, endpoints)).toEqual([]);
   });
 
+  test.each([
+    ['my-shop-my_db-2', ['10.0.0.2']],
+    ['my_db.my-shop_default', ['10.0.0.1', '10.0.0.2']],
+    ['other-my_db-1', []],
+    ['my_db.other_default', []],
+  ])("resolves under Docker's name %s to %j", (host, expected) => {
+    const db = service('my-db', { clusterIP: 'None' });
+    db.metadata.labels = { 'compose.gantry.dev/project': 'my-shop', 'compose.gantry.dev/service': 'my-db' };
+    const tasks = [0, 1].map((index) => ({
+      addresses: [`10.0.0.${index + 1}`],
+      targetRef: { name: `my-db-${index}-4` },
+    }));
+    const names = namesOf([db], { 'my-db': [slice(tasks)] });
+    expect(data(ask('A', `${host}.default.svc.cluster.local`, true, names))).toEqual(expected);
+  });
+
   test('exists while it has no tasks', () => {
     const db = service('my-db', { clusterIP: 'None' });
     db.metadata.annotations = { 'compose.gantry.dev/host': 'my.db' };

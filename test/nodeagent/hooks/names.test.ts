@@ -16,7 +16,7 @@ afterAll(() => rmSync(volumeDirectory, { recursive: true }));
 it("the hosts, hostname and resolv.conf files are not replaced when the task's next container starts", async () => {
   const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
   const filesOf = async (cid: string): Promise<string[]> => {
-    const start = { node, record: record(), cid, spec: {} } as unknown as Start;
+    const start = { node, record: record(), container: { name: 'main' }, cid, spec: {} } as unknown as Start;
     await namesHook(start);
     return (start.spec.mounts ?? []).map(({ source }) => source);
   };
@@ -30,7 +30,7 @@ it("the hosts, hostname and resolv.conf files are not replaced when the task's n
 async function start(spec: object) {
   const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
   const of = record(task({ spec: { hostname: 'db-0', hostNetwork: false, ...spec } }));
-  const started = { node, record: of, cid: 'c', spec: {} } as unknown as Start;
+  const started = { node, record: of, container: { name: 'main' }, cid: 'c', spec: {} } as unknown as Start;
   const refusal = await namesHook(started);
   const textOf = (path: string): string =>
     readFileSync(started.spec.mounts!.find(({ destination }) => destination === path)!.source, 'utf8');
@@ -56,7 +56,14 @@ it('a container does not start if its fully qualified hostname is too long for t
 async function accountFiles(from: string, uid: number, mounts: object[] = []): Promise<string[]> {
   const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
   const spec = { user: { uid, gid: 71 }, security: { groups: [0, 71, 2000] }, mounts: [...mounts] };
-  const started = { node, record: record(), cid: 'c', root: { from }, spec } as unknown as Start;
+  const started = {
+    node,
+    record: record(),
+    container: { name: 'main' },
+    cid: 'c',
+    root: { from },
+    spec,
+  } as unknown as Start;
   await namesHook(started);
   return (started.spec.mounts ?? [])
     .slice(mounts.length)

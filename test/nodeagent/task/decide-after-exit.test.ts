@@ -51,6 +51,22 @@ describe('a container that has exited', () => {
       expect(endOf(own, done).changes).toEqual({ life: { state: 'ended', termination, knownSinceMs: 6000 } });
   });
 
+  it.each([
+    [0, 0, failed, 'ended'],
+    [-1, 0, done, 'ended'],
+    [-1, 9, failed, 'waiting'],
+    [2, 1, failed, 'waiting'],
+    [2, 2, failed, 'ended'],
+    [0, 0, { ...done, isInterruption: true }, 'waiting'],
+    [0, 0, { ...failed, reason: 'ContainerStatusUnknown' }, 'waiting'],
+  ] as const)('with %i retries, after %i failures and %j, is %s', (retries, failures, end, state) => {
+    const own = record(task({ spec: { restartPolicy: 'Always' } }), {}, { life: running, failures });
+    own.task.metadata.annotations = {
+      'compose.gantry.dev/containers': JSON.stringify({ main: { retries } }),
+    };
+    expect(endOf(own, end).changes.life.state).toBe(state);
+  });
+
   it('counts as failed if a probe killed it, whatever its exit code', () => {
     const why = { message: 'liveness probe failed', failedProbe: 'liveness' } as const;
     const life: ContainerLife = { ...running, stop: { ...stop, ...why } };

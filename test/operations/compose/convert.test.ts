@@ -35,7 +35,7 @@ test.each([
   ['ports: ["80:99999"]', 'expected a port from 1 to 65535'],
   ['ports: ["localhost:80:80"]', '"localhost" is not an IP address'],
   ['ports: ["80:81", "80:82"]', 'already leads to port 81'],
-  ['ports: [10000-20000]', 'at most 100 ports'],
+  ['ports: [10000-20000]', 'at most 1000 ports'],
   ['environment: [A: b]', 'expected a string'],
   ['volumes: [data:/data]', '"data" is not defined under the top-level key volumes'],
   ['volumes: [./compose.yml:/c]', 'does not exist (did you mean "compose.yaml"?)'],
@@ -55,13 +55,12 @@ test.each([
 });
 
 test.each([
-  ['ulimits: {nofile: 1}', 'services.app.ulimits: is not supported'],
+  ['cpu_shares: 2', 'services.app.cpu_shares: is not supported'],
   ['command: migrate && serve', 'no shell runs the command'],
   ['command: echo $NOPE', 'NOPE is not set'],
   ['volumes: [./data:/data]', 'pvc/data takes its place'],
   ['volumes: [.:/src]', 'what it writes there is lost'],
   ['ports: ["192.0.2.1:80:80"]', 'only a cluster IP'],
-  ['network_mode: none', 'gets its own address'],
 ])('%s gives one warning with its line', async (line, message) => {
   const { warnings } = await converted(app(line));
   expect(warnings).toEqual([expect.stringContaining(message)]);
@@ -92,10 +91,9 @@ describe('networking', () => {
     expect(service('app-local')).toMatchObject({ type: 'ClusterIP', ports: [{ port: 9229 }] });
   });
 
-  test('aliases and links are Services, and separate networks give a warning', async () => {
-    const { names, warnings } = await converted('networks');
+  test('aliases and links are Services', async () => {
+    const { names } = await converted('networks');
     expect(names('Service')).toEqual(['mysql', 'db-internal', 'database', 'laravel-test', 'edge']);
-    expect(warnings).toContainEqual(expect.stringContaining('edge can reach mysql'));
   });
 
   test('an alias of two services leads to the first, with a warning', async () => {
@@ -170,7 +168,7 @@ test('deploy sets replicas and resources, and a limit reserves nothing', async (
   expect([job('vote').replicas, job('agent').type]).toEqual([3, 'PerNode']);
   expect(container('vote').resources).toEqual({
     requests: { cpu: '250m', memory: '128Mi' },
-    limits: { cpu: '500m', memory: '512Mi' },
+    limits: { cpu: '500m', memory: '512Mi', pids: '8192' },
   });
   expect((await converted(app('cpus: 8'))).container('app').resources.requests).toEqual({ cpu: '0' });
 });

@@ -28,8 +28,9 @@ spec:
   template:
     metadata:
       annotations:
-        compose.gantry.dev/populate-volumes: db-data
+        compose.gantry.dev/containers: '{"db":{"retries":0,"writableNameFiles":true}}'
         compose.gantry.dev/unhealthy-after-seconds: "90"
+        compose.gantry.dev/populate-volumes: db-data
     spec:
       hostNetwork: false
       terminationGracePeriodSeconds: 10
@@ -40,6 +41,8 @@ spec:
             - {name: POSTGRES_PASSWORD, value: shop}
           volumeMounts:
             - {name: db-data, mountPath: /var/lib/postgresql/data}
+          resources:
+            limits: {pids: "8192"}
           startupProbe:
             exec:
               command: [/bin/sh, -c, pg_isready -h 127.0.0.1 -U postgres]
@@ -52,6 +55,10 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 30
             failureThreshold: 3
+          securityContext:
+            allowPrivilegeEscalation: true
+            capabilities:
+              add: [AUDIT_WRITE, MKNOD, SETFCAP, SYS_CHROOT]
       volumes:
         - name: db-data
           persistentVolumeClaim: {claimName: db-data}
@@ -69,7 +76,9 @@ spec:
     - {job: db, condition: Ready}
   template:
     metadata:
-      annotations: {compose.gantry.dev/checksum: e1b9325e50b7}
+      annotations:
+        compose.gantry.dev/containers: '{"migrate":{"writableNameFiles":true}}'
+        compose.gantry.dev/checksum: e1b9325e50b7
     spec:
       hostNetwork: false
       terminationGracePeriodSeconds: 10
@@ -77,6 +86,12 @@ spec:
         - name: migrate
           image: shop-api
           args: [npm, run, migrate]
+          resources:
+            limits: {pids: "8192"}
+          securityContext:
+            allowPrivilegeEscalation: true
+            capabilities:
+              add: [AUDIT_WRITE, MKNOD, SETFCAP, SYS_CHROOT]
 ---
 apiVersion: v1
 kind: Service
@@ -110,6 +125,8 @@ spec:
   after:
     - {job: migrate, condition: Complete}
   template:
+    metadata:
+      annotations: {compose.gantry.dev/containers: '{"api":{"retries":0,"writableNameFiles":true}}'}
     spec:
       hostNetwork: false
       terminationGracePeriodSeconds: 10
@@ -118,3 +135,9 @@ spec:
           image: shop-api
           env:
             - {name: DATABASE_URL, value: postgres://postgres:shop@db/postgres}
+          resources:
+            limits: {pids: "8192"}
+          securityContext:
+            allowPrivilegeEscalation: true
+            capabilities:
+              add: [AUDIT_WRITE, MKNOD, SETFCAP, SYS_CHROOT]
