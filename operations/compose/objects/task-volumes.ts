@@ -31,7 +31,11 @@ export class TaskVolumes {
   readonly #sources: Map<string, Json>;
 
   /** `previous` belongs to another service of the same task. This object takes over its volumes and annotations. */
-  constructor(service: ComposeService, { project, local, binds, claims }: ProjectStorage, previous?: TaskVolumes) {
+  constructor(
+    service: ComposeService,
+    { project, local, binds, claims }: ProjectStorage,
+    previous?: TaskVolumes,
+  ) {
     this.#sources = new Map(previous ? previous.#sources : []);
     this.populated = new Set(previous?.populated);
     Object.assign(this.annotations, previous?.annotations);

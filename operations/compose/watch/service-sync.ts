@@ -90,7 +90,7 @@ export class ServiceSync {
     this.#deployedNumber = this.#number;
   }
 
-  /** Returns whether the service has crashed and files have changed since. Nothing can be copied into it then. */
+  /** Returns whether the service has crashed or exited, and files have changed since. Nothing can be copied into it then. */
   needsDeployment(tasks: readonly Task[]): boolean {
     const hasFailed = tasks.every(({ status }) => status.phase === 'Failed' || status.phase === 'Succeeded');
     return (
@@ -98,7 +98,7 @@ export class ServiceSync {
       tasks.some(
         (task) =>
           (statusOf(task)?.state.waiting?.reason === 'CrashLoopBackOff' ||
-            (hasFailed && task.status.phase === 'Failed')) &&
+            (hasFailed && (task.status.phase === 'Failed' || task.spec.restartPolicy === 'Always'))) &&
           this.#number > (this.#lastDelivered.get(task.metadata.uid!) ?? 0),
       )
     );
