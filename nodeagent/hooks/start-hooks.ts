@@ -32,6 +32,7 @@ import { launcherHook, membersHook } from './members.ts';
 import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
+import { noExecMountsHook } from './no-exec-mounts.ts';
 import { outputsHook } from './outputs.ts';
 import { pointInTimeHook } from './point-in-time.ts';
 import { populateVolumesHook } from './populate-volumes.ts';
@@ -75,6 +76,7 @@ export const startHooks: readonly StartHook[] = [
   logHook,
   volumesHook,
   hostDevicesHook,
+  noExecMountsHook,
   pointInTimeHook,
   populateVolumesHook,
   copyVolumesHook,

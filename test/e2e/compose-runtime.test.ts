@@ -58,6 +58,7 @@ describe('a Compose project', needs(root), () => {
   it("gives a container its ulimits, groups and Docker's capabilities, and lets it edit /etc/hosts", async () => {
     const script = 'chroot / true && echo >> /etc/hosts && echo $(ulimit -Sn; ulimit -Hn; ulimit -f; id -G)';
     expect(await output('worker', script)).toBe('100 200 unlimited 0 77');
+    expect(await output('worker', 'grep /scratch /proc/mounts')).toContain('noexec');
     expect(await output('worker', 'grep machine /etc/hosts')).toContain(
       `${cluster.record.bridge?.address}\t`,
     );

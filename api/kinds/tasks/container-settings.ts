@@ -35,6 +35,8 @@ export interface ContainerSettings {
   ulimits?: Ulimit[];
   /** The hostPath mounts below /dev whose devices the container may open, with permissions such as `rw`. */
   devices?: { mountPath: string; permissions: string }[];
+  /** The mount paths from which no program may run. */
+  noExecMounts?: string[];
   /** The containers of the task that must reach a condition before this one first starts. */
   after?: { container: string; condition: 'Started' | 'Ready' | 'Complete' }[];
   /** Whether the container may change its /etc/hosts, /etc/hostname and /etc/resolv.conf. */
@@ -61,6 +63,7 @@ export function containerSettingsOf(task: Annotated, container: string): Contain
 type Check = (value: unknown) => boolean;
 
 const isText: Check = (value) => typeof value === 'string';
+const isTextList: Check = (value) => Array.isArray(value) && value.every(isText);
 const isFlag: Check = (value) => typeof value === 'boolean';
 const isLimit: Check = (value) => Number.isSafeInteger(value) && (value as number) >= -1;
 const listOf =
@@ -74,7 +77,8 @@ const listOf =
 const checks: Record<keyof ContainerSettings, Check> = {
   retries: isLimit,
   user: isText,
-  groups: (value) => Array.isArray(value) && value.every(isText),
+  groups: isTextList,
+  noExecMounts: isTextList,
   ulimits: listOf({
     name: (name) => ulimitNames.some((each) => each === name),
     soft: isLimit,

@@ -22,6 +22,7 @@ export interface Mount {
   propagation?: 'HostToContainer' | 'Bidirectional' | undefined;
   /** For a bind mount, the settings of the claim that may take its place. */
   storage?: Storage | undefined;
+  noExec?: boolean;
   noCopy?: boolean | undefined;
   subPath?: string | undefined;
   sizeBytes?: number | undefined;
@@ -126,7 +127,10 @@ export function readTmpfs(at: Value, warn: Warn): Mount {
   const mount: Mount = { at, type: 'tmpfs', source: '', target: targetOf(at, target), readOnly: false };
   for (const option of options?.split(',') ?? [])
     if (option.startsWith('size=')) mount.sizeBytes = at.with(option.slice('size='.length)).bytes();
-    else if (option !== 'rw') warn(at, `the option "${option}" is not supported, and has no effect`);
+    else if (option === 'noexec' || option === 'exec') mount.noExec = option === 'noexec';
+    else if (option === 'ro') mount.readOnly = true;
+    else if (!['rw', 'nosuid', 'nodev'].includes(option))
+      warn(at, `the option "${option}" is not supported, and has no effect`);
   return mount;
 }
 

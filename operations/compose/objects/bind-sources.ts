@@ -103,7 +103,7 @@ async function sourceOf(mount: Mount, service: ComposeService, inputs: Inputs): 
     return { type: 'hostPath', path: source };
   }
   const root = claimRootOf(mount, inputs);
-  if (!existsSync(source)) requireCreatable(mount, local);
+  if (!existsSync(source)) requireCreatable(mount, inputs);
   if (root) return claimSource(mount, root, inputs);
   if (local) return machinePathOf(mount, bindMountsOf(project), project.warn);
   return statSync(source).isDirectory()
@@ -149,8 +149,8 @@ function claimSource(mount: Mount, root: Mount, { project, local }: Inputs): Bin
   return { type: 'claim', name, root, subPath };
 }
 
-/** Throws unless a directory can take the place of the missing source. For a file, Docker would create one too. */
-function requireCreatable({ source, createsSource }: Mount, local: boolean): void {
+/** Throws unless a directory can take the place of the missing source. Warns if its name is that of a file. */
+function requireCreatable({ at, source, createsSource }: Mount, { project, local }: Inputs): void {
   const [name, parent] = [basename(source), dirname(source)];
   const missing = `${shownPath(source)} does not exist`;
   if (/^\/(dev|proc|sys)\//.test(source) && !source.startsWith('/dev/shm/')) throw new Error(missing);
@@ -158,5 +158,10 @@ function requireCreatable({ source, createsSource }: Mount, local: boolean): voi
     throw new Error(`${missing}; create it, or set bind.create_host_path to true`);
   if (createsSource === 'always' || !fileExtension.test(name)) return;
   const similar = suggestion(name, existsSync(parent) ? readdirSync(parent) : []);
-  throw new Error(`${missing}${similar}; create the file, or the directory if that is what you mean`);
+  if (similar || !local)
+    throw new Error(`${missing}${similar}; create the file, or the directory if that is what you mean`);
+  project.warn(
+    at,
+    `${missing}, so it becomes a directory, as in Docker; if the service expects a file, replace the directory with it`,
+  );
 }

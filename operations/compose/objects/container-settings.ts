@@ -17,6 +17,7 @@ export function containerSettings(service: ComposeService, group: TaskGroup, pro
     groups: fields.group_add?.texts(),
     ulimits,
     devices: devices.map(({ target, permissions }) => ({ mountPath: target, permissions })),
+    noExecMounts: service.mounts.filter(({ noExec }) => noExec).map(({ target }) => target),
     after: dependencies
       .filter((dependency) => group.some(({ name }) => name === dependency.service))
       .map((each) => ({ container: objectName(each.service), condition: awaitedConditions[each.condition] })),

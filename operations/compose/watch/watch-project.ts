@@ -59,7 +59,9 @@ export function watchRulesOf({ services, warn }: Project): Map<ComposeService, W
   const all = services.map((service) => [service, readWatchRules(service, warn)] as const);
   for (const [{ network }, rules] of all)
     if (network.type === 'shared' && rules.some(({ effect }) => effect !== 'rebuild'))
-      throw network.owner.at.error('a service in the network of another supports only the watch action rebuild');
+      throw network.owner.at.error(
+        'a service in the network of another supports only the watch action rebuild',
+      );
   return new Map(all.filter(([, rules]) => rules.length > 0));
 }
 

@@ -14,6 +14,7 @@ services:
     volumes: ["db:/db"]
     depends_on: [seed]
     ulimits: {nofile: {soft: 100, hard: 200}, fsize: -1}
+    tmpfs: /scratch:noexec
     group_add: [root, 77]
     extra_hosts: ["machine:host-gateway"]
   tunnel:

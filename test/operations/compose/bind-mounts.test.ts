@@ -19,7 +19,6 @@ const nested = {
 
 test.each([
   ['/var/run/docker.sock:/var/run/docker.sock', 'the Docker socket cannot be mounted'],
-  ['./nginx.conf:/etc/nginx.conf', 'nginx.conf does not exist; create the file'],
   ['{type: bind, source: ./data, target: /d, bind: {create_host_path: false}}', 'data does not exist'],
   ['/mnt:/mnt:rshared', 'needs privileged: true'],
 ])('%s is refused on every cluster', async (volume, message) => {

@@ -177,3 +177,10 @@ test('separate networks become policies that allow only members and published po
     egress: [{ to: jobs('api', 'db') }],
   });
 });
+
+test('a missing source that is named like a file is refused, except on a local cluster', async () => {
+  const files = app('volumes: [./nginx.conf:/etc/nginx.conf]');
+  await expect(converted(files)).rejects.toThrow('nginx.conf does not exist; create the file');
+  const { warnings } = await converted(files, { local: true });
+  expect(warnings).toEqual([expect.stringContaining('so it becomes a directory, as in Docker')]);
+});
