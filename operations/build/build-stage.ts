@@ -2,13 +2,13 @@
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { ownEngines } from '../../lib/engines.ts';
 import { buildah, type Runner } from './build-tools.ts';
 import { type GuardedStage, sourcesOf } from './buildah-differences.ts';
 import { changedImage } from './local-images.ts';
 import { linksContext, mountTargetsOf, protectTargets } from './mount-targets.ts';
 import { limitFlags } from './process-limits.ts';
 import { isStage, type LocalImage, type Stage, type Step, triggersOf } from './stage.ts';
+import { createStageContext } from './stage-context.ts';
 import { passedArguments, stepText } from './stage-text.ts';
 import { emptyContext } from './workarounds.ts';
 
@@ -77,17 +77,23 @@ export async function buildStage(guarded: GuardedStage, outer: Workspace): Promi
   return buildPart(part, guarded, workspace);
 }
 
-async function stageDirectory({ files = {} }: Stage, workspace: Workspace): Promise<string> {
+async function stageDirectory({ context, line }: Stage, workspace: Workspace): Promise<string> {
   const directory = await mkdtemp(join(workspace.directory, 'stage-'));
-  for (const name of ['empty', 'links', 'files']) await mkdir(join(directory, name));
+  for (const name of ['empty', 'links']) await mkdir(join(directory, name));
   await writeFile(join(directory, 'ignored'), '');
-  for (const [name, text] of Object.entries(files)) await writeFile(join(directory, 'files', name), text);
+  const place = {
+    ...workspace.request,
+    directory: join(directory, 'files'),
+    context: workspace.context,
+    line,
+  };
+  if (context) await createStageContext(context, place);
   return directory;
 }
 
 async function buildPart(
   part: Part,
-  { stage, skipsCache }: GuardedStage,
+  { stage, skipsCache, setsLimits }: GuardedStage,
   workspace: Workspace,
 ): Promise<string> {
   const { baseId, triggers, steps } = part;
@@ -104,6 +110,7 @@ async function buildPart(
   const args = [
     'build',
     ...buildFlags(part, request),
+    ...(setsLimits ? limitFlags() : []),
     ...(baseId ? [] : [`--platform=${stage.platform}`]),
     ...(skipsCache && triggers.length > 0 ? ['--no-cache'] : []),
     `--file=${path('Dockerfile')}`,
@@ -111,7 +118,7 @@ async function buildPart(
     `--iidfile=${path('id')}`,
     `--build-context=${emptyContext}=${path('empty')}`,
     `--build-context=${linksContext}=${path('links')}`,
-    stage.files ? path('files') : workspace.context,
+    stage.context ? path('files') : workspace.context,
   ];
   try {
     await buildah(request, {
@@ -143,8 +150,6 @@ function buildFlags({ triggers, steps }: Part, request: StageRequest): string[] 
     '--force-rm',
     '--pull=never',
     `--network=${network}`,
-    // Only the buildah of the release needs these flags, and builds with that of Debian 12 fail with them.
-    ...(ownEngines ? limitFlags() : []),
     ...passed.map(([name, value]) => `--build-arg=${name}=${value}`),
     ...passedArguments(steps).map((assignment) => `--build-arg=${assignment}`),
     ...secretFlags.map((secret) => `--secret=${secret}`),

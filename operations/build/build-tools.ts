@@ -1,4 +1,5 @@
 /** Runs buildah on the user's machine, with the user's registry settings and Gantry's own layer cache. */
+import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +36,11 @@ export function engineVariables(
   return {
     PATH: withEngines(engines, env['PATH']),
     BUILDAH_RUNTIME: env['BUILDAH_RUNTIME'] ?? join(engines, 'bin/runc'),
-    CONTAINERS_HELPER_BINARY_DIR: join(engines, 'bin'),
+    // conda installs netavark into lib/podman.
+    CONTAINERS_HELPER_BINARY_DIR: join(
+      engines,
+      existsSync(join(engines, 'lib/podman')) ? 'lib/podman' : 'bin',
+    ),
     // Without root, buildah runs a copy of itself in memory, which cannot find libraries relative to its path.
     ...(isRoot ? {} : { LD_LIBRARY_PATH: join(engines, 'lib') }),
   };

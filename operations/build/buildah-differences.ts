@@ -4,12 +4,17 @@
  *
  * Workarounds apply to every version, so that one Dockerfile gives one image on all machines.
  */
+import {
+  withoutGitSources,
+  withoutSymbolicMode,
+  withoutUnpack,
+  withRootedExcludes,
+} from './copy-workarounds.ts';
 import { errorAtLine } from './dockerfile.ts';
 import { nativePlatform } from './evaluate.ts';
 import {
   flagOf,
   isStage,
-  isUrl,
   type LocalImage,
   type Mount,
   newStep,
@@ -29,6 +34,7 @@ import {
   withHashedId,
   withKnownOptions,
   withoutHeredocs,
+  withoutSecretVariables,
   wordsOf,
 } from './workarounds.ts';
 
@@ -36,6 +42,8 @@ export interface Build {
   target: Stage;
   /** buildah's minor version, such as 28 for 1.28. */
   minorVersion: number;
+  /** How to get a newer buildah. */
+  upgradeAdvice: string;
   network: 'host' | 'none';
   noCache: boolean;
   /** A random value that each --no-cache build replaces, so that later builds do not reuse older layers. */
@@ -50,6 +58,8 @@ export interface GuardedStage {
   baseChanges: string[];
   skipsCache: boolean;
   protectsMountTargets: boolean;
+  /** Whether RUN has to get the resource limits of this process. */
+  setsLimits: boolean;
 }
 
 /** Changes the stage, or throws ApiError BadRequest. */
@@ -85,26 +95,29 @@ const differences: readonly Difference[] = [
   },
 
   // Syntax that buildah lacks
-  unsupported('COPY --exclude', 38, (step) => flagOf(step, 'exclude')),
-  unsupported('--exclude without **/ for a source other than .', undefined, ({ flags, words }) => {
-    const isRelative = flags.some(([name, pattern]) => name === 'exclude' && !pattern.startsWith('**/'));
-    return isRelative && words.slice(0, -1).join() !== '.';
-  }),
-  unsupported('COPY --parents', 40, (step) => flagOf(step, 'parents')),
-  unsupported('a symbolic mode in --chmod', undefined, (step) => /\D/.test(flagOf(step, 'chmod') ?? '')),
-  unsupported('ADD --checksum', 33, (step) => flagOf(step, 'checksum')),
-  unsupported('ADD --unpack', undefined, (step) => flagOf(step, 'unpack')),
-  unsupported(
-    'ADD of a Git repository',
-    38,
-    ({ keyword, words }) => keyword === 'ADD' && words.some(isGitUrl),
+  {
+    behavior: "runs the lines of a here-document as instructions, also in Ubuntu's 1.33",
+    fixedIn: 33,
+    guard: eachStep(withoutHeredocs),
+  },
+  {
+    behavior: 'adds a Git repository with its .git and without its submodules, and rejects --keep-git-dir',
+    guard: eachStep(withoutGitSources),
+  },
+  { behavior: 'rejects ADD --unpack', guard: eachStep(withoutUnpack) },
+  unsupported('ADD --unpack of a download', undefined, (step) => flagOf(step, 'unpack')),
+  { behavior: 'rejects a symbolic mode in --chmod', guard: eachStep(withoutSymbolicMode) },
+  unsupported('a relative mode in --chmod with --from, or in ADD of local files', undefined, (step) =>
+    /\D/.test(flagOf(step, 'chmod') ?? ''),
   ),
+  unsupported('COPY --exclude', 38, (step) => flagOf(step, 'exclude')),
+  { behavior: 'starts the patterns of --exclude at the root', guard: eachStep(withRootedExcludes) },
+  unsupported('COPY --parents', 40, (step) => flagOf(step, 'parents') === 'true'),
+  unsupported('ADD --checksum', 33, (step) => flagOf(step, 'checksum')),
   unsupported('RUN --network=none', 30, (step) => flagOf(step, 'network') === 'none'),
   unsupported('RUN --security=insecure', undefined, (step) => flagOf(step, 'security') === 'insecure'),
   unsupported('RUN --device', undefined, (step) => flagOf(step, 'device')),
-  unsupported('a secret mount with env=', 44, ({ mounts = [] }) =>
-    mounts.some(({ options }) => 'env' in options),
-  ),
+  { behavior: 'rejects env= in a secret mount', fixedIn: 44, guard: eachStep(withoutSecretVariables) },
   unsupported('HEALTHCHECK --start-interval', 37, (step) => flagOf(step, 'start-interval')),
   {
     behavior: 'rejects --link and flags that have their default value, and lets RUN choose any network',
@@ -114,17 +127,13 @@ const differences: readonly Difference[] = [
       const defaults = [
         'link=true',
         'link=false',
+        'parents=false',
         'network=default',
         `network=${network}`,
         'security=sandbox',
       ];
       return [{ ...step, flags: step.flags.filter((flag) => !defaults.includes(flag.join('='))) }];
     }),
-  },
-  {
-    behavior: "runs the lines of a here-document as instructions, also in Ubuntu's 1.33",
-    fixedIn: 33,
-    guard: eachStep(withoutHeredocs),
   },
 
   // Mounts
@@ -153,18 +162,26 @@ const differences: readonly Difference[] = [
       guarded.protectsMountTargets = minorVersion < 31;
     },
   },
+  {
+    behavior:
+      'fails in newer versions if it may not raise the limits of RUN. Version 1.28 fails if they are given',
+    guard: (guarded, { minorVersion }) => {
+      guarded.setsLimits = minorVersion >= 39;
+    },
+  },
 
   // The image's files and settings
   {
     behavior: 'discards what RUN writes to a VOLUME',
     fixedIn: 37,
-    guard: (guarded, { target, minorVersion }) => {
+    guard: (guarded, build) => {
+      const { target, minorVersion } = build;
       const { base, line } = guarded.stage;
       const inherited = isStage(base) ? [] : (base?.volumes ?? []);
       if (triggersOf(base).length === 0)
         guarded.baseChanges.push(...inherited.map((path) => `--volume=${path}-`));
       else if (inherited.length > 0 && minorVersion < 37)
-        throw needsVersion('a base image with both VOLUME and ONBUILD', line, { fixedIn: 37, minorVersion });
+        throw needsVersion('a base image with both VOLUME and ONBUILD', line, 37, build);
       const paths = [...(baseImageOf(target)?.volumes ?? []), ...wordsOf(target, 'VOLUME')];
       replaceAtEnd(
         guarded,
@@ -203,6 +220,7 @@ const differences: readonly Difference[] = [
       guarded.steps = withArguments(guarded.steps);
     },
   },
+  { behavior: 'fails if a wildcard of COPY matches nothing', guard: 'local-build.ts' },
   { behavior: 'removes the setuid and setgid bits from the files of the context', guard: 'local-build.ts' },
 
   // The cache
@@ -258,6 +276,7 @@ export function guardStages(build: Build): GuardedStage[] {
       baseChanges: [],
       skipsCache: false,
       protectsMountTargets: false,
+      setsLimits: false,
     };
     for (const { guard } of differences) if (typeof guard === 'function') guard(guarded, build);
     for (const source of [stage.base, ...sourcesOf(guarded)].filter(isStage)) visit(source);
@@ -296,29 +315,19 @@ function unsupported(
   fixedIn: number | undefined,
   isUsed: (step: Step) => unknown,
 ): Difference {
-  const guard: Guard = ({ steps }, { minorVersion }) => {
+  const guard: Guard = ({ steps }, build) => {
     const step = steps.find(isUsed);
-    if (step && (fixedIn === undefined || minorVersion < fixedIn))
-      throw needsVersion(feature, step.line, { fixedIn, minorVersion });
+    if (step && (fixedIn === undefined || build.minorVersion < fixedIn))
+      throw needsVersion(feature, step.line, fixedIn, build);
   };
   return { behavior: `lacks ${feature}`, fixedIn, guard };
 }
 
-function needsVersion(
-  feature: string,
-  line: number,
-  { fixedIn, minorVersion }: { fixedIn: number | undefined; minorVersion: number },
-): Error {
-  const problem =
-    fixedIn === undefined
-      ? `buildah does not support ${feature}`
-      : `${feature} needs buildah 1.${fixedIn}, and this machine has 1.${minorVersion}`;
+function needsVersion(feature: string, line: number, fixedIn: number | undefined, build: Build): Error {
   return errorAtLine(
     line,
-    `${problem}; change the instruction, or build the image with Docker and push it (docs/workloads/builds.md)`,
+    fixedIn === undefined
+      ? `buildah does not support ${feature}; change the instruction, or build the image with Docker and push it (docs/workloads/builds.md)`
+      : `${feature} needs buildah 1.${fixedIn}, and this machine has 1.${build.minorVersion}; ${build.upgradeAdvice}`,
   );
-}
-
-function isGitUrl(source: string): boolean {
-  return isUrl(source) && (!source.startsWith('http') || /\.git([#?].*)?$/.test(source));
 }

@@ -93,6 +93,18 @@ export function isWithin(path: string, source: string): boolean {
   );
 }
 
+/** Returns whether the source matches one of the files, or leads through one that is a link. */
+export function mayMatch(files: readonly ContextFile[], source: string): boolean {
+  const matchers = segmentsOf(source).map(segmentMatcher);
+  return files.some(({ path, type }) => {
+    const names = path.split('/').slice(0, matchers.length);
+    return (
+      (type === 'link' || names.length === matchers.length) &&
+      names.every((name, index) => matchers[index]!(name))
+    );
+  });
+}
+
 /** Splits a source into path segments. Stops before a `**`, which can stand for any number of directories. */
 function segmentsOf(source: string): string[] {
   const segments = source.split('/').filter((segment) => segment !== '' && segment !== '.');

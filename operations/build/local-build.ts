@@ -14,10 +14,27 @@ import type { BuildFiles, BuildSource } from './build-files.ts';
 import { buildStage, type StageRequest } from './build-stage.ts';
 import { buildah, type Runner, withPrivateDirectory } from './build-tools.ts';
 import { type GuardedStage, guardStages } from './buildah-differences.ts';
-import { type ContextFilter, copyContext, isWithin, listContext } from './context-files.ts';
+import {
+  type ContextFile,
+  type ContextFilter,
+  copyContext,
+  isWithin,
+  listContext,
+  mayMatch,
+} from './context-files.ts';
 import { errorAtLine, parseDockerfile } from './dockerfile.ts';
 import { type EvaluationRequest, evaluateDockerfile } from './evaluate.ts';
-import { flagOf, isUrl, type LocalImage, newStep, type Stage, type Step, triggersOf } from './stage.ts';
+import { upgradeAdvice } from './newer-buildah.ts';
+import {
+  flagOf,
+  isStage,
+  isUrl,
+  type LocalImage,
+  newStep,
+  type Stage,
+  type Step,
+  triggersOf,
+} from './stage.ts';
 
 export interface LocalBuildRequest extends StageRequest, BuildSource, EvaluationRequest {
   labels?: Readonly<Record<string, string>>;
@@ -31,11 +48,13 @@ export async function buildLocally(request: LocalBuildRequest, files: BuildFiles
   const target = await evaluateDockerfile(parseDockerfile(files.dockerfile), request);
   const labelWords = Object.entries(labels).map((pair) => pair.join('='));
   if (labelWords.length > 0) target.steps.push(newStep('LABEL', labelWords, target));
+  const advice = upgradeAdvice({ cacheDirectory, isInTask: receiveContext !== undefined });
   const stages = guardStages({
     target,
     network,
     noCache: request.noCache ?? false,
-    minorVersion: await minorVersionOf(request),
+    minorVersion: await minorVersionOf(request, advice),
+    upgradeAdvice: advice,
     generation: await generationOf(request),
   });
   const filter = { context: resolve(request.context), rules: files.ignoreRules, cacheDirectory, signal };
@@ -52,12 +71,15 @@ export async function buildLocally(request: LocalBuildRequest, files: BuildFiles
   );
 }
 
-async function minorVersionOf(runner: Runner): Promise<number> {
+async function minorVersionOf(runner: Runner, advice: string): Promise<number> {
   const output = await buildah(runner, { args: ['--version'], failure: 'cannot run buildah' });
   const [, major, minor] = /version (\d+)\.(\d+)/.exec(output) ?? [];
   if (Number(major) > 1) return Number.POSITIVE_INFINITY;
   if (Number(minor) >= 28) return Number(minor);
-  throw new ApiError('BadRequest', `builds need buildah 1.28 or newer, and this machine has: ${output}`);
+  throw new ApiError(
+    'BadRequest',
+    `builds need buildah 1.28 or newer, and this machine has ${output}; ${advice}`,
+  );
 }
 
 /** Returns a random value, stored for each build context. A --no-cache build replaces it; other builds reuse it. */
@@ -80,12 +102,14 @@ async function prepareContext(
   { receiveContext, ...filter }: Omit<ContextFilter, 'sources'> & Pick<LocalBuildRequest, 'receiveContext'>,
   copy: string,
 ): Promise<string> {
-  const copies = stages
-    .filter(({ stage }) => !stage.files)
-    .flatMap(({ steps }) => steps.filter(readsContext));
+  const readers = stages.filter(({ stage }) => !stage.context);
+  const copies = readers.flatMap(({ steps }) => steps.filter(readsContext));
+  const changed = stages.flatMap(({ stage: { context } }) =>
+    context?.type === 'chmod' ? context.sources : [],
+  );
   const pathsOf = ({ words }: Step): string[] => words.slice(0, -1).filter((source) => !isUrl(source));
   const hasTriggers = stages.some(({ stage }) => triggersOf(stage.base).length > 0);
-  const sources = hasTriggers ? ['.'] : copies.flatMap(pathsOf);
+  const sources = hasTriggers ? ['.'] : [...copies.flatMap(pathsOf), ...changed];
   const request = { ...filter, sources, ...(receiveContext && { context: copy }) };
   try {
     await receiveContext?.(sources, copy);
@@ -100,6 +124,8 @@ async function prepareContext(
           `buildah would remove the setuid or setgid bit of ${path}; set the mode with --chmod, or exclude the file in .dockerignore`,
         );
     }
+    for (const reader of readers)
+      reader.steps = reader.steps.flatMap((step) => withoutEmptyWildcards(step, files));
     if (filter.rules.length === 0) return request.context;
     await copyContext(files, request, copy);
     return copy;
@@ -109,6 +135,16 @@ async function prepareContext(
       ? error
       : new ApiError('BadRequest', `cannot read the build context: ${messageOf(error)}`);
   }
+}
+
+/** Removes the sources whose wildcards match no file, and the step if no source remains. */
+function withoutEmptyWildcards(step: Step, files: readonly ContextFile[]): Step[] {
+  const hasChangedModes = isStage(step.from) && step.from.context?.type === 'chmod';
+  if (!readsContext(step) && !hasChangedModes) return [step];
+  const sources = step.words
+    .slice(0, -1)
+    .filter((source) => isUrl(source) || !/[*?[]/.test(source) || mayMatch(files, source));
+  return sources.length === 0 ? [] : [{ ...step, words: [...sources, step.words.at(-1)!] }];
 }
 
 function readsContext(step: Step): boolean {

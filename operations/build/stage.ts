@@ -23,9 +23,16 @@ export interface Stage {
   base: Stage | LocalImage | undefined;
   platform: string;
   steps: Step[];
-  /** File names and contents that replace the build context. */
-  files?: Record<string, string>;
+  /** Replaces the build context. */
+  context?: StageContext;
 }
+
+export type StageContext =
+  /** The contents of files, by name. */
+  | { type: 'texts'; files: Record<string, string> }
+  /** The files of the build context that `sources` match, changed by a symbolic mode. */
+  | { type: 'chmod'; sources: string[]; mode: string }
+  | { type: 'git'; url: string; ref: string; checksum: string | undefined; keepsGitDirectory: boolean };
 
 export interface Step {
   keyword: string;

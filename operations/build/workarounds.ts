@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { groupBy } from '../../lib/group-by.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
+import { shellQuoted } from '../../lib/shell-quote.ts';
 import { errorAtLine, type Heredoc } from './dockerfile.ts';
 import {
   isStage,
@@ -88,6 +89,30 @@ export function withKnownOptions(mount: Mount): Mount {
   return { ...mount, options: { ...others, id: source || id || posix.basename(options['target'] ?? '') } };
 }
 
+/** Mounts the secrets that have `env=` as files, from which a shell sets the variables before it runs the command. */
+export function withoutSecretVariables(step: Step): Step[] {
+  const assignments: string[] = [];
+  const mounts = step.mounts?.map((mount, index) => {
+    const { env: name, ...options } = mount.options;
+    if (name === undefined) return mount;
+    if (!/^[A-Za-z_]\w*$/.test(name))
+      throw errorAtLine(step.line, `invalid variable name ${JSON.stringify(name)} in a secret mount`);
+    const file = options['target'] ? {} : { target: `/dev/gantry-secret-${index}`, mode: '0444' };
+    const path = shellQuoted(options['target'] ?? file.target!);
+    // Only built-in commands read the file, because the image may have no others. The dot keeps final line breaks.
+    const text = `$(while IFS= read -r line; do printf '%s\\n' "$line"; done && printf %s. "$line")`;
+    assignments.push(
+      `if [ -e ${path} ]; then { ${name}=${text}; } <${path} || exit; export ${name}="\${${name}%.}"; fi`,
+    );
+    return { ...mount, options: { ...options, ...file } as Mount['options'] };
+  });
+  if (assignments.length === 0) return [step];
+  const { words, ...plain } = inExecForm(step);
+  return [
+    { ...plain, mounts, words: [...defaultShell, [...assignments, 'exec "$@"'].join('; '), 'sh', ...words] },
+  ];
+}
+
 export function withoutHeredocs(step: Step, stage: Stage): Step[] {
   const { keyword, words, heredocs = [] } = step;
   const [first] = heredocs;
@@ -135,7 +160,7 @@ function stageWithFiles(heredocs: readonly Heredoc[], { line, keyword }: Step, {
     ...newStep('COPY', ['.', '/'], { line }),
     flags: [['chmod', keyword === 'RUN' ? '755' : '644']],
   };
-  return { line, platform, base: undefined, files, steps: [copy] };
+  return { line, platform, base: undefined, context: { type: 'texts', files }, steps: [copy] };
 }
 
 /** Declares each argument, with its value, before the first RUN that sees it. */

@@ -1,8 +1,9 @@
 // @module-tag release
-/** Builds the cases of dockerfiles.yaml with the buildah on the PATH, and compares the images with BuildKit's. */
+/** Builds the cases of dockerfiles.yaml with the system's buildah and the release's, and compares the images with BuildKit's. */
 import { once } from 'node:events';
 import {
   chmodSync,
+  existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
@@ -13,12 +14,12 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { readBuildFiles } from '../../operations/build/build-files.ts';
-import { buildah } from '../../operations/build/build-tools.ts';
+import { buildah, engineVariables } from '../../operations/build/build-tools.ts';
 import { buildLocally } from '../../operations/build/local-build.ts';
 import { inspectImage } from '../../operations/build/local-images.ts';
 import { needs, program, root } from '../kit/prerequisites.ts';
@@ -40,16 +41,35 @@ interface Case {
   dockerfile?: string;
   builds?: Build[];
   expected: string;
+  /** Whether the case needs the buildah of the release. */
+  isNew?: boolean;
 }
 
 const cases: Case[] = parse(readFileSync(join(import.meta.dirname, 'dockerfiles.yaml'), 'utf8'));
 const settings =
   'Env Labels User WorkingDir Cmd Entrypoint ExposedPorts Volumes Healthcheck StopSignal Shell OnBuild';
 
-describe('a build gives the image of BuildKit', needs(root, program('buildah'), program('busybox')), () => {
+const conda = resolve('node_modules/.cache/test-tools/buildah');
+const hasConda = {
+  isMet: existsSync(conda),
+  reason: 'buildah 1.43 is not installed; run "sh test/install-tools.sh release"',
+};
+
+describe(
+  "the system's buildah gives the image of BuildKit",
+  needs(root, program('buildah'), program('busybox')),
+  () => compareImages(undefined),
+);
+describe(
+  'buildah 1.43 gives the image of BuildKit',
+  needs(root, hasConda, program('buildah'), program('busybox')),
+  () => compareImages(conda),
+);
+
+function compareImages(engines: string | undefined): void {
   const directory = scratchPath('gantry-dockerfiles-');
   const runner = {
-    env: process.env,
+    env: { ...process.env, ...engineVariables(engines, process.env, { isRoot: true }), KEY: 'a "b"\n$c\n' },
     cacheDirectory: join(directory, 'cache'),
     signal: new AbortController().signal,
   };
@@ -68,6 +88,7 @@ describe('a build gives the image of BuildKit', needs(root, program('buildah'), 
       name: 'test',
       context,
       buildArgs: { SERVER, ...args },
+      secretFlags: ['id=key,env=KEY'],
       noCache,
       platform,
       onOutput: (line: string) => output.push(line),
@@ -100,6 +121,7 @@ describe('a build gives the image of BuildKit', needs(root, program('buildah'), 
     const files = listFiles(join(await run('mount', container), 'out'));
     await run('rm', container);
     delete config.Labels?.['io.buildah.version'];
+    if (config.WorkingDir === '/') delete config.WorkingDir;
     config.Env = config.Env?.filter(
       (variable: string) => !variable.startsWith('PATH=/usr/local/sbin'),
     ).sort();
@@ -128,7 +150,7 @@ describe('a build gives the image of BuildKit', needs(root, program('buildah'), 
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it.for(cases)('$name', async (each) => {
+  it.for(cases.filter(({ isNew }) => engines || !isNew))('$name', async (each) => {
     const { dockerfile, builds = [{}], expected } = each;
     const context = join(directory, `case-${cases.indexOf(each)}`);
     const results: string[] = [];
@@ -160,6 +182,41 @@ describe('a build gives the image of BuildKit', needs(root, program('buildah'), 
     ).toEqual([]);
   });
 
+  it('with a Git repository and its submodules', needs(program('git')), async () => {
+    const context = join(directory, 'git');
+    const url = 'https://git.invalid/';
+    const settings = {
+      [`url.${context}/.insteadOf`]: url,
+      'protocol.file.allow': 'always',
+      'user.name': 'a',
+      'user.email': 'a@b',
+    };
+    const GIT_CONFIG_PARAMETERS = Object.entries(settings)
+      .map(([name, value]) => `'${name}=${value}'`)
+      .join(' ');
+    Object.assign(runner.env, { GIT_CONFIG_PARAMETERS });
+    const git = (name: string, ...args: string[]) =>
+      execa('git', args, { cwd: join(context, name), env: runner.env });
+    const dockerfile = `FROM base
+      ADD ${url}app.git#v1:src /out/src
+      ADD ${url}app.git /plain
+      ADD --keep-git-dir=true ${url}app.git#v1 /kept
+      RUN echo $(ls -A /plain) $(ls /plain/lib) $(ls /kept/.git/refs/tags) >/out/list`;
+    await prepare(context, { dockerfile, files: { 'lib.git/l': '', 'app.git/src/a': '' } });
+    for (const name of ['lib.git', 'app.git']) {
+      await git(name, 'init');
+      if (name === 'app.git') await git(name, 'submodule', 'add', `${url}lib.git`);
+      for (const words of ['add .', 'commit -m 1', 'tag v1']) await git(name, ...words.split(' '));
+    }
+    expect(await describeImage(await build(context))).toEqual([
+      'list 644 0:0 ".gitmodules lib src l v1\\n"',
+      'src/ 755 0:0',
+      'src/a 644 0:0',
+    ]);
+    await prepare(context, { dockerfile: `FROM base\nADD --checksum=0000000 ${url}app.git /` });
+    await expect(build(context)).rejects.toThrow('but --checksum expects 0000000');
+  });
+
   it.for([
     ['COPY . /', 'setuid or setgid bit of tool'],
     ['COPY absent /', 'no such file'],
@@ -171,7 +228,7 @@ describe('a build gives the image of BuildKit', needs(root, program('buildah'), 
     chmodSync(join(context, 'tool'), 0o4755);
     await expect(build(context)).rejects.toThrow(new RegExp(`line 3 of the Dockerfile.*${message}`));
   });
-});
+}
 
 function listFiles(directory: string, prefix = ''): string[] {
   return readdirSync(directory)

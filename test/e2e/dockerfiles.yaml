@@ -485,3 +485,111 @@
   expected: |
     a 644 0:0
     arch arm64
+
+# The results of the remaining cases were not measured with Docker. They follow from BuildKit's source.
+
+- name: a secret can be a variable
+  dockerfile: |
+    FROM base
+    RUN chmod 777 /out
+    USER app
+    RUN --mount=type=secret,id=key,env=A --mount=type=secret,id=absent,env=B printf '%s|%s' "$A" "${B-unset}" >/out/a
+    USER 0
+    RUN --mount=type=secret,id=key,env=A,target=/key ["sh", "-c", "echo ${#A} $(wc -c </key) >/out/b"]
+    RUN echo ${A-unset} >/out/c
+  expected: |
+    a 644 10:20 "a \"b\"\n$c\n|unset"
+    b 644 0:0 "9 9\n"
+    c 644 0:0 "unset\n"
+    User "0"
+
+- name: symbolic modes
+  dockerfile: |
+    FROM base AS source
+    RUN touch /f
+    FROM base
+    ARG SERVER
+    COPY --chmod=+x a absent* /out/
+    COPY --chmod=u=rwX,g=u,o= --chown=5 d /out/
+    COPY --from=source --chmod=a=rx,u+w /f /out/
+    ADD --chmod=+x $SERVER/a /out/download
+    COPY --chmod=go-r <<END /out/text
+    END
+  builds: [{files: {a: "", d/e/b: ""}}]
+  expected: |
+    a 755 0:0
+    download 711 0:0
+    e/ 770 5:5
+    e/b 660 5:5
+    f 755 0:0
+    text 600 0:0
+
+- name: wildcards may match nothing
+  dockerfile: |
+    FROM base
+    COPY .npmrc* /out/
+    COPY link/a* ignored* d/b* /out/
+  builds: [{files: {.dockerignore: ignored, ignored: "", d/a: ""}, links: {link: d}}]
+  expected: |
+    a 644 0:0
+
+- name: a cache can be read-only
+  dockerfile: |
+    FROM base
+    RUN --mount=type=cache,target=/r echo 1 >/r/a
+    RUN --mount=type=cache,target=/r,ro cp /r/a /out && ! touch /r/b
+  expected: |
+    a 644 0:0 "1\n"
+
+- name: the patterns of --exclude start at the source
+  isNew: true
+  dockerfile: |
+    FROM base AS source
+    COPY src /src
+    FROM base
+    COPY --exclude=*.md --exclude=!keep.md src top.md /out/
+    COPY --from=source --exclude=**/*.md /src /out/from/
+  builds: [{files: {top.md: "", src/a.md: "", src/keep.md: "", src/b: "", src/d/c.md: ""}}]
+  expected: |
+    b 644 0:0
+    d/ 755 0:0
+    d/c.md 644 0:0
+    from/ 755 0:0
+    from/b 644 0:0
+    from/d/ 755 0:0
+    keep.md 644 0:0
+    top.md 644 0:0
+
+- name: COPY --parents
+  isNew: true
+  dockerfile: |
+    FROM base
+    COPY --parents p/*/package.json /out/
+    COPY --parents p/./b/main.js /out/pivot/
+    COPY --parents **/*.lock /out/deep/
+  builds: [{files: {p/a/package.json: "", p/b/main.js: "", p/b/x.lock: "", y.lock: ""}}]
+  expected: |
+    deep/ 755 0:0
+    deep/p/ 755 0:0
+    deep/p/b/ 755 0:0
+    deep/p/b/x.lock 644 0:0
+    deep/y.lock 644 0:0
+    p/ 755 0:0
+    p/a/ 755 0:0
+    p/a/package.json 644 0:0
+    pivot/ 755 0:0
+    pivot/b/ 755 0:0
+    pivot/b/main.js 644 0:0
+
+- name: checksums, networks and start intervals
+  isNew: true
+  dockerfile: |
+    FROM base
+    ARG SERVER
+    ADD --unpack=false --checksum=sha256:ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb $SERVER/a /out/
+    RUN --network=none ! wget -q $SERVER/a
+    HEALTHCHECK --start-interval=1s CMD true
+  builds: [{files: {a: a}}]
+  expected: |
+    a 600 0:0 "a"
+    Healthcheck {"Test":["CMD-SHELL","true"],"StartInterval":1000000000}

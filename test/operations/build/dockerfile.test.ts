@@ -22,6 +22,7 @@ async function planned(text: string, { minorVersion = 28, image = {} as Partial<
   const stages = guardStages({
     target,
     minorVersion,
+    upgradeAdvice: 'upgrade',
     network: 'host',
     noCache: false,
     generation: undefined,
@@ -71,15 +72,13 @@ it.each([
   ['RUN --network=none true', 30],
   ['ADD --checksum=sha256:0 https://files.invalid/a /', 33],
   ['HEALTHCHECK --start-interval=1s CMD true', 37],
-  ['ADD https://files.invalid/a.git#main /', 38],
   ['COPY --exclude=*.md . /', 38],
   ['COPY --parents a/b /', 40],
-  ['RUN --mount=type=secret,id=a,env=A true', 44],
 ])('%s needs buildah 1.%i', async (instruction, minorVersion) => {
   const text = `FROM a\n\n${instruction}`;
   await expect(planned(text, { minorVersion: minorVersion - 1 })).rejects.toThrow(
     new RegExp(
-      `^line 3 of the Dockerfile: .* needs buildah 1.${minorVersion}, and this machine has 1.${minorVersion - 1};`,
+      `^line 3 of the Dockerfile: .* needs buildah 1.${minorVersion}, and this machine has 1.${minorVersion - 1}; upgrade`,
     ),
   );
   expect((await planned(text, { minorVersion })).lines).toHaveLength(1);
@@ -87,8 +86,11 @@ it.each([
 });
 
 it.each([
-  ['COPY --chmod=+x a /', 'does not support a symbolic mode'],
-  ['COPY --exclude=*.md src /', 'does not support --exclude without **/'],
+  ['COPY --from=b --chmod=+x a /', 'does not support a relative mode'],
+  ['COPY --chmod=+y a /', 'invalid mode "+y"'],
+  ['ADD --unpack=true https://files.invalid/a.tar /', 'does not support ADD --unpack of a download'],
+  ['ADD https://files.invalid/a.git?tag=1 /', 'cannot have a query'],
+  ['RUN --mount=type=secret,id=a,env=A;B true', 'invalid variable name'],
   ['RUN <<END\ntrue', 'no closing line END'],
   ['ONBUILD RUN <<END\nEND', 'a here-document in ONBUILD'],
   ['CMD --help', 'CMD has no flag --help'],
