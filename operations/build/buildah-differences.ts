@@ -5,6 +5,7 @@
  * Workarounds apply to every version, so that one Dockerfile gives one image on all machines.
  */
 import {
+  withNumericRoot,
   withoutGitSources,
   withoutSymbolicMode,
   withoutUnpack,
@@ -110,6 +111,10 @@ const differences: readonly Difference[] = [
   unsupported('a relative mode in --chmod with --from, or in ADD of local files', undefined, (step) =>
     /\D/.test(flagOf(step, 'chmod') ?? ''),
   ),
+  {
+    behavior: 'looks up root of --chown in /etc/passwd, which an image may lack',
+    guard: eachStep(withNumericRoot),
+  },
   unsupported('COPY --exclude', 38, (step) => flagOf(step, 'exclude')),
   { behavior: 'starts the patterns of --exclude at the root', guard: eachStep(withRootedExcludes) },
   unsupported('COPY --parents', 40, (step) => flagOf(step, 'parents') === 'true'),

@@ -99,6 +99,13 @@ export function withoutSymbolicMode(step: Step, stage: Stage): Step[] {
   return [{ ...plain, from: stageWith({ type: 'chmod', sources, mode: text }, step, stage) }];
 }
 
+export function withNumericRoot(step: Step): Step[] {
+  const numeric = (owner: string): string => owner.replace(/(?<=^|:)root(?=$|:)/g, '0');
+  return [
+    { ...step, flags: step.flags.map(([name, value]) => [name, name === 'chown' ? numeric(value) : value]) },
+  ];
+}
+
 /** Makes the patterns of `--exclude`, which start at each source, start at the root. */
 export function withRootedExcludes(step: Step): Step[] {
   if (flagOf(step, 'exclude') === undefined) return [step];

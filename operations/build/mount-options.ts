@@ -37,8 +37,9 @@ export function parseMount(
     (name) => name !== 'target' && !known.includes(name.replace('Z', 'z')),
   );
   if (unknown !== undefined) throw new Error(`a ${type} mount has no option ${JSON.stringify(unknown)}`);
-  if (options['target']) options['target'] = posix.resolve('/', workdir, options['target']);
-  else if (type !== 'secret' && type !== 'ssh') throw new Error(`a ${type} mount needs a target`);
+  if (options['target'] || (type !== 'secret' && type !== 'ssh'))
+    options['target'] = posix.resolve('/', workdir, options['target'] ?? '');
+  if (options['target'] === '/') throw new Error(`a ${type} mount needs a target other than /`);
   return { type, ...options };
 }
 

@@ -533,6 +533,18 @@
   expected: |
     a 644 0:0
 
+- name: a mount without a target covers the working directory, and root needs no account
+  dockerfile: |
+    FROM scratch AS source
+    COPY --chown=root:root a /
+    FROM base
+    WORKDIR /work
+    RUN --mount=from=source cp a /out
+  builds: [{files: {a: ""}}]
+  expected: |
+    a 644 0:0
+    WorkingDir "/work"
+
 - name: a cache can be read-only
   dockerfile: |
     FROM base
