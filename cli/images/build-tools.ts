@@ -16,6 +16,7 @@ import {
 import { deleteCache } from '../../operations/build/cluster/cache-claim.ts';
 import { newerBuildahDirectory } from '../../operations/build/newer-buildah.ts';
 import type { CommandContext } from '../command.ts';
+import { localClusterOf } from '../compose/local-target.ts';
 
 /** How long the CLI waits for buildah to stop after Ctrl-C, so that it can delete the temporary credential files. */
 const exitTimeoutMs = 7000;
@@ -33,8 +34,8 @@ export async function buildTools(context: CommandContext): Promise<BuildTools> {
   const builder = chooseBuilder(context.env);
   if (builder === 'local') requireLinuxForBuilds();
   const { client, config } = await context.session();
-  // The nodes of a local cluster run this machine's programs, so root installs them for either builder.
-  if (builder === 'local' || canInstallPackages(context.env))
+  // The nodes of a local cluster run this machine's programs, so those are installed for either builder.
+  if (builder === 'local' || (canInstallPackages(context.env) && (await localClusterOf(context))))
     await installPackages(packagesScript, ['build']);
   context.setExitTimeout(exitTimeoutMs);
   return { client, config, builder, ...localRunner(context) };

@@ -17,6 +17,7 @@ export const imageRows: readonly CommandRow[] = [
     examples: [
       '  gantry build -t shop:2 .',
       '  gantry build -t shop:2 -f deploy/Dockerfile --target server --build-arg VERSION=2 .',
+      '  GANTRY_BUILDER=cluster gantry build -t shop:2 .    # in a task; local builds on this machine',
     ].join('\n'),
     flags: [
       {
@@ -53,7 +54,7 @@ export const imageRows: readonly CommandRow[] = [
         choices: ['host', 'none'],
         default: 'host',
       },
-      { flags: '--platform <os/arch>', description: "platform to build for instead of this machine's" },
+      { flags: '--platform <os/arch>', description: "platform to build for instead of the builder's" },
       { flags: '-q, --quiet', description: "print only the image's name and digest" },
     ],
     load: async () => (await import('./build.ts')).build,

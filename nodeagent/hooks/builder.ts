@@ -17,6 +17,7 @@ export const builderHook: StartHook = async (start) => {
     return {
       reason: 'ContainerCannotRun',
       message: `${builderCommand} needs a user namespace and a network of its own, but ${problem}`,
+      isFinal: true,
     };
   spec.userRange = userRangeOf(record, tasks);
   spec.security = { ...spec.security!, masked: false, nestsContainers: true };

@@ -55,7 +55,12 @@ async function imageOf(request: PlatformRequest, name: ImageName): Promise<Local
   // Check the platform: the cache has one image for each name, and a build for another platform may have pulled it.
   if (known && `${request.platform}/`.startsWith(`${known.platform}/`)) return known;
   const args = ['pull', '--policy=always', `--platform=${request.platform}`, qualifiedName(name)];
-  return inspectImage(request, await buildah(request, { args, failure, onLine: request.onOutput }));
+  const pulling = buildah(request, { args, failure, onLine: request.onOutput }).catch((error: unknown) => {
+    if (request.builder !== 'cluster' || !(error instanceof ApiError)) throw error;
+    const advice = `if tasks cannot reach the registry, run 'gantry image copy ${formatReference(name)} -n ${request.namespace}'`;
+    throw new ApiError(error.reason, `${error.message}; ${advice}`);
+  });
+  return inspectImage(request, await pulling);
 }
 
 /** Returns the image from the build cache. On a miss, calls `fetch`, which must pull the image and return its ID. */

@@ -204,6 +204,15 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     expect((await admin.get(PersistentVolumeClaim, cacheKey)).metadata.uid).not.toBe(old.metadata.uid);
   });
 
+  it('is refused where tasks need an image, and creates no cache there', async () => {
+    const labels = { 'gantry.dev/imageless-tasks': 'forbid' };
+    await admin.create(Namespace, { metadata: { name: 'strict', labels } });
+    const asAdmin = { env: { ...env(), ...cluster.environment }, timeoutMs: 180_000 };
+    const { stderr } = await commandInProcess([...buildArgs('shop', app), '-n', 'strict'], asAdmin);
+    expect(stderr).toMatch(/cannot build in the cluster: .*imageless-tasks=forbid/);
+    expect((await admin.list(PersistentVolumeClaim, { namespace: 'strict' })).items).toEqual([]);
+  });
+
   it('is refused in another namespace', async () => {
     expect(await gantry(...buildArgs('shop', app), '-n', 'default')).toMatchObject({
       exitCode: 1,

@@ -1,6 +1,7 @@
 /** Chooses the resources of a builder and the size of the cache, so that they fit a namespace. Pure functions. */
 import type { LimitRange, ResourceQuota } from '../../../api/kinds/resources.ts';
 import {
+  milliCpu,
   type ResourceAmounts,
   type ResourceList,
   resourceAmounts,
@@ -28,9 +29,8 @@ export function builderResources({
   for (const name of ['cpu', 'memory']) {
     const amounts = (field: 'min' | 'max' | 'default'): number[] =>
       items.flatMap((item) => resourceAmounts(item[field])[name] ?? []);
-    const ratio = Math.min(
-      ...items.map(({ maxLimitRequestRatio }) => Number(maxLimitRequestRatio?.[name] ?? Infinity)),
-    );
+    const ratios = items.flatMap(({ maxLimitRequestRatio }) => maxLimitRequestRatio?.[name] ?? []);
+    const ratio = Math.min(...ratios.map(milliCpu)) / 1000;
     const least = Math.max(wantedRequests[name]!, ...amounts('min'));
     const room = roomFor(quotas, `limits.${name}`);
     const most = Math.min(Math.max(room, least), ...amounts('max'));

@@ -28,7 +28,7 @@ const quotaRetryMs = 1000;
 /** Calls `work` with a running builder, and deletes the task afterwards. Throws ApiError. */
 export async function withBuilder<T>(request: BuildRequest, work: (task: Task) => Promise<T>): Promise<T> {
   const [limits] = await Promise.all([limitsOf(request), removeFinishedBuilders(request)]);
-  let cacheProblem = await prepareCache(request, limits);
+  let cacheProblem = await prepareCache(request, limits, () => isAdmitted(request, limits));
   for (;;) {
     if (cacheProblem !== undefined) request.onOutput(`Warning: building without a cache: ${cacheProblem}`);
     const hasCache = cacheProblem === undefined;
@@ -41,6 +41,19 @@ export async function withBuilder<T>(request: BuildRequest, work: (task: Task) =
       await removeBuilder(request, task);
     }
   }
+}
+
+/** A used-up quota does not count as a refusal, because the build waits for it. */
+function isAdmitted(request: BuildRequest, limits: NamespaceLimits): Promise<boolean> {
+  const { client, signal } = request;
+  return client.create(Task, builderTask(request, limits, false), { dryRun: true, signal }).then(
+    () => true,
+    (error: unknown) => !hasReason(error, 'Forbidden', 'Invalid') || isOverQuota(error),
+  );
+}
+
+function isOverQuota({ message }: ApiError): boolean {
+  return message.includes('exceeded quota');
 }
 
 async function limitsOf({ client, namespace, signal }: BuildRequest): Promise<NamespaceLimits> {
@@ -85,7 +98,7 @@ async function createBuilder(
       return await client.create(Task, builderTask(request, current, hasCache));
     } catch (error) {
       if (!hasReason(error, 'Forbidden', 'Invalid')) throw error;
-      if (!error.message.includes('exceeded quota') || isLastTry)
+      if (!isOverQuota(error) || isLastTry)
         throw new ApiError(error.reason, `cannot build in the cluster: ${error.message}`, error.details);
       isLastTry = (await listBuilders(request)).every(({ status }) => isTerminal(status.phase));
       if (!isLastTry && !hasWaited)

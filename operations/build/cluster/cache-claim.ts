@@ -16,15 +16,20 @@ const maxUsedFraction = 0.8;
 /** How long a build waits for the builds that still use a deleted claim. */
 const deletionTimeoutMs = 30_000;
 
-/** Creates the claim, or replaces a nearly full one. Returns why the build cannot use it, or undefined if it can. */
+/**
+ * Creates the claim, or replaces a nearly full one. Returns why the build cannot use it, or undefined if it can.
+ * Creates no first claim unless `mayBuild` returns true.
+ */
 export async function prepareCache(
   request: ToolRequest,
   limits: NamespaceLimits,
+  mayBuild: () => Promise<boolean>,
 ): Promise<string | undefined> {
   const { client, namespace, signal, onOutput } = request;
   const key = { namespace, name: cacheClaimName };
   try {
     const old = await client.get(PersistentVolumeClaim, key, { signal }).catch(undefinedIfNotFound);
+    if (!old && !(await mayBuild())) return undefined;
     if (old && !old.metadata.deletionTimestamp) {
       if (!isSpent(old)) return undefined;
       onOutput(`Emptying the build cache ${cacheClaimName}, which is nearly full or lost`);

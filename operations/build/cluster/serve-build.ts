@@ -80,6 +80,7 @@ export async function serveBuild({ input, env, report, stop }: BuilderProcess): 
   const request = {
     ...order.settings,
     ...runner,
+    builder: 'cluster' as const,
     client: connect(config),
     config,
     namespace: config.namespace,
