@@ -1,13 +1,12 @@
 /** `gantry app create`, `sync`, `rollback` and `delete`. */
 import { currentRelease, releaseName } from '../../api/kinds/applications/application-state.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
 import { isProblem } from '../../api/meta/health.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
+import type { AppAccess } from '../../operations/apps/app-access.ts';
 import { createApplication } from '../../operations/apps/create-application.ts';
 import { deleteApplication } from '../../operations/apps/delete-application.ts';
-import { sendRequest, type Wait, waitForRequest } from '../../operations/apps/requests.ts';
+import { requestSync, type Wait, waitForRequest } from '../../operations/apps/requests.ts';
 import { rollBackApplication } from '../../operations/apps/roll-back.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
@@ -61,19 +60,14 @@ function parseValue(text: string): [string, string] {
 export const syncApp: CommandFunction<WaitOptions> = async (context, [name = ''], options) => {
   const wait = waitOf(options);
   const access = await appAccess(context, name);
-  if (!(await readApplication(access)).spec.source)
-    throw new ApiError(
-      'Conflict',
-      `application/${access.name} does not follow Git; deploy it with 'gantry apply'`,
-    );
   if (wait) return syncAndReport(context, access, wait);
-  await sendRequest(access, 'sync');
+  await requestSync(access);
   access.onProgress(`application/${access.name}: sync requested`);
   return 0;
 };
 
 async function syncAndReport({ io }: CommandContext, access: AppAccess, wait: Wait): Promise<number> {
-  const application = await waitForRequest(access, await sendRequest(access, 'sync'), wait);
+  const application = await waitForRequest(access, await requestSync(access), wait);
   const release = currentRelease(application.status)!;
   for (const warning of release.warnings ?? []) printServerWarning(io, warning);
   access.onProgress(

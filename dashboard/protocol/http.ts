@@ -84,6 +84,8 @@ export interface ActionRequest {
   force?: boolean;
   /** The revision that `undo` restores. Defaults to the one before the last change. */
   revision?: string;
+  /** The release of an application to which `rollback` returns. Defaults to the previous one. */
+  release?: number;
   /** The workflow step to approve, to reject or to retry from. */
   step?: string;
   /** The arguments of a workflow template, as `NAME=VALUE`. */

@@ -51,6 +51,7 @@ export type Cell =
   | { time: string }
   | { link: ObjectReference; text: string }
   | { health: Health }
+  | { urls: string[]; total: number }
   | { resource: string; amount: number; of?: number };
 
 export interface Row extends ObjectAddress {
@@ -88,6 +89,8 @@ export interface Views {
   object: { query: ObjectAddress; result: { object?: AnyObject; health?: Health | undefined } };
   /** Whole objects, for small collections. `items` ends after 500 objects or 4 MiB. */
   objects: { query: Selection & { type: string }; result: { items: AnyObject[]; total: number } };
+  /** The health of an application's objects by `memberKey`, for those whose health is known. */
+  members: { query: { namespace: string; name: string }; result: Record<string, Health> };
   nodes: { query: Selection; result: NodeSummary[] };
   problems: {
     query: Pick<Selection, 'namespace'>;

@@ -2,8 +2,8 @@
  * The response to `POST /actions`, which performs an action such as a node drain. The action's output is
  * streamed as lines of plain text.
  *
- * The HTTP status is sent when the action finishes or first reports progress. Only a node drain reports
- * progress. A failure is reported in one of two ways:
+ * The HTTP status is sent when the action finishes or first reports progress. Only a node drain and the
+ * rollback of an application report progress. A failure is reported in one of two ways:
  * - Before any progress, the status is 4xx or 5xx.
  * - After progress, the status has already been sent, so the last line of the response starts with `error: `.
  */

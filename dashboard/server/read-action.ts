@@ -30,6 +30,7 @@ export function readAction(text: string): ActionRequest {
     replicas: optionalCount(fields, 'replicas'),
     force: optionalFlag(fields, 'force'),
     revision: optionalText(fields, 'revision'),
+    release: optionalCount(fields, 'release'),
     step: optionalText(fields, 'step'),
     parameters: optionalTexts(fields, 'parameters'),
   };

@@ -6,7 +6,13 @@
  */
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import { breakSampleApp, deploySampleApp, samplePages, showPage } from '../../test/dashboard/sample-app.ts';
+import {
+  breakSampleApp,
+  deployBlog,
+  deploySampleApp,
+  samplePages,
+  showPage,
+} from '../../test/dashboard/sample-app.ts';
 import { LocalCluster } from '../../test/e2e/local-cluster.ts';
 import { startBrowser } from '../../test/kit/browser.ts';
 
@@ -53,6 +59,7 @@ const browser = await startBrowser();
 try {
   await cluster.up('--nodes', '1');
   await deploySampleApp(cluster);
+  await deployBlog(cluster);
   const served = cluster.lines('dashboard');
   try {
     const page = await browser.newPage({ viewport: { width: 1360, height: 760 } });

@@ -9,7 +9,7 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { isProblem } from '../../api/meta/health.ts';
 import { repeat } from '../../lib/poll.ts';
 import { waitForObject } from '../objects/object-wait.ts';
-import type { AppAccess } from './app-access.ts';
+import { type AppAccess, readApplication } from './app-access.ts';
 
 export interface Wait {
   timeoutMs: number;
@@ -23,6 +23,15 @@ export async function sendRequest({ client, namespace, name }: AppAccess, action
   const body = { metadata: { annotations: { [requestAnnotation]: request } } };
   await client.patch(Application, { namespace, name }, { type: 'merge', body });
   return request;
+}
+
+/** Returns the request's text. Throws ApiError Conflict if the application has no deployer to fulfil it. */
+export async function requestSync(access: AppAccess): Promise<string> {
+  if ((await readApplication(access)).spec.source) return sendRequest(access, 'sync');
+  throw new ApiError(
+    'Conflict',
+    `application/${access.name} does not follow Git; deploy it with 'gantry apply'`,
+  );
 }
 
 /** Returns the application once the deployer has fulfilled the request. Throws ApiError with the reason if it could not. */

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import type { LocalCluster } from '../e2e/local-cluster.ts';
+import { claim, list, object } from '../operations/apps/app-objects.ts';
 
 export async function deploySampleApp(cluster: LocalCluster): Promise<void> {
   await cluster.succeed('apply', '-f', join(import.meta.dirname, 'sample-app.yaml'));
@@ -13,6 +14,25 @@ export async function deploySampleApp(cluster: LocalCluster): Promise<void> {
     '--for=condition=Available',
     '--timeout=110s',
   );
+}
+
+/** Deploys an Application in two releases, of which the second changes a setting and no longer has a claim. */
+export async function deployBlog(cluster: LocalCluster): Promise<void> {
+  const containers = [{ name: 'main', command: ['sleep', '1d'] }];
+  const nodeSelector = { 'kubernetes.io/hostname': 'n1' };
+  const template = { spec: { nodeSelector, terminationGracePeriodSeconds: 1, containers } };
+  const backend = { service: { name: 'web', port: { number: 80 } } };
+  const rules = [{ host: 'blog.test', http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }];
+  const common = [
+    object('gantry.dev/v1', 'Job', 'blog', { spec: { type: 'Service', template } }),
+    object('networking.k8s.io/v1', 'Ingress', 'blog', { spec: { rules } }),
+  ];
+  const theme = (name: string) => object('v1', 'ConfigMap', 'blog', { data: { theme: name } });
+  for (const items of [[theme('light'), claim('drafts')], [theme('dark')]])
+    await cluster.gantry(['apply', '-f', '-', '--project-name=blog', '--prune'], {
+      input: JSON.stringify(list(...common, ...items)),
+      reject: true,
+    });
 }
 
 /** Makes the API crash, and adds a job that fits on no node. */
@@ -37,6 +57,8 @@ export async function breakSampleApp(cluster: LocalCluster): Promise<void> {
 /** The address of each type of page, after `#/`. */
 export const samplePages = {
   overview: '',
+  applications: 'applications',
+  application: 'applications/default/blog',
   workloads: 'workloads',
   job: 'jobs/default/api',
   logs: 'jobs/default/api?tab=logs',

@@ -2,9 +2,15 @@
 /** Tests the dashboard in a real browser against a real cluster. */
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { Job } from '../../api/kinds/resources.ts';
+import type { ConfigMap, Job } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../lib/clock.ts';
-import { breakSampleApp, deploySampleApp, samplePages, showPage } from '../dashboard/sample-app.ts';
+import {
+  breakSampleApp,
+  deployBlog,
+  deploySampleApp,
+  samplePages,
+  showPage,
+} from '../dashboard/sample-app.ts';
 import { accessibilityViolations } from '../kit/accessibility.ts';
 import { startBrowser } from '../kit/browser.ts';
 import { patience } from '../kit/eventually.ts';
@@ -211,6 +217,59 @@ it('reveals one value of a Secret on request', async () => {
   await button('Reveal password').click();
   await shows('correct-horse-battery');
   await shows('<hidden, 4 bytes>');
+});
+
+it('shows an application and rolls it back, and its status stays text', async () => {
+  await deployBlog(cluster);
+  await page.getByRole('navigation').getByRole('link', { name: 'Applications' }).click();
+  await row(/^blog Healthy default gantry apply 2 http:\/\/blog.test/).waitFor();
+  await link('blog').click();
+  await row(/^job\/blog Healthy/).waitFor();
+  await shows('deleting it could delete data', card('Kept objects'));
+  await button('Roll back').waitFor();
+  expect([await button('Roll back').count(), await button('Sync').count()]).toEqual([1, 0]);
+  await button('Roll back').click();
+  const dialog = page.getByRole('dialog', { name: 'Roll back application/blog to release 1' });
+  await shows('gantry app rollback blog 1 -n default', dialog);
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await button('Roll back', dialog).click();
+  await shows('application/blog rolled back to release 1', dialog);
+  await button('Close', dialog).click();
+  await shows('3, a rollback to release 1', card('Running release'));
+  expect((await cluster.json<ConfigMap>('get', 'configmap/blog')).data).toEqual({ theme: 'light' });
+
+  const urls = ['https://blog.test', 'javascript:alert(1)', hostile];
+  const failed = { commit: 'a'.repeat(40), subject: hostile, message: hostile, warnings: [hostile] };
+  const changes = {
+    urls,
+    drift: [hostile],
+    previews: [{ branch: 'try/it', namespace: 'blog-try', urls, message: hostile }],
+    'releases/-': { number: 4, time: '2020-01-01T00:00:00Z', phase: 'RolledBack', ...failed },
+  };
+  const patch = Object.entries(changes).map(([field, value]) => ({
+    op: 'add',
+    path: `/status/${field}`,
+    value,
+  }));
+  await cluster.succeed(
+    'patch',
+    'application/blog',
+    '--subresource=status',
+    '--type=json',
+    '-p',
+    JSON.stringify(patch),
+  );
+  for (const name of ['Running release', 'Drift', 'Previews', 'Releases']) await shows(hostile, card(name));
+  expect(await card('Running release').getByRole('link').allTextContents()).toEqual(['https://blog.test']);
+  expect(await link('try/it').getAttribute('href')).toBe('#/applications/blog-try/blog');
+  expect([await page.locator('img').count(), await button('Roll back').count()]).toEqual([0, 2]);
+
+  await link('job/blog').click();
+  await page.locator('.breadcrumbs').getByRole('link', { name: 'blog' }).click();
+  await card('Releases').waitFor();
+  await button('Delete').click();
+  await shows(/objects are deleted too.* volumes stay/, page.getByRole('dialog'));
+  await button('Cancel').click();
 });
 
 it('shows the error of an action that fails', async () => {

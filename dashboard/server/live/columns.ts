@@ -3,8 +3,11 @@
  * columns of `gantry get`. Pure.
  */
 
+import { previewNameAnnotation } from '../../../api/kinds/applications/application-names.ts';
+import { currentRelease, shortCommit } from '../../../api/kinds/applications/application-state.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type {
+  Application,
   CronJob,
   Event,
   Node,
@@ -46,6 +49,21 @@ const linkCell = (kind: string, name: string | undefined, namespace?: string): C
 const allocatable =
   (resource: string) =>
   ({ status }: Node): Cell => ({ resource, amount: resourceAmounts(status.allocatable)[resource] ?? 0 });
+
+const maxUrls = 3;
+
+const applications: Columns<Application> = {
+  Source: ({ metadata, spec: { source } }) => {
+    if (!source) return 'gantry apply';
+    const ref = source.ref?.replace(/^refs\/heads\//, '');
+    if (metadata.annotations?.[previewNameAnnotation] !== undefined) return `preview of ${ref}`;
+    return ref ? `Git, ${ref}` : 'Git';
+  },
+  Release: ({ status }) => status.release,
+  Commit: ({ status }) => shortCommit(currentRelease(status)?.commit ?? ''),
+  URLs: ({ status: { urls = [] } }) =>
+    urls.length > 0 ? { urls: urls.slice(0, maxUrls), total: urls.length } : undefined,
+};
 
 const workloads: Columns<AnyObject> = {
   Kind: workloadKindText,
@@ -128,7 +146,16 @@ const events: Columns<Event> = {
 const ownColumns = new Map<string, Columns<never>>([
   ...workloadTypes.map((type) => [type, workloads] as const),
   ...cronTypes.map((type) => [type, schedules] as const),
-  ...Object.entries({ tasks, pods: tasks, nodes, queues, workflows, persistentvolumeclaims: claims, events }),
+  ...Object.entries({
+    applications,
+    tasks,
+    pods: tasks,
+    nodes,
+    queues,
+    workflows,
+    persistentvolumeclaims: claims,
+    events,
+  }),
 ]);
 
 export function hasOwnColumns(type: string): boolean {

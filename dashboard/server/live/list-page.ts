@@ -98,6 +98,7 @@ function hasWords(
 function textOf(cell: Cell): string {
   if (typeof cell !== 'object') return String(cell);
   if ('health' in cell) return cell.health.state;
+  if ('urls' in cell) return cell.urls.join(' ');
   return 'text' in cell ? cell.text : '';
 }
 
@@ -135,7 +136,7 @@ function sortKey(cell: Cell): SortKey {
       : naturalKey(cell);
   if ('time' in cell) return Date.parse(cell.time);
   if ('health' in cell) return healthStates.indexOf(cell.health.state);
-  return 'amount' in cell ? cell.amount / (cell.of || 1) : naturalKey(cell.text);
+  return 'amount' in cell ? cell.amount / (cell.of || 1) : naturalKey(textOf(cell));
 }
 
 /** Makes `n2` sort before `n10`. A collator does the same, but is too slow for 10,000 rows. */

@@ -31,12 +31,14 @@ export function readQuery(fields: unknown): LiveQuery {
       return { view, namespace, type: requiredText(fields, 'type'), name: requiredText(fields, 'name') };
     case 'objects':
       return { view, ...selection, type: requiredText(fields, 'type') };
+    case 'members':
+      return { view, namespace: requiredText(fields, 'namespace'), name: requiredText(fields, 'name') };
     case 'nodes':
       return { view, ...selection };
     case 'problems':
       return { view, namespace };
     default:
-      throw invalid('view', 'must be list, object, objects, nodes or problems');
+      throw invalid('view', 'must be list, object, objects, members, nodes or problems');
   }
 }
 

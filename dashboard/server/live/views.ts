@@ -10,6 +10,7 @@ import { hasOwnColumns } from './columns.ts';
 import { watchCustomResources } from './custom-resources.ts';
 import { mebibyte } from './limits.ts';
 import { listPage } from './list-page.ts';
+import { watchMemberHealth } from './member-health.ts';
 import { maxTextLength, withShortTexts } from './short-texts.ts';
 import {
   computed,
@@ -133,7 +134,7 @@ const problems: View<'problems'> = ({ namespace }, context) =>
     }),
   );
 
-const views = { list, object, objects, nodes, problems };
+const views = { list, object, objects, members: watchMemberHealth, nodes, problems };
 
 export function viewOf({ view, ...query }: LiveQuery, context: ViewContext): Observable<unknown> {
   return views[view](query as never, context);

@@ -28,7 +28,8 @@ export function ActionDialog({
     dialog.current?.showModal();
     return () => leaving.abort();
   }, []);
-  const { action, target } = request;
+  const { action, target, release } = request;
+  const title = `${label} ${target}${release === undefined ? '' : ` to release ${release}`}`;
   const [type = '', name] = target.split('/');
   const risk = action === 'delete' ? deletionRisks.get(type) : undefined;
   const submit = (event: Event): void => {
@@ -41,11 +42,9 @@ export function ActionDialog({
     );
   };
   return (
-    <dialog ref={dialog} onClose={onClose} aria-label={`${label} ${target}`}>
+    <dialog ref={dialog} onClose={onClose} aria-label={title}>
       <form class="stack" onSubmit={submit}>
-        <h2>
-          {label} {target}
-        </h2>
+        <h2>{title}</h2>
         <p>{risk ?? actionTexts[action].text}</p>
         {action === 'scale' && (
           <label class="field">

@@ -52,6 +52,16 @@ export const actionTexts = {
   approve: { button: 'Approve', text: 'Lets the workflow continue.', command: 'approve' },
   reject: { button: 'Reject', text: 'Fails the step.', command: 'reject' },
   submit: { button: 'Start', text: 'Starts a workflow from this template.', command: 'trigger' },
+  sync: {
+    button: 'Sync',
+    text: 'Releases the newest commit now, even if it failed or was rolled back before. The release also reverts drift.',
+    command: 'app sync',
+  },
+  rollback: {
+    button: 'Roll back',
+    text: 'Restores the objects of the release, and deletes those that were added since. It runs no migration, and changes no volume. An application that follows Git stays at the release until the next commit or sync.',
+    command: 'app rollback',
+  },
 } as const;
 
 export type ActionName = keyof typeof actionTexts;
@@ -59,6 +69,10 @@ export type ActionName = keyof typeof actionTexts;
 /** What else is lost when an object of these types is deleted. The user must type its name to confirm. */
 export const deletionRisks: ReadonlyMap<string, string> = new Map([
   ['namespace', 'This deletes everything in the namespace, including its volume claims.'],
+  [
+    'application',
+    "The application's services and other objects are deleted too, except those that need more than the role edit. Its volumes stay, but its previews are deleted with their volumes.",
+  ],
   ['persistentvolumeclaim', "The volume's data is deleted too, unless its reclaim policy is Retain."],
   ['persistentvolume', "The volume's data may be deleted too."],
   ['volumebackup', 'The backed-up data may be deleted too.'],
@@ -75,11 +89,14 @@ export function commandOf({
   replicas,
   force,
   revision,
+  release,
   step,
   parameters = [],
 }: ActionRequest & { action: ActionName }): string {
+  const { command } = actionTexts[action];
   const words = [
-    target,
+    command.startsWith('app ') ? target.replace('application/', '') : target,
+    ...(release === undefined ? [] : [String(release)]),
     ...(replicas === undefined ? [] : ['--replicas', String(replicas)]),
     ...(force ? ['--force'] : []),
     ...(revision ? ['--to', revision] : []),
@@ -87,5 +104,5 @@ export function commandOf({
     ...parameters.flatMap((parameter) => ['-p', parameter]),
     ...(namespace ? ['-n', namespace] : []),
   ];
-  return `gantry ${actionTexts[action].command} ${words.map(shellWord).join(' ')}`;
+  return `gantry ${command} ${words.map(shellWord).join(' ')}`;
 }

@@ -19,6 +19,7 @@ const allResources = single('All resources', 'resources');
 export const sectionGroups: Readonly<Record<string, readonly Section[]>> = {
   '': [single('Overview', '')],
   Run: [
+    single('Applications', 'applications'),
     {
       title: 'Workloads',
       pages: { workloads: 'Workloads', frameworks: 'Mesos frameworks' },

@@ -1,6 +1,7 @@
 /** Chooses the page for an address. Kinds without an entry here get the generic list and object pages. */
 import type { FunctionComponent } from 'preact';
 import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
+import { ApplicationsPage, applicationView } from '../applications/application-view.tsx';
 import { ClustersPage } from '../clusters/clusters-page.tsx';
 import { fleetDeploymentView } from '../clusters/fleet-deployment-view.tsx';
 import { configMapView, secretView } from '../configuration/data-views.tsx';
@@ -33,6 +34,7 @@ import { firstPageOf, sectionOf } from './navigation.ts';
 const listPages = new Map<string, FunctionComponent>(
   Object.entries({
     '': OverviewPage,
+    applications: ApplicationsPage,
     workloads: WorkloadsPage,
     tasks: TasksPage,
     schedules: () => <PageList noun="cron jobs" query={{ types: cronTypes }} />,
@@ -59,6 +61,7 @@ const kindViews = new Map<string, KindView<never>>([
   ...workloadPageTypes.map((type) => [type, workloadView] as const),
   ...cronTypes.map((type) => [type, cronView] as const),
   ...Object.entries({
+    applications: applicationView,
     tasks: taskView,
     pods: taskView,
     frameworks: frameworkView,

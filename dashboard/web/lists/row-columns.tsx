@@ -8,12 +8,14 @@ import { needsExplanation, Status } from '../ui/status.tsx';
 import type { TableColumn } from '../ui/table.tsx';
 import { Duration, RelativeTime } from '../ui/time.tsx';
 import { amountText, percent } from '../ui/units.ts';
+import { Urls } from '../ui/urls.tsx';
 
 export function cellContent(cell: Cell | undefined): ComponentChildren {
   if (typeof cell !== 'object') return cell;
   if ('time' in cell) return <RelativeTime time={cell.time} />;
   if ('link' in cell) return <ObjectLink to={cell.link} text={cell.text} />;
   if ('health' in cell) return <Status state={cell.health.state} />;
+  if ('urls' in cell) return <Urls of={cell.urls} total={cell.total} />;
   const { resource, amount, of } = cell;
   const text = amountText(resource, amount);
   return of ? <Meter text={`${text} (${percent(amount / of)})`} part={amount / of} /> : text;
@@ -21,11 +23,10 @@ export function cellContent(cell: Cell | undefined): ComponentChildren {
 
 export function rowColumns({ columns, rows }: ListPage, withNamespace: boolean): TableColumn<Row>[] {
   const own = columns.map((name, at): TableColumn<Row> => {
-    const isLong = rows.some(({ cells: { [at]: cell } }) => typeof cell === 'string' && cell.length > 28);
     return {
       name,
       sort: name,
-      role: isLong ? 'text' : undefined,
+      role: rows.some(({ cells }) => isLong(cells[at])) ? 'text' : undefined,
       cell: ({ cells }) => cellContent(cells[at]),
     };
   });
@@ -42,6 +43,10 @@ export function rowColumns({ columns, rows }: ListPage, withNamespace: boolean):
     ...own,
     { name: 'Age', sort: 'Age', cell: ({ created }) => created && <Duration from={created} /> },
   ];
+}
+
+function isLong(cell: Cell | undefined): boolean {
+  return typeof cell === 'object' ? 'urls' in cell : typeof cell === 'string' && cell.length > 28;
 }
 
 const healthColumn: TableColumn<Row> = {

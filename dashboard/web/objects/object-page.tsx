@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { type Kind, type ObjectAddress, targetOf } from '../../protocol/kinds.ts';
 import { ActionButton, useActionTarget } from '../actions/actions.tsx';
+import { PartOfApplication } from '../applications/part-of-application.tsx';
 import { useLive } from '../data/live.ts';
 import { EditTab } from '../editor/edit-tab.tsx';
 import { YamlTab } from '../editor/yaml-tab.tsx';
@@ -34,8 +35,13 @@ export function ObjectPage({ kind, address, parent, view }: ObjectPageProps) {
         <p class="breadcrumbs">
           {parent} / {kind.kind}
           {address.namespace && ` in ${address.namespace}`}
+          {object && <PartOfApplication object={object} />}
         </p>
-        <PageHeader subtitle={health?.message} title={address.name} status={<Status state={health?.state} />}>
+        <PageHeader
+          subtitle={health?.message.split('\n')[0]}
+          title={address.name}
+          status={<Status state={health?.state} />}
+        >
           {props && (
             <div class="row">
               {view.Actions && <view.Actions {...props} />}

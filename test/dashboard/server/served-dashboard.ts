@@ -61,14 +61,19 @@ export class ServedDashboard {
     );
   }
 
-  static async start(limits: Partial<Limits> = {}): Promise<ServedDashboard> {
-    const served = new ServedDashboard(await testCluster(), limits);
+  static async start(limits: Partial<Limits> = {}, cluster?: TestCluster): Promise<ServedDashboard> {
+    const served = new ServedDashboard(cluster ?? (await testCluster()), limits);
     served.#port = await listenOn(served.#server, { host: '127.0.0.1', port: 0 });
     return served;
   }
 
-  async stop(): Promise<void> {
+  /** Leaves the cluster running. */
+  async close(): Promise<void> {
     await this.#server.close();
+  }
+
+  async stop(): Promise<void> {
+    await this.close();
     await this.cluster.stop();
   }
 
@@ -82,16 +87,19 @@ export class ServedDashboard {
   }
 
   /** Returns the response's JSON, which is a Status if the request failed. */
-  async request<T>(
+  async request<T>(...request: Parameters<ServedDashboard['send']>): Promise<T> {
+    return (await (await this.send(...request)).json()) as T;
+  }
+
+  send(
     path: string,
     { user = 'admin', body, from = origin }: { user?: string; body?: object; from?: string } = {},
-  ): Promise<T> {
+  ): Promise<Response> {
     const headers = { authorization: `Bearer ${user}`, origin: from, 'content-type': 'application/json' };
-    const response = await fetch(`http://127.0.0.1:${this.#port}${path}`, {
+    return fetch(`http://127.0.0.1:${this.#port}${path}`, {
       headers,
       ...(body && { method: 'POST', body: JSON.stringify(body) }),
     });
-    return (await response.json()) as T;
   }
 
   async subscribe(query: unknown, user = 'admin', from = origin): Promise<Subscribed> {

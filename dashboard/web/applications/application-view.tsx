@@ -1,0 +1,132 @@
+/** The list of applications, and the page of one. Users write the status, so all of it is shown as text. */
+import { deployerName, previewNameAnnotation } from '../../../api/kinds/applications/application-names.ts';
+import type { Preview } from '../../../api/kinds/applications/application-shapes.ts';
+import {
+  currentRelease,
+  pendingRequest,
+  releasedCondition,
+} from '../../../api/kinds/applications/application-state.ts';
+import type { Application } from '../../../api/kinds/resources.ts';
+import { ActionButton } from '../actions/actions.tsx';
+import { PageList } from '../lists/object-list.tsx';
+import type { KindView, ViewProps } from '../objects/kind-view.ts';
+import { objectAddress } from '../state/routing.ts';
+import { Card, Facts, tags } from '../ui/panels.tsx';
+import { Status } from '../ui/status.tsx';
+import { Table } from '../ui/table.tsx';
+import { RelativeTime } from '../ui/time.tsx';
+import { Urls } from '../ui/urls.tsx';
+import { Members } from './members.tsx';
+import { Commit, Releases, rollbackNote } from './releases.tsx';
+
+export function ApplicationsPage() {
+  const hint = (
+    <>
+      Deploy one with <code>gantry app create NAME --git URL</code> or{' '}
+      <code>gantry apply -f compose.yaml</code>.
+    </>
+  );
+  return <PageList noun="applications" query={{ types: ['applications'] }} hint={hint} />;
+}
+
+export const applicationView: KindView<Application> = {
+  Overview: (props) => (
+    <>
+      <RunningRelease {...props} />
+      <Drift {...props} />
+      <Members {...props} />
+      <Previews {...props} />
+      <Releases {...props} />
+    </>
+  ),
+  Actions: ({ object, on }) => object.spec.source && <ActionButton on={on} action="sync" />,
+};
+
+function RunningRelease({ object }: ViewProps<Application>) {
+  const { metadata, spec, status } = object;
+  const { source } = spec;
+  const { urls = [] } = status;
+  const release = currentRelease(status);
+  return (
+    <Card title="Running release">
+      <Facts
+        of={{
+          URLs: urls.length > 0 && <Urls of={urls} />,
+          Release: release ? `${release.number}${rollbackNote(release)}` : 'No release has succeeded yet.',
+          Started: release && <RelativeTime time={release.time} />,
+          Commit: release?.commit && (
+            <>
+              <Commit id={release.commit} /> {release.subject}
+            </>
+          ),
+          Author: release?.author,
+          Source: source?.url ?? (
+            <span>
+              Deployed with <code>gantry apply</code>
+            </span>
+          ),
+          'Branch or tag': source && (source.ref ?? 'The default branch'),
+          Paths: tags(source?.paths),
+          Preview: metadata.annotations?.[previewNameAnnotation],
+          Deployer: source && <Deployer of={object} />,
+        }}
+      />
+    </Card>
+  );
+}
+
+function Deployer({ of: application }: { of: Application }) {
+  const { namespace, name } = application.metadata;
+  const released = releasedCondition(application.status);
+  const request = pendingRequest(application);
+  const requested = request?.type === 'rollback' ? `a rollback to release ${request.release}` : 'a sync';
+  const progress =
+    released?.status === 'Unknown' ? released.message : request && `${requested} has been requested`;
+  return (
+    <>
+      <a href={objectAddress({ type: 'jobs', namespace, name: deployerName(name) }, { tab: 'logs' })}>
+        Logs of {deployerName(name)}
+      </a>
+      {progress && (
+        <p role="status">
+          <Status state="Progressing" /> {progress}
+        </p>
+      )}
+    </>
+  );
+}
+
+function Drift({ object: { status } }: ViewProps<Application>) {
+  if (!status.drift?.length) return null;
+  return (
+    <Card title="Drift">
+      <ul class="items">
+        {status.drift.map((text, at) => (
+          <li key={at}>{text}</li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
+function Previews({ object: { status }, address }: ViewProps<Application>) {
+  if (!status.previews?.length) return null;
+  const title = ({ branch, namespace, message }: Preview) => (
+    <>
+      <a href={objectAddress({ ...address, namespace })}>{branch}</a>
+      {message && <small>{message}</small>}
+    </>
+  );
+  return (
+    <Card title="Previews">
+      <Table
+        rows={status.previews}
+        columns={[
+          { name: 'Branch', role: 'title', cell: title },
+          { name: 'Commit', cell: ({ commit }) => commit && <Commit id={commit} /> },
+          { name: 'URLs', role: 'text', cell: ({ urls = [] }) => urls.length > 0 && <Urls of={urls} /> },
+        ]}
+      />
+    </Card>
+  );
+}

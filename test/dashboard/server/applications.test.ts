@@ -1,0 +1,182 @@
+/** Tests the actions and the live data of an application's pages against an in-process API server. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { pendingRequest } from '../../../api/kinds/applications/application-state.ts';
+import { Application, ConfigMap, Job, Namespace, Role, RoleBinding } from '../../../api/kinds/resources.ts';
+import type { Client } from '../../../client/client.ts';
+import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
+import { commandOf } from '../../../dashboard/web/actions/action-texts.ts';
+import { type CommandLine, commandLine } from '../../cli/command-line.ts';
+import { eventually } from '../../kit/eventually.ts';
+import {
+  claim,
+  finishRollouts,
+  imageOf,
+  list,
+  service,
+  settings,
+} from '../../operations/apps/app-objects.ts';
+import { ServedDashboard } from './served-dashboard.ts';
+
+const namespace = 'team';
+const shop = { namespace, name: 'shop' };
+const target = 'application/shop';
+const sync = { action: 'sync', target, namespace } as const;
+const rollback = { action: 'rollback', target, namespace, release: 1 } as const;
+
+let line: CommandLine;
+let served: ServedDashboard;
+let client: Client;
+
+beforeEach(async () => {
+  line = await commandLine();
+  served = await ServedDashboard.start({}, line.cluster);
+  ({ client } = served.cluster);
+  await client.create(Namespace, { metadata: { name: namespace } });
+  await served.grant('editor', 'edit', namespace);
+  await served.grant('viewer', 'view', namespace);
+  await served.grant('neighbor', 'edit');
+});
+afterEach(async () => {
+  await served.close();
+  await line.stop();
+});
+
+async function apply(...items: object[]): Promise<void> {
+  const stdin = JSON.stringify(list(...items));
+  await line.gantry(`apply -f - --project-name shop --prune -n ${namespace}`, { stdin });
+}
+
+async function applyTwoReleases(firstImage = 'shop:1'): Promise<void> {
+  await apply(service('api', firstImage));
+  await apply(service('api', 'shop:2'), settings({}));
+}
+
+async function followGit(): Promise<void> {
+  const spec = { source: { url: 'https://git.example/shop.git' } };
+  await client.create(Application, { metadata: shop, spec });
+  const releases = ['Succeeded', 'Succeeded', 'RolledBack'].map((phase, at) => ({
+    number: at + 1,
+    time: '2030-01-01T00:00:00Z',
+    phase,
+    commit: String(at + 1).repeat(40),
+  }));
+  const urls = ['a', 'b', 'c', 'd'].map((host) => `https://${host}.example`);
+  const body = { status: { release: 2, releases, urls } };
+  await client.patch(Application, shop, { type: 'merge', body }, { subresource: 'status' });
+}
+
+/** Finishes rollouts until the action ends. */
+function act(action: ActionRequest, user = 'editor'): Promise<[status: number, text: string]> {
+  let result: [number, string] | undefined;
+  void served.send('/actions', { user, body: action }).then(async (response) => {
+    result = [response.status, await response.text()];
+  });
+  return eventually('the action ends', async () => {
+    await finishRollouts(client, served.cluster.clock.now());
+    await served.cluster.clock.advance(100);
+    return result;
+  });
+}
+
+const read = () => client.get(Application, shop);
+
+test('a sync and a rollback ask the deployer, as the commands do', async () => {
+  await followGit();
+  expect(await act(sync)).toEqual([200, `${target}: sync requested\n`]);
+  expect(pendingRequest(await read())).toMatchObject({ type: 'sync' });
+  expect(await act(rollback)).toEqual([200, `${target}: rollback to release 1 (commit 1111111) requested\n`]);
+  expect(pendingRequest(await read())).toMatchObject({ type: 'rollback', release: 1 });
+  expect([commandOf(sync), commandOf(rollback)]).toEqual([
+    'gantry app sync shop -n team',
+    'gantry app rollback shop 1 -n team',
+  ]);
+});
+
+test('a rollback to a release that failed, is unknown or is no number is refused', async () => {
+  await followGit();
+  for (const [release, status, text] of [
+    [3, 409, 'release 3 did not succeed'],
+    [9, 409, 'release 9 is not in the history'],
+    [1.5, 400, 'release: must be'],
+  ] as const)
+    expect(await act({ ...rollback, release })).toEqual([status, expect.stringContaining(text)]);
+  expect(pendingRequest(await read())).toBeUndefined();
+});
+
+test('an application without Git is rolled back and pruned, but cannot be synced', async () => {
+  await applyTwoReleases();
+  expect(await act(sync)).toEqual([409, expect.stringContaining('does not follow Git')]);
+  expect(await act(rollback)).toEqual([
+    200,
+    expect.stringMatching(
+      /^job\/api configured\n.*configmap\/settings pruned\n.* rolled back to release 1\n$/s,
+    ),
+  ]);
+  expect(await imageOf(client, 'api', namespace)).toBe('shop:1');
+  await expect(client.get(ConfigMap, { namespace, name: 'settings' })).rejects.toThrow('not found');
+  expect((await read()).status.releases?.at(-1)).toMatchObject({ restores: 1, phase: 'Succeeded' });
+});
+
+test('a rollback whose rollout fails ends with an error line', async () => {
+  await applyTwoReleases('shop:bad');
+  expect((await act(rollback))[1]).toMatch(
+    /\nerror: the rollback to release 1 failed: .*no task became ready/s,
+  );
+});
+
+test.each([
+  ['Git', followGit, [sync, rollback]],
+  ['gantry apply', applyTwoReleases, [rollback]],
+])(
+  'a viewer and a user of another namespace cannot act on an application from %s',
+  async (_, deploy, all) => {
+    await deploy();
+    const before = await read();
+    const offered = (user: string) =>
+      served.request(`/actions?target=${target}&namespace=${namespace}`, { user });
+    expect(await offered('editor')).toEqual(expect.arrayContaining(['sync', 'rollback', 'delete']));
+    for (const user of ['viewer', 'neighbor']) {
+      expect(await offered(user)).toEqual([]);
+      for (const action of [...all, { ...sync, action: 'delete' }])
+        expect((await act(action, user))[0], `${user}: ${action.action}`).toBe(403);
+    }
+    expect(await read()).toEqual(before);
+  },
+);
+
+test('the list has the commit and the first URLs, and is searched by them', async () => {
+  await followGit();
+  const query = { view: 'list', types: ['applications'], namespace, search: 'b.example', sort: 'URLs' };
+  const urls = { urls: ['https://a.example', 'https://b.example', 'https://c.example'], total: 4 };
+  const { becomes } = await served.subscribe(query, 'viewer');
+  await becomes({ result: { rows: [{ name: 'shop', cells: ['Git', 2, '2222222', urls] }] } });
+});
+
+const members = { view: 'members', ...shop };
+const [apiKey, dataKey] = ['gantry.dev/Job/team/api', '/PersistentVolumeClaim/team/data'];
+
+test("the health of an application's objects follows the objects and the list of them", async () => {
+  await apply(service('api', 'shop:1'));
+  const { becomes } = await served.subscribe(members, 'viewer');
+  await becomes({ result: { [apiKey]: { state: 'Progressing' } } });
+  await apply(service('api', 'shop:1'), claim('data'));
+  await becomes({ result: { [dataKey]: { state: expect.any(String) } } });
+  await client.delete(Job, { namespace, name: 'api' });
+  await becomes({ result: { [apiKey]: { state: 'Degraded', reason: 'Missing' } } });
+});
+
+test('a user learns the health only of objects that the user may list', async () => {
+  await apply(service('api', 'shop:1'), claim('data'));
+  const rules = [
+    { apiGroups: ['gantry.dev'], resources: ['applications', 'jobs'], verbs: ['list', 'watch'] },
+  ];
+  const metadata = { namespace, name: 'narrow' };
+  await client.create(Role, { metadata, rules });
+  const subjects = [{ kind: 'User' as const, name: 'narrow' }];
+  await client.create(RoleBinding, { metadata, subjects, roleRef: { kind: 'Role', name: 'narrow' } });
+  await served.cluster.clock.advance(10);
+  const narrow = await served.subscribe(members, 'narrow');
+  await narrow.becomes({ result: { [apiKey]: {} } });
+  expect(narrow.messages.at(-1)?.result).not.toHaveProperty([dataKey]);
+  await (await served.subscribe(members, 'neighbor')).becomes({ error: { reason: 'Forbidden' } });
+});
