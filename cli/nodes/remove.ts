@@ -18,6 +18,7 @@ import { UnreachableNodeError } from '../../operations/nodes/drain.ts';
 import {
   refuseRemainingClaims,
   refuseStrandedClaims,
+  refuseUncopiedImages,
   refuseUnmovableClaims,
   volumesWithDataOn,
 } from '../../operations/nodes/remaining-volumes.ts';
@@ -58,6 +59,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       try {
         if (isStrict) await refuseUnmovableClaims(check, name);
         await drain(name).catch(acceptStorageDown);
+        if (!options.keepVolumes) await refuseUncopiedImages(check, name);
         if (isStrict) await refuseRemainingClaims(check, name);
       } catch (error) {
         if (!(error instanceof UnreachableNodeError)) throw error;

@@ -32,6 +32,7 @@ import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
 import { DrainMoves, type MoveEvent, type StopRule } from './drain-moves.ts';
+import { waitForImageCopies } from './registry-copies.ts';
 import { notMovedError } from './remaining-volumes.ts';
 
 export interface DrainRequest {
@@ -122,6 +123,8 @@ export async function drainNode(
   const tasks = await tasksOn(client, name);
   if (!force) refuseBareTasks(tasks);
   onEvent({ type: 'cordoned', result: await setUnschedulable(client, name, true) });
+  const onWait = (message: string): void => onEvent({ type: 'warning', message });
+  await waitForImageCopies(tasks, { ...context, onWait, timeoutMs: Math.min(timeoutMs, deadlineMs) / 10 });
   const staying = await perNodeJobs(client);
   const forecast = await forecastDrain(client, { node: name, volumes, avoid }, (message) =>
     onEvent({ type: 'warning', message }),
@@ -137,7 +140,7 @@ export async function drainNode(
   await waitUntilSpare(name, {
     ...context,
     timeoutMs: startMs + Math.min(timeoutMs, deadlineMs) - context.clock.monotonicMs(),
-    onWait: (message) => onEvent({ type: 'warning', message }),
+    onWait,
   });
   const remaining = tasks.filter(
     (task) => staying.has(jobOf(task)) && task.metadata.deletionTimestamp === undefined,

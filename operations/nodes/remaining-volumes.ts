@@ -1,5 +1,5 @@
 /** Finds the volumes that would be lost with a node, and refuses its removal while claims still use them. */
-import { isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
+import { imageRegistry, isReplicaKey, isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
 import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
 import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
@@ -51,6 +51,22 @@ export async function refuseUnmovableClaims(check: VolumeCheck, node: string): P
 export async function refuseRemainingClaims(check: VolumeCheck, node: string): Promise<void> {
   const claims = (await claimsOn(check, node)).map(({ claim }) => keyOf(claim));
   if (claims.length > 0) throw notMovedError(node, claims);
+}
+
+/**
+ * Throws ApiError Conflict if the drained node has images that the other replica of the registry lacks. Such a volume
+ * cannot move to the other replica's node, so even a script must not leave it behind unasked.
+ */
+export async function refuseUncopiedImages(check: VolumeCheck, node: string): Promise<void> {
+  const own = (await claimsOn(check, node)).find(({ claim }) => isReplicaKey(claim.metadata));
+  if (!own) return;
+  const { items } = await check.client.list(PersistentVolumeClaim, { namespace: imageRegistry.namespace });
+  const bound = items.filter(({ metadata, status }) => isReplicaKey(metadata) && status.phase === 'Bound');
+  if (bound.length < 2) return;
+  throw new ApiError(
+    'Conflict',
+    `node ${node} was not removed, because it may have the only copy of some stored images. Uncordon it, and run the command again when 'gantry doctor' reports no such images. ${overrideHint}`,
+  );
 }
 
 /** Throws ApiError Conflict if a node that became unreachable during its drain is known to hold a claim's data. */

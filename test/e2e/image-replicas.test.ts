@@ -126,8 +126,13 @@ describe('stored images', { ...needs(root), timeout: 300_000 }, () => {
     await machines.ir0.gantry('drain', 'ir1');
     await pullAll();
     await push('seventh:1');
-    await machines.ir0.gantry('uncordon', 'ir1');
-    await untilReplicatedOn('ir1', 'ir4');
+    await expect(machines.ir0.gantry('remove', 'ir4')).rejects.toThrow('the only copy of some stored images');
+    for (const node of ['ir4', 'ir1']) await machines.ir0.gantry('uncordon', node);
+    await eventuallyPasses(async () =>
+      expect((await system<Task>('tasks')).filter(({ status }) => status.phase === 'Running')).toHaveLength(
+        2,
+      ),
+    );
     const { stdout, stderr } = await machines.ir0.gantry('remove', 'ir4');
     expect(stdout + stderr).not.toContain('cannot move');
     await pullAll();

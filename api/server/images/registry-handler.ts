@@ -58,7 +58,7 @@ import {
   versionHeader,
 } from './registry-protocol.ts';
 import { hasSeveral, isMember, replicasOf } from './registry-replicas.ts';
-import { type CopyTarget, copyParts, copyPushedVersion } from './replica-copies.ts';
+import { type CopyTarget, copyParts, copyPushedVersion, markReplicated } from './replica-copies.ts';
 
 interface RegistryCall extends RegistryRequest, RegistryPath {
   backend: Backend;
@@ -223,6 +223,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   );
   await requireUncollected(call, { digest, manifest, holders });
   await pinWaitingTasks(call, digest);
+  if (holders.length < wantedCopies) await markReplicated(backend, response.replica, false);
   if (!isSafe) Object.assign(response.headers, warningHeaders({ warnings: [singleCopyWarning] }));
   return response;
 }

@@ -6,12 +6,19 @@
  */
 import { LinkedAbort } from '../../../lib/linked-abort.ts';
 import { poll } from '../../../lib/poll.ts';
-import { manifestMediaTypes } from '../../kinds/images/registry-names.ts';
-import { ApiError, hasReason } from '../../meta/api-error.ts';
+import {
+  isReplicatedClaim,
+  manifestMediaTypes,
+  replicatedAnnotation,
+} from '../../kinds/images/registry-names.ts';
+import { names } from '../../kinds/names.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../meta/api-error.ts';
 import { readBody } from '../../meta/bounded-body.ts';
 import { maxManifestBytes } from '../../registry/digests.ts';
 import type { Backend } from '../call.ts';
 import type { ApiRequest } from '../http/request.ts';
+import type { Decision } from '../writes/proposal.ts';
+import { servedKind } from './image-records.ts';
 import { type PushedManifest, parseManifest } from './pushed-manifest.ts';
 import {
   hasJustFailed,
@@ -23,7 +30,7 @@ import {
   unreachableForMs,
 } from './registry-connection.ts';
 import { ensureRegistry, wantedCopies } from './registry-job.ts';
-import { isMember, isOnSharedStorage, type Replica, replicasOf } from './registry-replicas.ts';
+import { isMember, isOnSharedStorage, keyOfReplica, type Replica, replicasOf } from './registry-replicas.ts';
 
 export interface CopyTarget {
   backend: Backend;
@@ -90,6 +97,20 @@ export async function copyPushedVersion(
   await poll(advance, { clock, signal, intervalMs: retryMs, timeoutMs: registryWaitMs.user });
   signal.throwIfAborted();
   return { holders, isSafe: isSafe() };
+}
+
+/** Records on a replica's claim whether another replica has all its images. Returns whether that changed the claim. */
+export async function markReplicated(backend: Backend, name: string, value: boolean): Promise<boolean> {
+  const { kind } = servedKind(backend, names.PersistentVolumeClaim);
+  const claim = backend.cache.kind(kind).get(keyOfReplica(name));
+  if (!claim || claim.fact(isReplicatedClaim) === value) return false;
+  const decide: Decision = (current) => {
+    const object = current.parse();
+    object.metadata.annotations = { ...object.metadata.annotations, [replicatedAnnotation]: String(value) };
+    return { type: 'put', object };
+  };
+  await backend.objects.change(kind, claim.key, decide, { dryRun: false }).catch(undefinedIfNotFound);
+  return true;
 }
 
 /** Gives the replica whatever it lacks of a version. Throws ApiError, with the reason NotFound if no replica has a part. */

@@ -9,18 +9,15 @@ import { Loop } from '../../../lib/loop.ts';
 import { shuffled } from '../../../lib/random.ts';
 import {
   imageNameOf,
-  isReplicatedClaim,
   registryFiles,
   registryRoot,
   replicaNames,
-  replicatedAnnotation,
   revisionPath,
   storageName,
 } from '../../kinds/images/registry-names.ts';
 import type { StoredImage } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
 import { undefinedIf } from '../../meta/api-error.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
 import { namespaceUidOf } from '../admission/stored-images.ts';
 import type { Backend } from '../call.ts';
 import type { HealthCheck } from '../health.ts';
@@ -41,7 +38,7 @@ import { UnreachableRegistryError } from './registry-connection.ts';
 import { ensureRegistry, wantedCopies } from './registry-job.ts';
 import { hasSeveral, hasSpareNode, keyOfReplica, type Replica, replicasOf } from './registry-replicas.ts';
 import { runInReplica } from './registry-script.ts';
-import { copyVersion } from './replica-copies.ts';
+import { copyVersion, markReplicated } from './replica-copies.ts';
 
 interface Version extends ListedVersion {
   namespace: string;
@@ -93,8 +90,11 @@ export class ReplicaRepair {
   async #repair(signal: AbortSignal): Promise<number | undefined> {
     const backend = this.#backend;
     const { cache, clock } = backend;
-    if (cache.kind(names.StoredImage).size === 0) this.#problem = undefined;
-    if (cache.kind(names.StoredImage).size === 0 || cache.isRestoring) return undefined;
+    if (cache.isRestoring) return undefined;
+    if (cache.kind(names.StoredImage).size === 0 && replicasOf(cache).length < wantedCopies) {
+      this.#problem = undefined;
+      return undefined;
+    }
     // A new replica is of use only if there is one to copy from.
     if (replicasOf(cache).some(({ task }) => task)) await ensureRegistry(backend, wantedCopies);
     for (const name of replicaNames) await removeUnusedJob(backend, name);
@@ -105,10 +105,10 @@ export class ReplicaRepair {
     this.#problem = redundancyProblem(survey, this.#copyProblem);
     const surplus = surplusReplica(survey);
     if (surplus && state === stateOf(backend)) return void (await removeReplica(backend, surplus));
+    await markClaims(backend, survey, state);
     const outcome = await this.#copyMissing(survey, signal);
     this.#problem = redundancyProblem(survey, this.#copyProblem);
-    for (const replica of survey.replicas)
-      await markReplicated(backend, replica, isReplicated(survey, replica));
+    await markClaims(backend, survey, state);
     if (outcome === 'paused') return 0;
     const isComplete = survey.replicas.every(({ name, task }) => !task || survey.contents.has(name));
     // A copy can make another replica unnecessary, so it leads to one more survey.
@@ -150,6 +150,20 @@ export class ReplicaRepair {
       }
     if (this.#copyProblem !== undefined) return 'failed';
     return missing.length > 0 ? 'copied' : 'complete';
+  }
+}
+
+/** Tells drains which claims they may leave behind. A survey that `state` no longer describes can only take that back. */
+async function markClaims(backend: Backend, survey: Survey, state: string): Promise<void> {
+  const { cache } = backend;
+  for (const replica of survey.replicas) {
+    const { name } = replica;
+    if (!isReplicated(survey, replica)) await markReplicated(backend, name, false);
+    else if (state === stateOf(backend) && (await markReplicated(backend, name, true))) {
+      // A push may have been recorded just before the write, and found no mark to remove.
+      await cache.waitUntilCurrent();
+      if (state !== stateOf(backend)) await markReplicated(backend, name, false);
+    }
   }
 }
 
@@ -245,17 +259,4 @@ async function deleteObject(
   await backend.objects
     .change(kind, keyOfReplica(name), decide, { dryRun: false })
     .catch(undefinedIf('NotFound', 'Conflict'));
-}
-
-async function markReplicated(backend: Backend, { name, claim }: Replica, value: boolean): Promise<void> {
-  if (isReplicatedClaim(claim) === value) return;
-  const { kind } = servedKind(backend, names.PersistentVolumeClaim);
-  const decide: Decision = (current) => {
-    const object = current.parse<AnyObject>();
-    object.metadata.annotations = { ...object.metadata.annotations, [replicatedAnnotation]: String(value) };
-    return { type: 'put', object };
-  };
-  await backend.objects
-    .change(kind, keyOfReplica(name), decide, { dryRun: false })
-    .catch(undefinedIf('NotFound'));
 }
