@@ -21,7 +21,8 @@ export const copyVolumesHook: StartHook = async ({ node, record, container, spec
   const directory = join(taskDirectory(node, record.uid), 'copies');
   for (const { name, mountPath, readOnly } of container.volumeMounts ?? []) {
     const volume = record.task.spec.volumes?.find((each) => each.name === name);
-    const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
+    // An earlier hook may have a mount at the same path, such as /dev/shm, in which containers can put links.
+    const mount = spec.mounts?.findLast(({ destination }) => destination === mountPath);
     if (!mount || !names.includes(name) || !(volume?.configMap ?? volume?.secret)) continue;
     await mkdir(directory, { recursive: true, mode: 0o711 });
     await mountTmpfs(directory, ['mode=0711', `size=${maxBytes}`]);

@@ -2,9 +2,11 @@
  * Brings the containers of one service up to date with its watched files. It numbers the changes, and remembers for
  * each container the last one that it has got, so a new container gets all changes since watching began.
  */
+
 import { Task } from '../../../api/kinds/resources.ts';
 import { restartAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
 import type { Client } from '../../../client/client.ts';
+import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { counted } from '../../../lib/plural.ts';
 import type { Mount } from '../file/mounts.ts';
@@ -26,6 +28,7 @@ export interface SyncOptions {
   /** The words that come before `tar` and the other programs, if the image's own are not used. */
   toolPrefix: readonly string[];
   client: Pick<Client, 'patch'>;
+  clock: Clock;
   exec(task: Task, command: string[], input?: Buffer): Promise<CommandResult>;
   report(message: string, isProblem?: boolean): void;
 }
@@ -41,10 +44,13 @@ interface Progress {
   number: number;
   /** Unset until the container has been compared with the changes from before its start. */
   isCaughtUp?: boolean;
-  /** The restart count of the container whose restart is awaited. */
-  restartOf?: number;
+  /** The restart count of the container whose restart is awaited, and when to stop waiting. */
+  restart?: { count: number; deadlineMs: number };
   failures: number;
 }
+
+/** How long a restart may take beyond the container's grace period. */
+const restartMarginMs = 60_000;
 
 /** Whether a container must keep its synced files when it restarts. */
 export function keepsFiles(rules: readonly WatchRule[]): boolean {
@@ -112,19 +118,24 @@ export class ServiceSync {
   }
 
   async #syncTask(task: Task): Promise<void> {
-    const { rules, report } = this.#options;
+    const { rules, clock, report } = this.#options;
     const { name, uid = '' } = task.metadata;
     const { restartCount } = statusOf(task)!;
     const key = keepsFiles(rules) ? uid : `${uid} ${restartCount}`;
     const progress = this.#progress.get(key) ?? { number: this.#number, failures: 0 };
     this.#progress.set(key, progress);
-    if (progress.restartOf === restartCount || (progress.isCaughtUp && progress.number === this.#number))
-      return;
+    if (progress.restart?.count === restartCount) {
+      if (clock.monotonicMs() < progress.restart.deadlineMs) return;
+      report(`${name} did not restart; check that its node runs this version of Gantry`, true);
+      delete progress.restart;
+    }
+    if (progress.isCaughtUp && progress.number === this.#number) return;
     const number = this.#number;
     try {
       if (await this.#deliver(task, progress)) {
         await this.#restart(task, restartCount);
-        progress.restartOf = restartCount;
+        const waitMs = task.spec.terminationGracePeriodSeconds * 1000 + restartMarginMs;
+        progress.restart = { count: restartCount, deadlineMs: clock.monotonicMs() + waitMs };
       }
       Object.assign(progress, { number, isCaughtUp: true, failures: 0 });
       this.#lastDelivered.set(uid, number);

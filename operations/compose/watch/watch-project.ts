@@ -139,6 +139,7 @@ class ProjectWatch {
         liveMounts: this.#conversion.local ? service.mounts : [],
         toolPrefix: tools ? [toolPath] : [],
         client,
+        clock,
         exec,
         report: (message, isProblem) => report(service.name, message, isProblem),
       },
