@@ -94,6 +94,6 @@ async function served(port: number, text: string): Promise<void> {
     fetch(`http://127.0.0.1:${port}`, options())
       .then(async (response) => (await response.text()) === text)
       .catch(() => false);
-  if (!(await poll(isServed, { clock: systemClock, intervalMs: 20, timeoutMs: 120_000 })))
+  if (!(await poll(isServed, { clock: systemClock, intervalMs: 20, timeoutMs: 90_000 })))
     throw new Error(`port ${port} did not serve version ${text}`);
 }

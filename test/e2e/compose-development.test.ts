@@ -126,11 +126,14 @@ describe('a Compose project in development', needs(root, program('buildah')), ()
     writeFiles(directory, { 'data/in/live': 'now' });
     expect(await page(port, 'in/live')).toBe('now');
 
+    const inode = await shell('main', 'job/web', 'stat -c %i /www/a');
     writeFiles(directory, { 'www/a~': '2' });
     renameSync(join(directory, 'www/a~'), join(directory, 'www/a'));
     rmSync(join(directory, 'www/b'));
     await serves(port, 'a', '2');
     await serves(port, 'b', '404');
+    // A program that watches the file would lose track of a new one.
+    expect(await shell('main', 'job/web', 'stat -c %i /www/a')).toBe(inode);
 
     writeFiles(directory, { 'start.sh': start('second') });
     await prints('] second');

@@ -72,7 +72,10 @@ export async function writeSnapshot(
   for (const paths of inGroups(directories)) await succeed(['mkdir', '-p', ...paths]);
   if (entries.length === 0) return;
   const archive = await tarOf(entries.map((entry) => ({ ...entry, name: entry.name.slice(1) })));
-  await succeed(['tar', '-xmof', '-', '-C', '/'], archive);
+  const extract = ['tar', '-xmof', '-', '-C', '/'];
+  // Write in place if possible, because watchers such as `node --watch` lose track of a file that is replaced. That
+  // fails for links, read-only files and running programs.
+  if ((await run([...extract, '--overwrite'], archive)).exitCode !== 0) await succeed(extract, archive);
 }
 
 /** Returns whether the container has these contents already, and none of the deleted files. */

@@ -10,8 +10,7 @@ import { isWithin } from '../../../lib/platform.ts';
 
 export interface FileChange {
   path: string;
-  /** A symbolic link counts as a file. */
-  type: 'file' | 'directory';
+  type: 'file' | 'link' | 'directory';
   isRemoved: boolean;
 }
 
@@ -82,7 +81,7 @@ export class TreeWatcher {
     if (before && before !== type) this.#remove(path, before, changes);
     if (!type) return;
     siblings.set(path, type);
-    if (type === 'file' || before !== type) changes.push({ path, type, isRemoved: false });
+    if (type !== 'directory' || before !== type) changes.push({ path, type, isRemoved: false });
     if (type === 'directory' && this.#options.enters(path)) this.#scan(path, changes);
   }
 
@@ -124,7 +123,8 @@ export class TreeWatcher {
 function typeOf(path: string): FileChange['type'] | undefined {
   const stats = tryOrUndefined(() => lstatSync(path));
   if (stats?.isDirectory()) return 'directory';
-  return stats?.isFile() || stats?.isSymbolicLink() ? 'file' : undefined;
+  if (stats?.isSymbolicLink()) return 'link';
+  return stats?.isFile() ? 'file' : undefined;
 }
 
 function existingDirectory(path: string): string {
