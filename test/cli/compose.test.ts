@@ -117,6 +117,18 @@ test('a new file in a bind-mounted directory does not detach its claim', async (
   expect((await run('apply')).code).toBe(0);
 });
 
+test('a directory that has its own claim keeps it when the directory above it is mounted too', async () => {
+  const { run, edit } = await deployed('nested');
+  edit(shop.replace('data:/data', './files/uploads:/uploads'));
+  expect((await run('apply')).code).toBe(0);
+  edit(shop.replace('data:/data', './files:/files", "./files/uploads:/uploads'));
+  expect((await run('apply')).code).toBe(0);
+  const { spec } = await line.cluster.client.get(Job, { namespace: 'nested', name: 'db' });
+  expect(
+    spec.template.spec.containers[0]?.volumeMounts?.map(({ name, mountPath }) => `${name} ${mountPath}`),
+  ).toEqual(['files /files', 'files-uploads /uploads', 'files-uploads /files/uploads']);
+});
+
 test('a renamed service is refused while the old one can write to its volume', async () => {
   const { run, edit } = await deployed('renamed');
   edit(shop.replace('[db]', '[database]').replace('  db:', '  database:'));

@@ -1,8 +1,10 @@
 /** Renders a Compose project: builds its images in the cluster, uploads its mounted folders, and converts it. */
+
 import { dirname, join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Manifest } from '../../apply/manifest.ts';
+import { withKeptClaims } from '../../compose/bind-claims.ts';
 import { readLocalFile } from '../../compose/file/local-file.ts';
 import { loadProject, type Project } from '../../compose/file/project.ts';
 import { provideImages } from '../../compose/images.ts';
@@ -25,7 +27,7 @@ export async function renderCompose(request: RenderRequest, files: readonly stri
     name: access.name,
     onWarning,
   });
-  const conversion = await convertProject(project);
+  const conversion = await withKeptClaims(await convertProject(project), access);
   await fitToNamespace(conversion.objects, project, access);
   const images = await decrypted.hiddenDuring(() => buildImages(request, project), buildSecretFiles(project));
   for (const upload of conversion.uploads) await sendUpload(access, upload);

@@ -52,6 +52,20 @@ export class Definitions {
     return { at, ...identityOf(fields, reference), ...readStorage(fields['x-gantry']) };
   }
 
+  /** For a volume that `driver_opts` binds to a directory of the machine, returns its name and that directory. */
+  boundVolume(reference: Reference): { name: string; directory: string } | undefined {
+    const at = this.#find('volumes', reference);
+    const [options, device] = ['o', 'device'].map((key) => at.get('driver_opts')?.get(key));
+    if (!device || !/^(rw,)?r?bind(,rw)?$/.test(options?.text() ?? '') || at.get('x-gantry'))
+      return undefined;
+    const fields = at.fields(['name', 'external', 'driver', 'driver_opts'], {
+      keys: 'labels',
+      warn: this.#warn,
+    });
+    const { name, isExternal } = identityOf(fields, reference);
+    return isExternal ? undefined : { name, directory: device.path() };
+  }
+
   file(section: 'secrets' | 'configs', reference: Reference): FileDefinition {
     const at = this.#find(section, reference);
     const fields = at.fields(['name', 'external', 'file', 'environment', 'content'], {

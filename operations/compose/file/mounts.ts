@@ -23,6 +23,8 @@ export interface Mount {
   /** For a bind mount, the settings of the claim that may take its place. */
   storage?: Storage | undefined;
   noExec?: boolean;
+  /** For a bind mount that was written as a named volume, the name of that volume. */
+  volumeName?: string;
   noCopy?: boolean | undefined;
   subPath?: string | undefined;
   sizeBytes?: number | undefined;

@@ -39,8 +39,8 @@ export function bindMountsOf({ services }: Project): Mount[] {
   return services.flatMap(({ mounts }) => mounts).filter(({ type }) => type === 'bind');
 }
 
-export function bindClaimName({ source }: Mount, { directory }: Project): string {
-  return objectName(relative(directory, source));
+export function bindClaimName({ source, volumeName }: Mount, { directory }: Project): string {
+  return objectName(volumeName ?? relative(directory, source));
 }
 
 export async function readBindSources(project: Project, target: BindTarget): Promise<BindSources> {
@@ -80,6 +80,27 @@ export function withNestedClaims(project: Project, target: BindTarget): Project 
       }
     return mounts.length === service.mounts.length ? service : { ...service, mounts };
   });
+  return { ...project, services };
+}
+
+/** Turns the named volumes that `driver_opts` binds to a directory into bind mounts, for a local cluster. */
+export function withBoundVolumes(project: Project): Project {
+  const { definitions, warn } = project;
+  const convert = (mount: Mount): Mount => {
+    const { at, type, source, subPath, readOnly, noCopy } = mount;
+    const volume = type === 'volume' && source !== '' ? definitions.boundVolume(mount) : undefined;
+    if (!volume) return mount;
+    const { name, directory } = volume;
+    if (subPath)
+      throw at.error(`subpath is not supported for this volume; mount ${directory}/${subPath} directly`);
+    if (!readOnly && !noCopy && holdsNoFiles(directory))
+      warn(
+        at,
+        `${shownPath(directory)} is empty or missing, and unlike in Docker does not get the image's files`,
+      );
+    return { ...mount, type: 'bind', source: directory, createsSource: 'always', volumeName: name };
+  };
+  const services = project.services.map((service) => ({ ...service, mounts: service.mounts.map(convert) }));
   return { ...project, services };
 }
 

@@ -6,7 +6,7 @@ import type { Mount } from '../file/mounts.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import { backupObjects, labeledClaims } from './backups.ts';
-import { readBindSources, withNestedClaims } from './bind-sources.ts';
+import { readBindSources, withBoundVolumes, withNestedClaims } from './bind-sources.ts';
 import { claimsOf } from './claims.ts';
 import type { ComposeObject } from './compose-object.ts';
 import { ingressObjects } from './ingress.ts';
@@ -42,7 +42,7 @@ export async function convertProject(
   written: Project,
   { local = false, keptClaims = new Set() }: ConvertOptions = {},
 ): Promise<Conversion> {
-  const project = withNestedClaims(written, { local, keptClaims });
+  const project = withNestedClaims(local ? withBoundVolumes(written) : written, { local, keptClaims });
   const binds = await readBindSources(project, { local, keptClaims });
   const inputs = { project, binds, local };
   const objects = objectsOf(inputs, new Map());

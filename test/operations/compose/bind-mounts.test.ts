@@ -110,6 +110,18 @@ describe('on a local cluster', () => {
     expect(container('web').volumeMounts?.[0]).toMatchObject({ subPath: 'uploads', readOnly: true });
   });
 
+  test('a named volume that is bound to a directory is that directory, unless its claim is kept', async () => {
+    const files = app(
+      'volumes: [media:/media]\nvolumes: {media: {driver_opts: {type: none, o: bind, device: /srv/films}}}',
+    );
+    const volumesOf = async (keptClaims: Set<string>) =>
+      (await converted(files, { local: true, keptClaims })).job('app').template.spec.volumes;
+    expect(await volumesOf(new Set())).toEqual([{ name: 'media', hostPath: { path: '/srv/films' } }]);
+    expect(await volumesOf(new Set(['media']))).toEqual([
+      { name: 'media', persistentVolumeClaim: { claimName: 'media' } },
+    ]);
+  });
+
   test('a link that a container may have made gives a warning', async () => {
     const directory = directoryWith({ ...nested, 'data/file': '' });
     symlinkSync('/usr', join(directory, 'data/uploads'));

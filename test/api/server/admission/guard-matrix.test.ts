@@ -402,7 +402,8 @@ const paths: Path[] = [
     },
     request: (cell) => patch(tenant, `${urlOf(Job, cell)}/scale`, { spec: { replicas: 1 } }),
     // Scaling needs no permission for a class or a queue, and a job stays in the queue that it started in.
-    applies: ({ name }) => !/priority|queue|binding|another namespace/.test(name),
+    // The administrator who creates this job may also give it a grant.
+    applies: ({ name }) => !/priority|queue|binding|another namespace|grant/.test(name),
   },
   {
     name: 'create a Reservation',
