@@ -192,6 +192,20 @@ describe('a Compose project in development', needs(root, program('buildah')), ()
     await serves(port, 'a', 'b');
   });
 
+  it('starts a service again that has exited, when its file is corrected', release, async () => {
+    const watch = [{ path: 'start.sh', action: 'sync+restart', target: '/start.sh' }];
+    const directory = project(
+      { app: { build: '.', command: 'sh /start.sh', stop_grace_period: '0s', develop: { watch } } },
+      { Dockerfile: 'FROM busybox\nCOPY start.sh /\n', 'start.sh': 'echo first; sleep 9999' },
+    );
+    const { prints } = await watching(directory, 'exited');
+    await prints('] first');
+    writeFiles(directory, { 'start.sh': 'exit 3' });
+    await prints('exited with code 3');
+    writeFiles(directory, { 'start.sh': 'echo corrected; sleep 9999' });
+    await prints('] corrected');
+  });
+
   it(
     'gets writable copies, shared claims and synced files on a cluster that is not local',
     release,

@@ -149,7 +149,7 @@ class ProjectWatch {
       const tasks = this.#tasksOf(service);
       await sync.sync(tasks);
       if (this.#outdated.has(watched) || !sync.needsDeployment(tasks)) return;
-      report(service.name, 'has crashed, so it is deployed again with the changed files');
+      report(service.name, 'is not running, so it is deployed again with the changed files');
       watched.generation++;
       this.#markOutdated(watched);
     };
