@@ -54,9 +54,10 @@ test('delete keeps the volumes, and a later apply does not shrink them', async (
     code: 0,
     err: expect.stringContaining('gantry delete pvc data -n kept'),
   });
-  expect((await line.gantry('get jobs,services,secrets,pvc -o name -n kept')).out).toBe(
-    'persistentvolumeclaim/data\n',
-  );
+  // The Secret of the application's release has no label, and is left to the garbage collector.
+  expect(
+    (await line.gantry('get jobs,services,secrets,pvc -l compose.gantry.dev/project -o name -n kept')).out,
+  ).toBe('persistentvolumeclaim/data\n');
   edit(shop);
   expect((await run('apply')).code).toBe(0);
   const claim = await line.cluster.client.get(PersistentVolumeClaim, { namespace: 'kept', name: 'data' });
