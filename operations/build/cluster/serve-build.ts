@@ -4,7 +4,7 @@
  * Invariant: the cache's volume gets no file with a secret, even if the task is killed.
  */
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { execa } from 'execa';
@@ -111,11 +111,16 @@ async function prepareDirectories(): Promise<string> {
     // The name of the directory of cache mounts depends on the version of buildah.
     'tmp/buildah-cache': 'mounts',
     'tmp/buildah-cache-0': 'mounts',
+    // Without these records of the registry's layers, each push would compress and upload all layers again.
+    '/var/lib/containers/cache': 'blob-info',
+    '/root/.local/share/containers/cache': 'blob-info',
   };
-  for (const name of ['tmp', 'containers']) await mkdir(join(scratch, name), { recursive: true });
+  await mkdir(join(scratch, 'containers'), { recursive: true });
   for (const [path, target] of Object.entries(links)) {
     await mkdir(join(cachePath, target), { recursive: true });
-    await symlink(join(cachePath, target), join(scratch, path));
+    const link = resolve(scratch, path);
+    await mkdir(dirname(link), { recursive: true });
+    await symlink(join(cachePath, target), link);
   }
   // buildah copies secrets into the directory of its containers. This link leads each task to a directory of its own.
   await symlink(join(scratch, 'containers'), join(cachePath, 'storage/overlay-containers')).catch(
