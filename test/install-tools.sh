@@ -47,6 +47,7 @@ install "$tools/coredns" coredns=1.8.4
 [ "$tier" = release ] || exit 0
 install "$tools/pytorch" pytorch-cpu=2.14.1
 install "$tools/buildah" buildah=1.43 netavark
+install "$tools/gitea" gitea=1.25.5
 install "$tools/tilt" tilt=0.36.3
 install "$tools/stern" stern=1.34.0
 pepr=pepr@1.1.4

@@ -1,7 +1,9 @@
 /** Waits until the workloads of a release are ready, and ends the wait early if their new tasks keep failing. */
+
+import { isKind } from '../../api/kinds/health/related.ts';
 import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import { traitsOf } from '../../api/kinds/names.ts';
-import { Task } from '../../api/kinds/resources.ts';
+import { Ingress, Service, Task } from '../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
@@ -10,7 +12,9 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
-import { repeat } from '../../lib/poll.ts';
+import { poll, repeat } from '../../lib/poll.ts';
+import type { AppliedObject } from '../apply/decide-rollback.ts';
+import { healthReader } from '../objects/health-reader.ts';
 import type { Fetched } from '../objects/object-source.ts';
 import { followTogether } from '../progress/follow-together.ts';
 import { lastExitAmong } from '../progress/job-failure.ts';
@@ -19,6 +23,7 @@ import type { AppAccess } from './app-access.ts';
 import { isRun } from './apply-release.ts';
 
 const checkMs = 2000;
+const routingTimeoutMs = 30_000;
 
 export interface FollowRequest {
   timeoutMs: number;
@@ -32,7 +37,7 @@ export interface FollowRequest {
 /** Throws ApiError Conflict if a workload fails, and Timeout if the time runs out or the signal aborts. */
 export async function followRelease(
   access: AppAccess,
-  applied: readonly Fetched[],
+  applied: readonly AppliedObject[],
   { timeoutMs, failFastSince }: FollowRequest,
 ): Promise<void> {
   const { clock, onProgress: onUpdate } = access;
@@ -63,6 +68,33 @@ export async function followRelease(
     () => following,
   );
   await Promise.race([following, checking]).finally(() => ended.abort());
+  await waitForIngresses(access, applied);
+}
+
+/**
+ * If the release has changed an Ingress or a Service, waits until the Ingresses have backends. Otherwise it does not,
+ * because an outage that the release did not cause must not block it.
+ */
+async function waitForIngresses(
+  { client, clock, signal }: AppAccess,
+  applied: readonly AppliedObject[],
+): Promise<void> {
+  const ingresses = applied.filter(({ object }) => isKind(object, Ingress));
+  const changesRouting = applied.some(
+    ({ object, verb }) => verb !== 'unchanged' && (isKind(object, Ingress) || isKind(object, Service)),
+  );
+  const haveBackends = async (isLast: boolean): Promise<boolean> => {
+    const readHealth = healthReader(client, clock.now());
+    for (const { resource, object } of ingresses) {
+      const health = await readHealth(await client.get(resource, object.metadata));
+      if (health?.state !== 'Unavailable') continue;
+      if (isLast) throw new ApiError('Conflict', `ingress/${object.metadata.name}: ${health.message}`);
+      return false;
+    }
+    return true;
+  };
+  if (changesRouting)
+    await poll(haveBackends, { clock, signal, intervalMs: 250, timeoutMs: routingTimeoutMs });
 }
 
 async function hasStagedRelease({ client }: AppAccess, services: readonly Fetched[]): Promise<boolean> {

@@ -121,6 +121,11 @@ export class SeparateMachine {
     return execa('nsenter', this.#inside(...words));
   }
 
+  /** The words before a command that run it in the machine's network namespace. */
+  get enter(): string[] {
+    return ['nsenter', ...this.#inside()];
+  }
+
   /** Returns the nsenter arguments that run the command on this machine. */
   #inside(...words: string[]): string[] {
     return [`--net=/var/run/netns/${this.#namespace}`, ...words];

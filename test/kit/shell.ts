@@ -2,8 +2,9 @@
  * A long-lived shell that runs programs one at a time. Forking a test process that hosts a server takes 25
  * ms, during which the server is blocked. Forking a shell takes 1 ms.
  */
-import { spawn } from 'node:child_process';
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import type { Readable, Writable } from 'node:stream';
 
 export interface Run {
   exitCode: number;
@@ -18,11 +19,14 @@ export interface RunOptions {
 }
 
 export class Shell {
-  readonly #process = spawn('sh', { stdio: ['pipe', 'pipe', 'inherit'] });
+  readonly #process: ChildProcessByStdio<Writable, Readable, null>;
   /** A delimiter that is printed after each program's output, followed by its exit code. */
   readonly #mark = `\n${randomUUID()} `;
 
-  constructor() {
+  /** `wrapper` is a command that runs the shell, such as `nsenter` with its flags. */
+  constructor(wrapper: readonly string[] = []) {
+    const [program = '', ...args] = [...wrapper, 'sh'];
+    this.#process = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
     this.#process.stdout.setEncoding('utf8');
   }
 

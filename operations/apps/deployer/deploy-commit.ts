@@ -5,6 +5,7 @@ import { isGood, shortCommit } from '../../../api/kinds/applications/application
 import type { Application } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import type { Client } from '../../../client/client.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { desiredObjects } from '../../apply/manifest-objects.ts';
 import type { BuildTools } from '../../build/build-tools.ts';
@@ -30,6 +31,8 @@ import type { GitRepository } from './git-repository.ts';
 export interface Workshop {
   repository: GitRepository;
   buildTools: BuildTools;
+  /** Returns a client that reports the warnings of the API server. */
+  clientWith(onWarning: (text: string) => void): Client;
   /** The environment of Helm and Kustomize. */
   env: ToolContext['env'];
   onLog(line: string): void;
@@ -85,7 +88,7 @@ export async function deployCommit(
 async function objectsOfCheckout(
   access: AppAccess,
   { metadata, spec, status }: Application,
-  { repository, buildTools, env, onLog, onWarning }: Workshop & { onWarning(text: string): void },
+  { repository, buildTools, clientWith, env, onLog, onWarning }: Workshop & { onWarning(text: string): void },
 ): Promise<AnyObject[]> {
   const { client, namespace, signal } = access;
   const { directory } = repository;
@@ -123,7 +126,7 @@ async function objectsOfCheckout(
       preview === undefined ? all : previewObjects(all, { name: preview, namespace, onWarning: warn }),
     );
     await requireUnclaimed(client, wanted, access);
-    await validateRelease(access, wanted);
+    await validateRelease({ ...access, client: clientWith(warn) }, wanted);
     const objects = wanted.map(({ object }) => object);
     if (preview !== undefined && urlsOf(objects).length === 0)
       warn('the preview has no URL, because no Ingress or route has a host name');

@@ -48,6 +48,7 @@ runProcess(async () => {
     logger,
     repository,
     buildTools,
+    clientWith: (onWarning) => client.withWarningHandler(onWarning),
     env,
     onLog,
   }).start();

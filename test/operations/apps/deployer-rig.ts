@@ -45,7 +45,11 @@ export async function deployerRig() {
       buildTools,
       env,
     };
-    const deployer = new Deployer({ ...options, onLog: (text) => log.push(text) });
+    const deployer = new Deployer({
+      ...options,
+      clientWith: (onWarning) => cluster.clientAs(accountOf(namespace)).withWarningHandler(onWarning),
+      onLog: (text) => log.push(text),
+    });
     /** Lets virtual time pass only while a release waits, so that it does not race ahead of git. */
     const step = async (): Promise<number | undefined> => {
       let isOver = false;

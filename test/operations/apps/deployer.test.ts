@@ -262,6 +262,28 @@ test('the deployer follows a tag of a private repository, and names a wrong ref'
   );
 });
 
+test('a release whose Ingress has lost its backend is rolled back', async () => {
+  const backend = { service: { name: 'api', port: { number: 80 } } };
+  const ingress = object('networking.k8s.io/v1', 'Ingress', 'api', { spec: { defaultBackend: backend } });
+  await deployFirst();
+  await rig.git.push(
+    shop(
+      '2',
+      ingress,
+      object('v1', 'Service', 'api', { spec: { selector: { app: 'typo' }, ports: [{ port: 80 }] } }),
+    ),
+  );
+  await rig.run();
+  expect((await condition('Released'))?.message).toMatch(
+    /was rolled back: ingress\/api: .*app=typo matches no task/,
+  );
+});
+
+test('the warnings of the API server are part of a release', async () => {
+  await deployFirst('', service('slow', 'shop:1', { priorityClassName: 'none' }));
+  expect((await rig.gantry('app history shop')).out).toMatch(/Warning: .*priorityClassName/);
+});
+
 test('an object of another application is not taken over', async () => {
   const stdin = JSON.stringify(service('api', 'other:1'));
   await rig.gantry('apply -f - --project-name other', { stdin });
