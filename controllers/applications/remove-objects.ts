@@ -9,7 +9,7 @@ import type { Member } from '../../api/kinds/applications/application-shapes.ts'
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
 import { names, traitsOf } from '../../api/kinds/names.ts';
 import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.ts';
-import { undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 
@@ -28,7 +28,7 @@ export type Removal = { member: Member } & (
   | { outcome: 'kept'; reason: string }
 );
 
-/** Deletes the members in reverse order, because later objects may depend on earlier ones. */
+/** Deletes the members in reverse order, because later ones may depend on earlier ones. Keeps those that it may not. */
 export async function removeObjects(
   context: RemovalContext,
   application: KubeObject,
@@ -36,25 +36,27 @@ export async function removeObjects(
 ): Promise<Removal[]> {
   const { client, resourceOf, dryRun, isSpared } = context;
   const claimOwners = new Map<string | undefined, Map<string | undefined, string>>();
-  const removals: Removal[] = [];
-  for (const member of members.toReversed()) {
+  const remove = async (member: Member): Promise<Removal | undefined> => {
     const resource = await resourceOf(member);
     const live = resource && (await client.get(resource, member).catch(undefinedIfNotFound));
-    if (!resource || !live || !belongsTo(live, application)) {
-      removals.push({ member, outcome: 'absent' });
-      continue;
-    }
-    if (isSpared?.(live as AnyObject)) continue;
+    if (!resource || !live || !belongsTo(live, application)) return { member, outcome: 'absent' };
+    if (isSpared?.(live as AnyObject)) return undefined;
     const { namespace, uid } = live.metadata;
     if (!claimOwners.has(namespace)) claimOwners.set(namespace, await ownersOfClaims(context, namespace));
     const reason = whyKept(live, claimOwners.get(namespace)?.get(uid));
-    if (reason === undefined)
-      await client
-        .delete(resource, member, { preconditions: { uid }, propagationPolicy: 'Background', dryRun })
-        .catch(undefinedIfNotFound);
-    removals.push(
-      reason === undefined ? { member, outcome: 'deleted' } : { member, outcome: 'kept', reason },
-    );
+    if (reason !== undefined) return { member, outcome: 'kept', reason };
+    await client
+      .delete(resource, member, { preconditions: { uid }, propagationPolicy: 'Background', dryRun })
+      .catch(undefinedIfNotFound);
+    return { member, outcome: 'deleted' };
+  };
+  const removals: Removal[] = [];
+  for (const member of members.toReversed()) {
+    const removal = await remove(member).catch((error: unknown): Removal => {
+      if (!hasReason(error, 'Forbidden')) throw error;
+      return { member, outcome: 'kept', reason: error.message };
+    });
+    if (removal) removals.push(removal);
   }
   return removals;
 }

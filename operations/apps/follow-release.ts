@@ -132,8 +132,9 @@ async function requireNoFailingTask(
   if (!first || tasks.some((task) => !failing.includes(task) && healthOf(task).state === 'Progressing'))
     return;
   const details = keepsCrashing(first) ? await lastExitAmong(access, [first]) : [];
-  const summary = `task/${first.metadata.name} keeps failing: ${withoutProgramText(healthOf(first).message)}`;
-  throw new ApiError('Conflict', [summary, ...details].join('\n  '));
+  const cause = details.length > 0 ? details.join('\n  ') : withoutProgramText(healthOf(first).message);
+  const name = `task/${first.metadata.name}`;
+  throw new ApiError('Conflict', `${name} keeps failing: ${cause.replace(`${name}: `, '')}`);
 }
 
 /** Returns whether a container has exited three times. */

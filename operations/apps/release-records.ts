@@ -21,6 +21,7 @@ import { sameJson } from '../../lib/json.ts';
 import type { Manifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
+import { isRun } from './apply-release.ts';
 import { urlsOf } from './urls.ts';
 
 const keptReleases = 10;
@@ -55,7 +56,11 @@ export async function beginRelease(
   const fields = { ...origin, ...(images.length > 0 && { images }), ...(uploads.length > 0 && { uploads }) };
   const application = await addRelease(access, { ...fields, phase: 'Underway' }, (status, owner) => {
     for (const other of status.releases?.slice(0, -1) ?? []) if (isActive(other)) other.phase = 'Superseded';
-    const members = [...adopted, ...(status.objects ?? []), ...objects.map(memberOf)];
+    const members = [
+      ...adopted,
+      ...(status.objects ?? []),
+      ...objects.map((object) => ({ ...memberOf(object), ...(isRun({ object }) && { run: true }) })),
+    ];
     status.objects = [...new Map(members.map((member) => [memberKey(member), member])).values()];
     also?.(status);
     const metadata = {

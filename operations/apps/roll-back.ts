@@ -70,14 +70,20 @@ export async function restoreRelease(
   const left = appliedRelease(application.status);
   const leftObjects =
     left && (await readRelease(access, application, left.number).catch(undefinedIfNotFound));
-  const { release } = await beginRelease(access, { objects, origin: originOfRollback(target) });
   const trusted: DesiredObject[] = [];
+  const warnings: string[] = [];
   for (const one of wanted.filter(isRestorable))
     if (await isWithinEditorsReach(access, application, one)) trusted.push(one);
     else
-      access.onProgress(
+      warnings.push(
         `${shownMember(memberOf(one.object))} kept: the role edit may not restore it; apply its earlier file`,
       );
+  for (const text of warnings) access.onProgress(text);
+  const origin = {
+    ...originOfRollback(target),
+    ...(warnings.length > 0 && { warnings: warnings.slice(0, 20) }),
+  };
+  const { release } = await beginRelease(access, { objects, origin });
   try {
     const applied = await restoreObjects(access, trusted);
     if (wait) await followRelease(access, applied, wait);

@@ -6,6 +6,7 @@ import {
   conditionsShape,
   count,
   durationText,
+  flag,
   list,
   objectShape,
   oneOf,
@@ -104,6 +105,9 @@ const memberShape = closedObject({
   kind: text('The kind of the object.'),
   namespace: optional(text('The namespace of the object. Unset if it is cluster-scoped.')),
   name: text('The name of the object.'),
+  run: optional(
+    flag('Whether the object is a run, such as a migration, which may be deleted once it has finished.'),
+  ),
   kept: optional(text('Why the object is still listed, although the running release does not have it.')),
 });
 

@@ -1,6 +1,6 @@
 /** The health of an Application: that of its workloads, its last release and its deployer. Pure functions. */
 import { type Health, health, isProblem, worstFirst } from '../../meta/health.ts';
-import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
 import { type Application, DaemonSet, Deployment, Ingress, Job, StatefulSet } from '../resources.ts';
@@ -25,13 +25,13 @@ export function memberHealths(
 ): MemberHealth[] {
   const { metadata, status } = application;
   return (status.objects ?? [])
-    .flatMap(({ apiVersion, kind, namespace, name, kept }): MemberHealth[] => {
+    .flatMap(({ apiVersion, kind, namespace, name, run, kept }): MemberHealth[] => {
       const resource = memberKinds.find((each) => each.apiVersion === apiVersion && each.kind === kind);
-      if (!resource || kept !== undefined || namespace !== metadata.namespace) return [];
+      if (!resource || run || kept !== undefined || namespace !== metadata.namespace) return [];
       const shown = `${resource.singular}/${name}`;
       const object = related.objects?.named(resource as typeof Job, application, name);
       if (!object) return [health('Degraded', 'Missing', `${shown} does not exist`)];
-      const found = (object as AnyObject).spec?.['type'] === 'Batch' ? undefined : healthOf(object, related);
+      const found = healthOf(object, related);
       return found ? [{ ...found, object, message: `${shown}: ${found.message || found.reason}` }] : [];
     })
     .sort(worstFirst);
@@ -49,6 +49,9 @@ export function applicationHealth(application: Application, related: Related, he
   const own = spec.source && deliveryHealth(application, related, healthOf);
   if (own) return isProblem(own) && !current ? { ...own, state: 'Unavailable' } : own;
   if (isProblem(worst) || worst.state === 'Progressing' || worst.state === 'Unknown') return worst;
+  const last = status.releases?.at(-1);
+  if (!current && last?.phase === 'Failed')
+    return health('Degraded', 'Failed', `${releaseName(last)} failed, and none has succeeded`);
   return health('Healthy', 'Running', current ? `${releaseName(current)} is running` : '');
 }
 

@@ -73,7 +73,11 @@ export async function deployCommit(
     const reverts = request !== undefined && isGood(last);
     if (reverts) await restoreObjects(access, await desiredOfRelease(access, application, last.number));
     await changeStatus(access, (status) => {
-      Object.assign(status.releases?.find(({ number }) => number === last.number) ?? {}, origin);
+      Object.assign(
+        status.releases?.find(({ number }) => number === last.number) ?? {},
+        { warnings: undefined },
+        origin,
+      );
       if (reverts) delete status.drift;
       also(status);
     });

@@ -58,6 +58,8 @@ export class Deployer {
   #branches: { generation: number | undefined; commits: ReadonlyMap<string, string> } | undefined;
   /** Aborting this ends the wait for a release, which then continues unless a newer one takes its place. */
   #waiting = new AbortController();
+  /** Aborting this ends the build of a commit, so that a rollback need not wait for it. */
+  #building = new AbortController();
   #retry = { attempt: '', failures: 0, atMs: 0 };
   #discovery: Discovery;
 
@@ -139,7 +141,8 @@ export class Deployer {
   /** Takes one step toward the wanted release. */
   async advance(signal: AbortSignal): Promise<number | undefined> {
     this.#waiting = new AbortController();
-    const waiting = AbortSignal.any([signal, this.#waiting.signal]);
+    this.#building = new AbortController();
+    const interruptions = { continue: [this.#waiting.signal], deploy: [this.#building.signal], rollBack: [] };
     const application = await this.#read(this.#access(signal));
     if (!application?.spec.source) return undefined;
     const step = decideStep(application, this.#head, this.#options.clock.monotonicMs() >= this.#retry.atMs);
@@ -150,10 +153,14 @@ export class Deployer {
     // The last release may have defined new kinds.
     if (step.type !== 'continue') this.#discovery = new Discovery(this.#options.client, this.#options.clock);
     const progress = new ProgressWriter(this.#access(signal));
-    const access = this.#access(step.type === 'continue' ? waiting : signal);
-    await this.#act({ ...access, onProgress: (text) => progress.report(text) }, application, step).finally(
-      () => progress.close(),
-    );
+    const access = this.#access(AbortSignal.any([signal, ...interruptions[step.type]]));
+    try {
+      await this.#act({ ...access, onProgress: (text) => progress.report(text) }, application, step);
+    } catch (error) {
+      if (!access.signal.aborted) throw error;
+    } finally {
+      await progress.close();
+    }
     return 0;
   }
 
@@ -237,7 +244,10 @@ export class Deployer {
       const state = [generation, annotations[requestAnnotation], annotations[previewCommitAnnotation]];
       if (application && !sameJson(state, seen)) {
         this.wake();
-        if (pendingRequest(application)?.type === 'rollback') this.#interrupt();
+        if (pendingRequest(application)?.type === 'rollback') {
+          this.#building.abort();
+          this.#interrupt();
+        }
       }
       seen = state;
       return false;

@@ -14,7 +14,7 @@ import type { Preview } from '../../../api/kinds/applications/application-shapes
 import { conditionTypes, currentRelease } from '../../../api/kinds/applications/application-state.ts';
 import { previewName, previewNamespace } from '../../../api/kinds/applications/preview-names.ts';
 import { Application, Secret, ServiceAccount } from '../../../api/kinds/resources.ts';
-import { ApiError, undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import { ApiError, hasReason, undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { createIfMissing } from '../../../client/create-if-missing.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -161,5 +161,15 @@ async function copyPrerequisites(
   for (const { name, tags = [], digest } of await listStoredImages(client, namespace))
     for (const image of built.has(digest) ? [] : tags.map((tag) => `${name}:${tag}`))
       if (!copied.has(image))
-        await copyStoredImage({ ...buildTools, namespace: to, fromNamespace: namespace, image, signal });
+        await copyStoredImage({
+          ...buildTools,
+          namespace: to,
+          fromNamespace: namespace,
+          image,
+          signal,
+        }).catch((error: unknown) => {
+          // A name with a registry host needs a permission of its own. The preview can still pull such an image.
+          if (!hasReason(error, 'Forbidden')) throw error;
+          context.onProgress(error.message);
+        });
 }

@@ -169,6 +169,15 @@ describe('a Compose project', () => {
   });
 });
 
+test('a finished migration may be deleted, but a missing service or a failed first release is a problem', async () => {
+  const healthIn = async () => (await line.gantry('app list')).out;
+  await apply('', service('migrate', 'shop:1', { type: 'Batch', backoffLimit: -1 }));
+  expect(await healthIn()).toContain('release 1 failed, and none has succeeded');
+  await apply('', service('migrate', 'shop:1', { type: 'Batch' }), service('api', 'shop:1'));
+  for (const name of ['migrate', 'api']) await client.delete(Job, key(name));
+  expect(await healthIn()).toContain('shop: job/api does not exist');
+});
+
 describe('deleting an application', () => {
   test('deletes its objects and releases, and keeps its claims', async () => {
     await apply('', service('api', 'shop:1'), claim('data'), quota);
@@ -196,10 +205,9 @@ application/shop deleted
     await line.cluster
       .clientAs(user)
       .updateStatus(Application, { ...application!, status: { ...application!.status, objects } });
-    expect((await line.gantry('app delete shop', { user })).err).toContain(
-      'cannot delete resource "resourcequotas"',
+    expect((await line.gantry('app delete shop', { user })).out).toMatch(
+      /resourcequota\/team kept: .* cannot delete/,
     );
-    expect((await line.gantry('delete application shop', { user })).code).toBe(0);
     expect(await jobs()).toEqual([]);
     await client.get(ResourceQuota, key('team'));
     await client.get(ConfigMap, key('foreign'));

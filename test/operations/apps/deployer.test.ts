@@ -280,8 +280,15 @@ test('a release whose Ingress has lost its backend is rolled back', async () => 
 });
 
 test('the warnings of the API server are part of a release', async () => {
-  await deployFirst('', service('slow', 'shop:1', { priorityClassName: 'none' }));
-  expect((await rig.gantry('app history shop')).out).toMatch(/Warning: .*priorityClassName/);
+  await deployFirst(
+    '',
+    service('small', '', {
+      template: {
+        spec: { containers: [{ name: 'main', image: 'shop:1', resources: { requests: { memory: 128 } } }] },
+      },
+    }),
+  );
+  expect((await rig.gantry('app history shop')).out).toMatch(/Warning: .*memory/);
 });
 
 test('an object of another application is not taken over', async () => {
