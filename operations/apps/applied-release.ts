@@ -5,9 +5,10 @@ import {
   isGood,
   memberKey,
   memberOf,
+  releaseSecretName,
 } from '../../api/kinds/applications/application-state.ts';
 import { traitsOf } from '../../api/kinds/names.ts';
-import { Application } from '../../api/kinds/resources.ts';
+import { Application, Secret } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
@@ -84,6 +85,11 @@ export async function forgetDeleted(access: AppAccess, deleted: readonly Located
       ? []
       : left;
   }).catch(undefinedIf('Forbidden'));
-  if (application && !application.status.objects?.length)
-    await access.client.delete(Application, application.metadata).catch(undefinedIf('NotFound', 'Forbidden'));
+  if (!application || application.status.objects?.length) return;
+  const { client, namespace } = access;
+  const ignored = undefinedIf('NotFound', 'Forbidden');
+  await client.delete(Application, application.metadata).catch(ignored);
+  // The releases hold the project's Secrets, so they go at once, without waiting for the garbage collector.
+  for (const { number } of application.status.releases ?? [])
+    await client.delete(Secret, { namespace, name: releaseSecretName(application, number) }).catch(ignored);
 }

@@ -18,6 +18,8 @@ import { GitRepository } from './git-repository.ts';
 import { webhookServer } from './webhook.ts';
 
 runProcess(async () => {
+  // The first process of a container ignores SIGTERM until it has a handler.
+  const ended = terminated();
   const { env, argv } = process;
   const [, , name = ''] = argv;
   const config = await inClusterConfig();
@@ -54,7 +56,7 @@ runProcess(async () => {
   }).start();
   const server = webhookServer({ secret: () => deployer.webhookSecret, onPush: () => deployer.wake() });
   await once(server.listen(webhookPort), 'listening');
-  await terminated();
+  await ended;
   server.close().closeAllConnections();
   await deployer.stop();
   process.exit(0);
