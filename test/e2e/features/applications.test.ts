@@ -5,7 +5,7 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { request } from 'node:http';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Application, ConfigMap, Job, Node, Secret } from '../../../api/kinds/resources.ts';
+import type { Application, ConfigMap, Job, Node, Secret, Task } from '../../../api/kinds/resources.ts';
 import { systemPath } from '../../../lib/engines.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { GitServer } from '../../kit/git-server.ts';
@@ -146,7 +146,10 @@ spec:
     );
     await team.waitFor('job/shop-deployer', 'create');
     await team.output('set', 'env', 'job/shop-deployer', `PATH=${helmDirectory}:${systemPath}`);
-    await team.output('rollout', 'status', 'job/shop-deployer');
+    await eventually('only the changed deployer is left', async () => {
+      const tasks = await team.list<Task>('tasks', '-l', 'gantry.dev/job=shop-deployer');
+      return tasks.length > 0 && tasks.every(({ spec }) => JSON.stringify(spec).includes(helmDirectory));
+    });
     await team.output('app', 'sync', 'shop');
     const settings = async () => (await team.get<ConfigMap>('configmap', 'shop')).data;
     const { token } = (await settings())!;
