@@ -8,18 +8,24 @@ import type { AppliedObject } from '../apply/decide-rollback.ts';
 import { isGantryJob, JobOrder } from '../apply/job-order.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { ServerDryRun } from '../apply/server-dry-run.ts';
+import { serverSideManager } from '../apply/server-side-apply.ts';
 import { planConsequences } from '../history/undo-safety.ts';
 import { shownName } from '../objects/resource-names.ts';
 import type { AppAccess } from './app-access.ts';
 
-export const writeSettings: ApplySettings = {
-  parameters: { fieldManager: applyManager, fieldValidation: 'Strict' },
-  clientDryRun: false,
-};
-export const dryRunSettings: ApplySettings = {
-  ...writeSettings,
-  parameters: { ...writeSettings.parameters, dryRun: true },
-};
+const parameters = { fieldManager: applyManager, fieldValidation: 'Strict' } as const;
+
+/**
+ * Client-side apply replaces a list as a whole, which would remove the CA bundles that a chart's job or cert-manager has
+ * written into a list of webhooks. Server-side apply keeps them.
+ */
+export function settingsFor({ resource }: DesiredObject, { dryRun = false } = {}): ApplySettings {
+  const serverSide = resource.kind.endsWith('WebhookConfiguration') && {
+    fieldManager: serverSideManager,
+    force: true,
+  };
+  return { parameters: { ...parameters, dryRun }, clientDryRun: false, ...(serverSide && { serverSide }) };
+}
 
 /** Sorts the objects so that each comes after those that it may need. A folder's files are in no such order. */
 export function inCreationOrder(wanted: readonly DesiredObject[]): readonly DesiredObject[] {
@@ -41,7 +47,10 @@ export async function validateRelease(
   { client }: AppAccess,
   wanted: readonly DesiredObject[],
 ): Promise<void> {
-  const dryRun = new ServerDryRun(client, dryRunSettings);
+  const dryRun = new ServerDryRun(client, {
+    parameters: { ...parameters, dryRun: true },
+    clientDryRun: false,
+  });
   /** The names of the roles and cluster-wide settings that the release creates, which admission looks up. */
   const pending: string[] = [];
   for (const one of wanted) {
@@ -74,7 +83,7 @@ export async function applyInOrder(
   const rerunWait = { clock, signal, onWait, deadlineMs: clock.monotonicMs() + timeoutMs };
   const applied: AppliedObject[] = [];
   for (const one of wanted) {
-    const [result] = await applyManifestObjects(access, [one], { ...writeSettings, rerunWait });
+    const [result] = await applyManifestObjects(access, [one], { ...settingsFor(one), rerunWait });
     const { resource, object } = one;
     applied.push({ ...result!, resource });
     if (result!.verb !== 'unchanged')
@@ -101,7 +110,7 @@ export async function restoreObjects(
   const applied: AppliedObject[] = [];
   for (const one of wanted.filter(isRestorable)) {
     const { resource, object } = one;
-    const [preview] = await applyManifestObjects(access, [one], dryRunSettings);
+    const [preview] = await applyManifestObjects(access, [one], settingsFor(one, { dryRun: true }));
     try {
       const rewind = { resource, key: object.metadata, now: preview!.before, wanted: preview!.object };
       const { protections = [], notes = [] } =

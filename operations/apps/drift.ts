@@ -8,7 +8,7 @@ import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
 import { shownName } from '../objects/resource-names.ts';
 import type { AppAccess } from './app-access.ts';
-import { dryRunSettings, isRestorable } from './apply-release.ts';
+import { isRestorable, settingsFor } from './apply-release.ts';
 
 export interface Drift {
   wanted: DesiredObject;
@@ -22,7 +22,9 @@ export async function findDrift({ client }: AppAccess, wanted: readonly DesiredO
   for (const one of wanted.filter(isRestorable)) {
     const name = shownName(one.resource, one.object.metadata.name);
     try {
-      const { verb, before, object } = (await applyTogether(client, [one], dryRunSettings))[0]!;
+      const { verb, before, object } = (
+        await applyTogether(client, [one], settingsFor(one, { dryRun: true }))
+      )[0]!;
       const fields =
         before && verb === 'configured' ? changedFields(contentOf(before), contentOf(object)) : [];
       if (!before) found.push({ wanted: one, text: `${name} was deleted` });
@@ -45,8 +47,9 @@ function contentOf({
   return { ...content, metadata: { labels, annotations: others } };
 }
 
+/** `right` is the result of applying the release again. A field that only `left` has was added by another writer. */
 function changedFields(left: unknown, right: unknown, path = ''): string[] {
-  if (sameJson(left ?? null, right ?? null)) return [];
+  if (right === undefined || sameJson(left, right)) return [];
   if (Array.isArray(left) && Array.isArray(right) && left.length === right.length)
     return left.flatMap((item, index) => changedFields(item, right[index], `${path}[${index}]`));
   if (!isJsonObject(left) || !isJsonObject(right)) return [path];

@@ -12,6 +12,7 @@ import type { BuildTools } from '../../build/build-tools.ts';
 import { readIdentities } from '../age-keys.ts';
 import { type AppAccess, changeStatus } from '../app-access.ts';
 import { inCreationOrder, restoreObjects, validateRelease } from '../apply-release.ts';
+import { findDrift } from '../drift.ts';
 import { markManifests, requireUnclaimed } from '../membership.ts';
 import {
   beginRelease,
@@ -71,7 +72,13 @@ export async function deployCommit(
       return origin.commit;
     }
     const reverts = request !== undefined && isGood(last);
-    if (reverts) await restoreObjects(access, await desiredOfRelease(access, application, last.number));
+    const drift = reverts
+      ? await findDrift(access, await desiredOfRelease(access, application, last.number))
+      : [];
+    await restoreObjects(
+      access,
+      drift.map(({ wanted }) => wanted),
+    );
     await changeStatus(access, (status) => {
       Object.assign(
         status.releases?.find(({ number }) => number === last.number) ?? {},

@@ -2,7 +2,15 @@
 /** Tests the deployer, as the service account that `gantry app create` makes, against a real Git server. */
 import { execa } from 'execa';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { Application, ConfigMap, Job, PersistentVolumeClaim, Secret } from '../../../api/kinds/resources.ts';
+import {
+  Application,
+  ClusterRoleBinding,
+  ConfigMap,
+  Job,
+  PersistentVolumeClaim,
+  Secret,
+  ValidatingWebhookConfiguration,
+} from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { SimulatedCrash } from '../../../client/testing/faulty-client.ts';
@@ -186,6 +194,36 @@ test('drift is reported without values, and reverted on request', async () => {
     '1',
     ['Succeeded'],
   ]);
+});
+
+test('a CA bundle that another writer injects into a webhook is no drift, and survives a release', async () => {
+  const clientConfig = { url: 'https://hook.example' };
+  const webhook = (timeoutSeconds: number) =>
+    object('admissionregistration.k8s.io/v1', 'ValidatingWebhookConfiguration', 'check', {
+      webhooks: [
+        {
+          name: 'check.example.com',
+          admissionReviewVersions: ['v1'],
+          sideEffects: 'None',
+          clientConfig,
+          timeoutSeconds,
+        },
+      ],
+    });
+  await rig.client.create(ClusterRoleBinding, {
+    metadata: { name: 'deployer' },
+    roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
+    subjects: [{ kind: 'ServiceAccount', ...key('deployer') }],
+  });
+  await deployFirst('--revert-drift', webhook(5));
+  const caBundle = btoa('certificate');
+  const body = [{ op: 'add', path: '/webhooks/0/clientConfig/caBundle', value: caBundle }];
+  await rig.client.patch(ValidatingWebhookConfiguration, { name: 'check' }, { type: 'json', body });
+  expect((await rig.run()).drift).toBeUndefined();
+  await rig.git.push(shop('1', webhook(6)));
+  await rig.run();
+  const { webhooks } = await rig.client.get(ValidatingWebhookConfiguration, { name: 'check' });
+  expect(webhooks).toMatchObject([{ clientConfig: { caBundle }, timeoutSeconds: 6 }]);
 });
 
 test('failures never displace the running release, and expired releases lose their Secrets', async () => {
