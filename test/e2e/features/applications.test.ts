@@ -107,6 +107,65 @@ describe.concurrent('an application', needs(root, program('buildah'), program('h
     );
   }, 600_000);
 
+  it('waits for a staged release, and takes the other services back with it', {
+    tags: ['release'],
+    timeout: 600_000,
+  }, async () => {
+    const team = await TestNamespace.create(cluster, 'staged');
+    const git = await server.repository('staged');
+    const push = (version: string) => {
+      const common = {
+        image: 'busybox',
+        pull_policy: 'never',
+        restart: 'always',
+        stop_grace_period: '1s',
+        environment: { VERSION: version },
+      };
+      const web = {
+        ...common,
+        command: ['sh', '-c', 'echo $$VERSION >/tmp/index.html; exec httpd -f -p 80 -h /tmp'],
+        expose: [80],
+        deploy: { resources: { reservations: { cpus: '0.01' } } },
+        'x-gantry': {
+          hosts: ['staged.example'],
+          priority: 'production',
+          scale: { min: 2, max: 3, cpu: '900%' },
+          release: { steps: [{ replicas: 1, pause: 'manual' }] },
+        },
+      };
+      return git.push({
+        'compose.yaml': { services: { web, worker: { ...common, command: 'sleep 9999' } } },
+      });
+    };
+    const workerVersion = async () =>
+      (await team.get<Job>('job', 'worker')).spec.template.spec.containers[0]?.env?.[0]?.value;
+    const status = async () => (await team.get<Application>('application', 'shop')).status;
+    await push('1');
+    await team.output('app', 'create', 'shop', '--git', git.url, '--interval=1s');
+    await team.waitFor('job/web', 'jsonpath={.status.readyReplicas}=2');
+    await push('2');
+    await team.waitFor('job/web', 'jsonpath={.status.release.phase}=Paused');
+    expect([await workerVersion(), (await status()).releases?.at(-1)?.phase]).toEqual(['2', 'Underway']);
+    await team.output('rollout', 'abort', 'job/web');
+    await eventually(
+      'the release is rolled back',
+      async () => (await status()).releases?.at(-1)?.phase === 'RolledBack',
+    );
+    expect([await workerVersion(), await send('staged.example')]).toEqual(['1', '200 1']);
+
+    await push('3');
+    await eventually(
+      'the next release is paused',
+      async () =>
+        (await workerVersion()) === '3' &&
+        (await team.get<Job>('job', 'web')).status.release?.phase === 'Paused',
+    );
+    await team.output('rollout', 'promote', 'job/web');
+    await eventually('the release succeeds', async () => (await status()).release === 3);
+    await team.output('app', 'rollback', 'shop', '--timeout=60s');
+    expect([await workerVersion(), await send('staged.example')]).toEqual(['1', '200 1']);
+  });
+
   it('is rendered by Helm, with values, lookups and hooks', async () => {
     const team = await TestNamespace.create(cluster, 'chart');
     const git = await server.repository('chart');
