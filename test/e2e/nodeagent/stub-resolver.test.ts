@@ -27,7 +27,7 @@ it.each([
     const node = { cgroups: {}, volumeDirectory: ${JSON.stringify(place)}, address: '192.0.2.1' };
     const of = record(task({ spec: { hostNetwork: ${hostNetwork}, dnsPolicy: 'Default' } }));
     const spec = {};
-    await namesHook({ node, record: of, spec, cid: 'c' });
+    await namesHook({ node, record: of, container: of.task.spec.containers[0], spec, cid: 'c' });
     process.stdout.write(spec.mounts.find(({ destination }) => destination === '/etc/resolv.conf').source);`;
   const script = 'mount --bind "$0/stub" /etc/resolv.conf && mount --bind "$0/run" /run && exec "$@"';
   const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', code];

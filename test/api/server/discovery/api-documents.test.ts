@@ -98,6 +98,8 @@ describe('legacy discovery', () => {
       'cronworkflows/status',
       'backfills',
       'backfills/status',
+      'applications',
+      'applications/status',
       'fleetdeployments',
       'fleetdeployments/status',
       'fleetdeployments/scale',
