@@ -62,7 +62,9 @@ git -c user.name=test -c user.email=test@example.com commit -qm change; git rev-
   async function expectDeployed(revision: string, page: string): Promise<void> {
     for (const name of names) {
       await eventuallyPasses(async () => {
-        const { status } = JSON.parse(await cluster.kubectl('get', 'application', name, '-o', 'json'));
+        const { status } = JSON.parse(
+          await cluster.kubectl('get', 'applications.argoproj.io', name, '-o', 'json'),
+        );
         expect(status.conditions).toBeUndefined();
         expect(status.operationState.message).toContain('successfully synced');
         expect(status.sync).toMatchObject({ status: 'Synced', revision });
@@ -98,7 +100,12 @@ git -c user.name=test -c user.email=test@example.com commit -qm change; git rev-
   it('rolls out a new commit, and prunes what it removed', async () => {
     const kept = shop.slice(0, shop.lastIndexOf('---'));
     const revision = await commit(kept.replace('version-1', 'version-2'));
-    await cluster.kubectl('annotate', 'applications', '--all', 'argocd.argoproj.io/refresh=normal');
+    await cluster.kubectl(
+      'annotate',
+      'applications.argoproj.io',
+      '--all',
+      'argocd.argoproj.io/refresh=normal',
+    );
     await expectDeployed(revision, 'version-2');
     expect(await cluster.kubectl('get', 'configmaps', '-A')).not.toContain('obsolete');
   });
@@ -112,7 +119,7 @@ git -c user.name=test -c user.email=test@example.com commit -qm change; git rev-
   });
 
   it('deletes the objects of a deleted application', async () => {
-    await cluster.kubectl('delete', 'applications', '--all', '--timeout=120s');
+    await cluster.kubectl('delete', 'applications.argoproj.io', '--all', '--timeout=120s');
     for (const name of names)
       await eventuallyPasses(async () =>
         expect(await cluster.kubectl('get', 'all,pvc', '-n', name)).toBe(''),
