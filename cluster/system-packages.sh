@@ -113,6 +113,7 @@ for set in "$@"; do
       need kubectl kubernetes-client
       need age age
       need linux.uml user-mode-linux
+      need cc "gcc libc6-dev"
       need docker-registry docker-registry docker-registry
       need curl curl
       need rclone rclone

@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execa, type ResultPromise } from 'execa';
+import { execa, execaSync, type ResultPromise } from 'execa';
 
 const preamble = `#!/bin/sh
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
@@ -40,9 +40,20 @@ export function bootGuest(
     reject: false,
     detached: true,
     timeout,
-    env: { TMPDIR: '/dev/shm' },
+    env: { TMPDIR: '/dev/shm', ...preloadFor(scratch) },
   } as const;
   return execa('sh', ['-c', launcher, 'sh', ...flags, ...consoles], options);
+}
+
+/** On a processor with AMX, the guest's first process crashes without guest-registers.c. */
+function preloadFor(scratch: string): { LD_PRELOAD?: string } {
+  if (!/\bamx_tile\b/.test(readFileSync('/proc/cpuinfo', 'utf8'))) return {};
+  const [source, library] = [
+    join(import.meta.dirname, 'guest-registers.c'),
+    join(scratch, 'guest-registers.so'),
+  ];
+  execaSync('cc', ['-shared', '-fPIC', '-O2', '-Wl,-z,now', '-o', library, source]);
+  return { LD_PRELOAD: library };
 }
 
 export function firstAllowedCpu(): string {
