@@ -18,5 +18,11 @@ export function examineApplication(application: Application, graph: ObjectGraph)
   const deployer = graph.get(Job, application, deployerName(name));
   if (deployer && isProblem(graph.health(deployer))) return { next: deployer };
   const inspect = new Remedies(application, graph).inNamespace('Show its releases', 'app', 'history', name);
-  return { cause: { reason: health.reason, message: `application/${name}: ${health.message}`, inspect } };
+  return {
+    cause: {
+      reason: health.reason,
+      message: `application/${name}: ${health.message.split('\n')[0]}`,
+      inspect,
+    },
+  };
 }
