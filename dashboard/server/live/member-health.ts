@@ -2,7 +2,7 @@
 import { combineLatest, distinctUntilChanged, map, type Observable, switchMap } from 'rxjs';
 import type { Member } from '../../../api/kinds/applications/application-shapes.ts';
 import { memberKey, memberOf } from '../../../api/kinds/applications/application-state.ts';
-import { apiVersionOf, kindsWith, traitsOf } from '../../../api/kinds/names.ts';
+import { apiVersionOf, kindsWith } from '../../../api/kinds/names.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { type Health, health } from '../../../api/meta/health.ts';
 import { sameJson } from '../../../lib/json.ts';
@@ -60,6 +60,6 @@ export function watchMemberHealth(
 
 /** A finished run may be deleted, and so may an object that the running release no longer has. */
 function healthOfAbsent(member: Member): Health | undefined {
-  if (member.kept !== undefined || traitsOf(member).holds === 'run') return undefined;
+  if (member.kept !== undefined || member.run) return undefined;
   return health('Degraded', 'Missing', 'does not exist');
 }

@@ -165,6 +165,16 @@ test("the health of an application's objects follows the objects and the list of
   await becomes({ result: { [apiKey]: { state: 'Degraded', reason: 'Missing' } } });
 });
 
+test('a migration that has been deleted is not missing', async () => {
+  await apply(service('api', 'shop:1'), service('migrate', 'shop:1', { type: 'Batch' }));
+  for (const name of ['migrate', 'api']) await client.delete(Job, { namespace, name });
+  const { becomes } = await served.subscribe(members, 'viewer');
+  await becomes({ result: { [apiKey]: { reason: 'Missing' } } });
+  await becomes({
+    result: expect.not.objectContaining({ 'gantry.dev/Job/team/migrate': expect.anything() }),
+  });
+});
+
 test('a user learns the health only of objects that the user may list', async () => {
   await apply(service('api', 'shop:1'), claim('data'));
   const rules = [
