@@ -294,7 +294,7 @@ const traitsByKind = new Map<string, Traits>(
 
 /** Returns the `basic` traits for a custom kind. */
 export function traitsOf(reference: KindReference): Traits {
-  const group = 'apiVersion' in reference ? (reference.apiVersion.split('/').at(-2) ?? '') : reference.group;
+  const group = 'apiVersion' in reference ? apiGroupOf(reference.apiVersion) : reference.group;
   return traitsByKind.get(`${group}/${reference.kind}`) ?? basic;
 }
 
@@ -316,6 +316,11 @@ export function kindsWith(test: (traits: Traits) => unknown): BuiltinNames[] {
 
 export function listKindOf({ kind, listKind = `${kind}List` }: KindNames): string {
   return listKind;
+}
+
+/** Returns the group of an `apiVersion`, which is '' for the core group. */
+export function apiGroupOf(apiVersion: string): string {
+  return apiVersion.split('/').at(-2) ?? '';
 }
 
 export function apiVersionOf({ group, version }: Pick<KindNames, 'group' | 'version'>): string {

@@ -1,6 +1,6 @@
 /** Makes `gantry apply` record a release of an application, prune it, and roll its services back together. */
 import { applicationAnnotation } from '../../api/kinds/applications/application-names.ts';
-import { currentRelease, memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
+import { currentRelease, memberOf, uniqueMembers } from '../../api/kinds/applications/application-state.ts';
 import { type Application, Job } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -38,7 +38,6 @@ export interface ApplicationApply {
       timeout?: string;
       output?: string;
       atomic?: boolean;
-      rollback?: boolean;
     };
   /** Applies the manifests, and returns the exit code. */
   apply(): Promise<number>;
@@ -64,10 +63,7 @@ export async function applyAsApplication(
   if (dryRun !== 'none') {
     const code = await apply();
     const { metadata, status } = (await findUnmanaged(access)) ?? { metadata: access, status: {} };
-    const listed = [
-      ...adopted.filter((member) => !status.objects?.some((each) => memberKey(each) === memberKey(member))),
-      ...(status.objects ?? []),
-    ];
+    const listed = uniqueMembers([...adopted, ...(status.objects ?? [])]);
     const onProgress = (text: string): void => access.onProgress(`${text}${dryRunSuffix(dryRun)}`);
     await prune({ ...access, onProgress }, { metadata, status } as Application, {
       wanted: objects,

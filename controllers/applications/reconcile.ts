@@ -2,15 +2,16 @@
  * The application controller. It runs a deployer job for each application that follows Git, and deletes the objects of
  * a deleted application. It never reads a repository, and applies nothing that a user wrote (design 0118).
  */
+
 import {
   applicationFinalizer,
   deployerLabel,
   deployerName,
 } from '../../api/kinds/applications/application-names.ts';
-import { conditionTypes, releaseSecretName } from '../../api/kinds/applications/application-state.ts';
+import { conditionTypes } from '../../api/kinds/applications/application-state.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { apiVersionOf, names } from '../../api/kinds/names.ts';
-import { Application, Job, Secret, Task } from '../../api/kinds/resources.ts';
+import { Application, Job, Task } from '../../api/kinds/resources.ts';
 import { isNamespaceTerminating, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Explanation } from '../../api/meta/conditions.ts';
 import { withoutFinalizer } from '../../api/meta/object-meta.ts';
@@ -24,6 +25,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { someNames } from '../../lib/name-list.ts';
 import { ignoringChanges, isApiRejection } from '../toolkit/ignoring-changes.ts';
 import { deployerJob } from './deployer-job.ts';
+import { deleteReleaseSecrets } from './release-secrets.ts';
 import { isEditable, type RemovalContext, removeObjects } from './remove-objects.ts';
 import { reportProblem } from './report-problem.ts';
 
@@ -94,13 +96,10 @@ async function finalize(application: Application, context: ReconcileContext): Pr
   const { metadata, status } = application;
   if (!metadata.finalizers?.includes(applicationFinalizer)) return undefined;
   if (!(await stopDeployer(application, context))) return { requeueAfterMs: stoppingPollMs };
-  const { objects = [], releases = [] } = status;
+  const { objects = [] } = status;
   const own = objects.filter((member) => isEditable(member, application));
   await removeObjects({ client, resourceOf: builtinResourceOf }, application, own);
-  for (const { number } of releases) {
-    const key = { namespace: metadata.namespace, name: releaseSecretName(application, number) };
-    await client.delete(Secret, key).catch(undefinedIfNotFound);
-  }
+  await deleteReleaseSecrets(client, application);
   const left = objects.filter((member) => !own.includes(member)).map(({ kind, name }) => `${kind} ${name}`);
   if (left.length > 0) {
     const message = `the controller deletes only what the role edit may delete, and leaves ${someNames(left)}`;

@@ -1,17 +1,18 @@
 /** Records what `gantry apply` deploys as a release of an application that has no Git source. */
+
 import type { Member, Release } from '../../api/kinds/applications/application-shapes.ts';
 import {
   appliedRelease,
   isGood,
   memberKey,
   memberOf,
-  releaseSecretName,
 } from '../../api/kinds/applications/application-state.ts';
 import { traitsOf } from '../../api/kinds/names.ts';
-import { Application, Secret } from '../../api/kinds/resources.ts';
+import { Application } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
+import { deleteReleaseSecrets } from '../../controllers/applications/release-secrets.ts';
 import type { Located } from '../objects/object-source.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, changeStatus, readApplication } from './app-access.ts';
@@ -86,10 +87,9 @@ export async function forgetDeleted(access: AppAccess, deleted: readonly Located
       : left;
   }).catch(undefinedIf('Forbidden'));
   if (!application || application.status.objects?.length) return;
-  const { client, namespace } = access;
+  const { client } = access;
   const ignored = undefinedIf('NotFound', 'Forbidden');
   await client.delete(Application, application.metadata).catch(ignored);
   // The releases hold the project's Secrets, so they go at once, without waiting for the garbage collector.
-  for (const { number } of application.status.releases ?? [])
-    await client.delete(Secret, { namespace, name: releaseSecretName(application, number) }).catch(ignored);
+  await deleteReleaseSecrets(client, application).catch(ignored);
 }

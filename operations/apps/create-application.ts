@@ -1,5 +1,5 @@
 /** Creates an application that follows Git, and what its deployer needs in the namespace, with the user's permissions. */
-import { maxPreviewsLabel } from '../../api/kinds/applications/application-names.ts';
+import { deployerAccount, maxPreviewsLabel } from '../../api/kinds/applications/application-names.ts';
 import { Application, Namespace, RoleBinding, ServiceAccount } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DeepPartial } from '../../client/client.ts';
@@ -7,7 +7,6 @@ import { createIfMissing } from '../../client/create-if-missing.ts';
 import { lacksNamespace } from '../compose/live-objects.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
 
-const defaultAccount = 'deployer';
 const defaultMaxPreviews = 5;
 
 /** An application that `gantry apply` has deployed keeps its objects and history, and follows Git from now on. */
@@ -44,7 +43,7 @@ export async function createApplication(
 async function ensureAccount({ client, namespace, onProgress }: AppAccess, name: string): Promise<void> {
   const metadata = { namespace, name };
   if (await client.get(ServiceAccount, metadata).catch(undefinedIfNotFound)) return;
-  if (name !== defaultAccount)
+  if (name !== deployerAccount)
     throw new ApiError(
       'NotFound',
       `the service account "${name}" does not exist in namespace "${namespace}"`,

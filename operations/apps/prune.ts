@@ -1,6 +1,8 @@
 /** Deletes the objects that an application no longer has, and updates the list in its status. */
+
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { memberKey, memberOf } from '../../api/kinds/applications/application-state.ts';
+import { apiGroupOf } from '../../api/kinds/names.ts';
 import type { Application } from '../../api/kinds/resources.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import {
@@ -61,7 +63,7 @@ export function removalContext({ client, discovery }: ClusterAccess): RemovalCon
   return {
     client,
     async resourceOf({ apiVersion, kind }) {
-      const group = apiVersion.split('/').at(-2) ?? '';
+      const group = apiGroupOf(apiVersion);
       const find = (all: Awaited<ReturnType<typeof discovery.all>>) =>
         all.find((each) => each.kind === kind && each.group === group);
       return find(await discovery.all()) ?? find(await discovery.refresh());
@@ -70,7 +72,7 @@ export function removalContext({ client, discovery }: ClusterAccess): RemovalCon
 }
 
 export function shownMember({ apiVersion, kind, name }: Member): string {
-  return shownName({ singular: kind.toLowerCase(), group: apiVersion.split('/').at(-2) ?? '' }, name);
+  return shownName({ singular: kind.toLowerCase(), group: apiGroupOf(apiVersion) }, name);
 }
 
 export function keptText({ member, reason }: Removal & { outcome: 'kept' }): string {

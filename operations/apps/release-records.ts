@@ -3,6 +3,7 @@
  *
  * Invariant: an object is listed in the status before it is applied, so that pruning finds it after any crash.
  */
+
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { maxObjects } from '../../api/kinds/applications/application-names.ts';
 import type { ApplicationStatus, Member, Release } from '../../api/kinds/applications/application-shapes.ts';
@@ -12,11 +13,14 @@ import {
   memberKey,
   memberOf,
   releaseSecretName,
+  uniqueMembers,
 } from '../../api/kinds/applications/application-state.ts';
 import { type Application, Secret } from '../../api/kinds/resources.ts';
+import { uploadNamesIn } from '../../api/kinds/tasks/upload-volume.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type AnyObject, ownerReference, timestamp } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
+import { deleteReleaseSecrets } from '../../controllers/applications/release-secrets.ts';
 import { sameJson } from '../../lib/json.ts';
 import type { Manifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
@@ -51,8 +55,8 @@ export async function beginRelease(
       'BadRequest',
       `a release is limited to ${maxObjects} objects and 1 MB after compression, and this one has ${objects.length} objects and ${(packed.length / 1e6).toFixed(1)} MB; divide the application`,
     );
-  const images = matchesIn(text, /"image":"([^"]+@sha256:[a-f0-9]{64})"/g);
-  const uploads = matchesIn(text, /"upload":\{"name":"([^"]+)"/g);
+  const images = pinnedImagesIn(text);
+  const uploads = uploadNamesIn(text);
   const fields = { ...origin, ...(images.length > 0 && { images }), ...(uploads.length > 0 && { uploads }) };
   const application = await addRelease(access, { ...fields, phase: 'Underway' }, (status, owner) => {
     for (const other of status.releases?.slice(0, -1) ?? []) if (isActive(other)) other.phase = 'Superseded';
@@ -61,7 +65,7 @@ export async function beginRelease(
       ...(status.objects ?? []),
       ...objects.map((object) => ({ ...memberOf(object), ...(isRun({ object }) && { run: true }) })),
     ];
-    status.objects = [...new Map(members.map((member) => [memberKey(member), member])).values()];
+    status.objects = uniqueMembers(members);
     also?.(status);
     const metadata = {
       namespace: access.namespace,
@@ -79,8 +83,9 @@ export async function beginRelease(
   return { application, release: application.status.releases!.at(-1)! };
 }
 
-function matchesIn(text: string, pattern: RegExp): string[] {
-  return [...new Set([...text.matchAll(pattern)].map(([, value = '']) => value))];
+function pinnedImagesIn(json: string): string[] {
+  const matches = json.matchAll(/"image":"([^"]+@sha256:[a-f0-9]{64})"/g);
+  return [...new Set([...matches].map(([, image = '']) => image))];
 }
 
 /** Records a release that failed before it changed anything. Another attempt at the same commit replaces the record. */
@@ -121,10 +126,7 @@ async function addRelease(
     expired = releases.filter((release) => !kept.has(release) && release.phase !== 'Rejected');
     return change(status, owner);
   });
-  for (const { number } of expired) {
-    const key = { namespace: access.namespace, name: releaseSecretName(application, number) };
-    await access.client.delete(Secret, key).catch(undefinedIfNotFound);
-  }
+  await deleteReleaseSecrets(access.client, application, expired);
   return application;
 }
 

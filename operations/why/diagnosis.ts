@@ -1,4 +1,5 @@
 /** The result of `gantry why`, which the CLI prints and the dashboard shows (design 0084). */
+import { apiGroupOf } from '../../api/kinds/names.ts';
 import type { Health } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 
@@ -72,7 +73,7 @@ const plainGroups = [
 
 /** Returns the `TYPE/NAME` that commands accept, such as `job/web` or `job.batch/report`. */
 export function referenceTo({ apiVersion, kind, name }: ObjectId): string {
-  const group = apiVersion.split('/').at(-2) ?? '';
+  const group = apiGroupOf(apiVersion);
   const type = kind === 'PersistentVolumeClaim' ? 'pvc' : kind.toLowerCase();
   return `${type}${plainGroups.includes(group) ? '' : `.${group}`}/${name}`;
 }

@@ -42,6 +42,9 @@ export const inheritedRolesLabel = 'gantry.dev/roles-from';
 /** The annotation by which a Helm chart marks the objects that run before or after a release. */
 export const hookAnnotation = 'helm.sh/hook';
 
+/** The default service account of a deployer, which `gantry app create` creates. */
+export const deployerAccount = 'deployer';
+
 export const deployerName = (application: string): string => `${application}-deployer`;
 export const webhookSecretName = (application: string): string => `${application}-webhook`;
 export const webhookPort = 8080;

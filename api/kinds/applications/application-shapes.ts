@@ -16,7 +16,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { maxObjects, maxPreviews } from './application-names.ts';
+import { deployerAccount, maxObjects, maxPreviews } from './application-names.ts';
 
 const pathsShape = (description: string) =>
   list(
@@ -80,7 +80,7 @@ const specShape = closedObject(
     values: optional(stringMap('The variables of the Compose files, or the values of the Helm chart.')),
     serviceAccountName: withDefault(
       text('The service account with whose permissions the deployer clones, builds and applies.'),
-      'deployer',
+      deployerAccount,
     ),
     timeout: withDefault(
       durationText(

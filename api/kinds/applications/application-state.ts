@@ -1,6 +1,8 @@
 /** Reads the status of an Application. Pure functions that load no schema. */
+
 import type { NewCondition } from '../../meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../meta/object-meta.ts';
+import { apiGroupOf } from '../names.ts';
 import { composeObjectName, projectLabel } from '../tasks/compose-annotations.ts';
 import { applicationAnnotation, requestAnnotation } from './application-names.ts';
 import type { Application, ApplicationStatus, Member, Release } from './application-shapes.ts';
@@ -82,7 +84,12 @@ export function memberOf({ apiVersion, kind, metadata: { namespace, name } }: Ku
 
 /** Identifies an object whatever the version of its API. */
 export function memberKey({ apiVersion, kind, namespace = '', name }: Member): string {
-  return [apiVersion.split('/').at(-2) ?? '', kind, namespace, name].join('/');
+  return [apiGroupOf(apiVersion), kind, namespace, name].join('/');
+}
+
+/** Lists each object once, at its first position and with its last entry. */
+export function uniqueMembers(members: readonly Member[]): Member[] {
+  return [...new Map(members.map((member) => [memberKey(member), member])).values()];
 }
 
 /** Returns the key of the application that an object names as its own: by its annotation, or by its Compose project. */

@@ -10,3 +10,8 @@ export const maxParts = 2000;
 
 /** How long the API server keeps an Upload that nothing uses, so that the next run need not send it again. */
 export const unusedUploadMs = 15 * 60_000;
+
+/** Returns the Uploads that the volumes in the JSON text of objects name, wherever their kinds keep task templates. */
+export function uploadNamesIn(json: string): string[] {
+  return [...new Set([...json.matchAll(/"upload":\{"name":"([^"]+)"/g)].map(([, name = '']) => name))];
+}

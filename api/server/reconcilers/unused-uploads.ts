@@ -9,7 +9,7 @@ import { Loop } from '../../../lib/loop.ts';
 import { names } from '../../kinds/names.ts';
 import type { Application } from '../../kinds/resources.ts';
 import { resourcesWith } from '../../kinds/resources-by-trait.ts';
-import { unusedUploadMs } from '../../kinds/tasks/upload-volume.ts';
+import { unusedUploadMs, uploadNamesIn } from '../../kinds/tasks/upload-volume.ts';
 import { undefinedIf } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import { partsOfUpload } from '../access/node-references.ts';
@@ -100,10 +100,10 @@ function uploadsOfReleases(object: AnyObject): string[] {
   return (object as Application).status.releases?.flatMap(({ uploads = [] }) => uploads) ?? [];
 }
 
-/** Returns the Uploads in all volumes of an object, wherever its kind keeps its task templates. */
+/** Returns the Uploads in all volumes of an object. */
 function uploadsOf(object: AnyObject): string[] {
   // A failed Workflow can be retried, so only jobs and tasks release their Uploads when they finish.
   const isRun = object.kind === names.Job.kind || object.kind === names.Task.kind;
   if (isRun && finishedPhases.includes(object.status?.['phase'])) return [];
-  return [...JSON.stringify(object).matchAll(/"upload":\{"name":"([^"]+)"/g)].map(([, name = '']) => name);
+  return uploadNamesIn(JSON.stringify(object));
 }

@@ -55,7 +55,8 @@ export class Deployer {
   readonly #options: DeployerOptions;
   readonly #loops: Record<'watch' | 'source' | 'releases' | 'previews', Loop>;
   #head: Head | undefined;
-  #branches: { generation: number | undefined; commits: ReadonlyMap<string, string> } | undefined;
+  /** The commits of the other branches, from the same check as `#head`. */
+  #branches: ReadonlyMap<string, string> = new Map();
   /** Aborting this ends the wait for a release, which then continues unless a newer one takes its place. */
   #waiting = new AbortController();
   /** Aborting this ends the build of a commit, so that a rollback need not wait for it. */
@@ -119,7 +120,7 @@ export class Deployer {
       });
       const before = this.#head;
       this.#head = { ...followed, generation, request };
-      this.#branches = { generation, commits: branches };
+      this.#branches = branches;
       if (!sameJson({ ...before, request: request && before?.request }, this.#head)) this.#interrupt();
       this.#loops.previews.wake();
     } catch (error) {
@@ -167,10 +168,10 @@ export class Deployer {
   async keepPreviews(signal: AbortSignal): Promise<number | undefined> {
     const access = this.#access(signal);
     const application = await this.#read(access);
-    if (!application || !this.#branches || this.#branches.generation !== application.metadata.generation)
+    if (!application || !this.#head || this.#head.generation !== application.metadata.generation)
       return undefined;
     const { buildTools } = this.#options;
-    return (await syncPreviews({ ...access, buildTools }, application, this.#branches.commits))
+    return (await syncPreviews({ ...access, buildTools }, application, this.#branches))
       ? changingPreviewMs
       : undefined;
   }

@@ -85,7 +85,7 @@ export class TreeWatcher {
     if (type === 'directory' && this.#options.enters(path)) this.#scan(path, changes);
   }
 
-  /** Watches a directory anew, and reports all that it holds. The watch comes first, so that nothing is missed. */
+  /** Restarts the watch of a directory, and reports its contents. The watch starts first, so that no change is missed. */
   #scan(path: string, changes: FileChange[]): void {
     const known = this.#directories.get(path);
     // Close the old watch first. Otherwise Node.js would reuse it, although it may be of a deleted directory.
