@@ -8,6 +8,7 @@ import { certificateStatusAnnotation } from '../certificates/certificate-names.t
 import { jobHealth } from '../jobs/job-health.ts';
 import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
 import { backendsCell, certificateExpiryAnnotation, problemsOf } from '../services/ingress-columns.ts';
+import { withRequestFailure } from '../services/request-failure.ts';
 import { closedPortReason } from '../tasks/listening-ports.ts';
 import { targetPortNumber } from '../tasks/target-port.ts';
 import { taskHealth } from '../tasks/task-health.ts';
@@ -23,7 +24,7 @@ export function serviceHealth(service: Service, related: Related): Health {
     byConditions(service.status, {
       'gantry.dev/AddressPending=True': 'Degraded',
       'gantry.dev/ExternalAddressesAdmitted=False': 'Degraded',
-    }) ?? endpoints
+    }) ?? withRequestFailure(endpoints, service)
   );
 }
 
@@ -81,11 +82,12 @@ export function ingressHealth(ingress: Ingress, related: Related): Health {
     .map((line) => health(/^[1-9]/.test(ready) ? 'Degraded' : 'Unavailable', ...splitAtColon(line)))
     // Prefer the health of the backend Services, which tells tasks that are down from tasks that are starting.
     .filter(({ reason }) => reason !== 'NoEndpoints' || !backends);
-  return (
+  return withRequestFailure(
     worstOf([...problems, backends, certificate]) ??
-    (isServed
-      ? health('Healthy', 'Ready')
-      : health('Progressing', 'Pending', 'no controller serves the Ingress yet'))
+      (isServed
+        ? health('Healthy', 'Ready')
+        : health('Progressing', 'Pending', 'no controller serves the Ingress yet')),
+    ingress,
   );
 }
 
@@ -113,7 +115,8 @@ export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
 export function routeHealth(route: HTTPRoute, related: Related): Health {
   const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
   if (!accepted) return notAccepted(route, 'no Gateway has accepted the route', related.nowMs);
-  return worstOf([accepted, backendsHealth(route, routeBackends(route), related)]) ?? accepted;
+  const backends = backendsHealth(route, routeBackends(route), related);
+  return withRequestFailure(worstOf([accepted, backends]) ?? accepted, route);
 }
 
 /** The health of a Gateway or route that no controller has accepted, as when its class or Gateway does not exist. */

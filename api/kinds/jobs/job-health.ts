@@ -2,9 +2,11 @@
  * Derives the health of a job from the job alone, so that a table column can show it. The job controller
  * copies what is wrong with the tasks to `status.problem`. Pure functions.
  */
+
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
+import { withRequestFailure } from '../services/request-failure.ts';
 import { dependencyWait, desiredTaskCount, waitingForDependency } from './job-state.ts';
 import { releasingCondition } from './release-state.ts';
 
@@ -35,7 +37,7 @@ export function jobHealth(job: JobState): Health {
     if (condition?.status === 'True') return fromCondition(state, condition);
     if (status.phase === state) return health(state, state);
   }
-  return problemOf(job) ?? progressOf(job);
+  return problemOf(job) ?? withRequestFailure(progressOf(job), job);
 }
 
 /** Returns the STATUS column of a job: the reason of its problem, or else its phase, and its member cluster. */
