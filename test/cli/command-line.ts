@@ -1,6 +1,5 @@
 /** Runs the whole CLI against a real, in-process API server, and captures its output and exit code. */
 
-import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
 import { runProgram } from '../../cli/program.ts';
@@ -14,7 +13,6 @@ import {
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
 import { imports } from '../structure/source-imports.ts';
-import { root } from '../structure/source-tree.ts';
 
 export interface CommandResult {
   code: number;
@@ -125,8 +123,11 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
 
 /**
  * Preloads lazily imported modules. An import takes real time, during which virtual time would race ahead.
+ *
+ * The path must start at the project's root, because Vitest caches a module under the URL of its first import.
+ * With any other URL, each later import waits for Vitest's main process again.
  */
 async function loadEverything(): Promise<void> {
   const lazy = imports.filter(({ from, loaded }) => loaded === 'call' && /^(cli|operations)\//.test(from));
-  await Promise.all(lazy.map(({ to }) => import(join(root, to))));
+  await Promise.all(lazy.map(({ to }) => import(/* @vite-ignore */ `/${to}`)));
 }

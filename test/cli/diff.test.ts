@@ -49,16 +49,20 @@ test('diff --from maps a time to a revision by using node lease renewals', async
   await line.gantry('apply -f -', { stdin: manifest });
   // A tenant's Lease must not affect the result.
   await client.create(Lease, { metadata: key, spec: { renewTime: '2099-01-01T00:00:00.000000Z' } });
+  // Commands also advance the clock, so a relative time such as 150s would name another moment in each of them.
+  const times: string[] = [];
   for (let minute = 0; minute < 5; minute++) {
+    times.push(new Date(clock.now() + 30_000).toISOString());
     await clock.advance(60_000);
     await renew();
     await line.gantry(`scale job/web --replicas ${10 + minute}`);
   }
-  expect((await line.gantry('diff jobs --from 150s')).out).toBe('job/web\n  spec.replicas: 11 → 14\n');
-  expect((await line.gantry('diff job/web --from 150s --to 70s')).out).toBe(
+  const [, , at11, at12] = times;
+  expect((await line.gantry(`diff jobs --from ${at11}`)).out).toBe('job/web\n  spec.replicas: 11 → 14\n');
+  expect((await line.gantry(`diff job/web --from ${at11} --to ${at12}`)).out).toBe(
     'job/web\n  spec.replicas: 11 → 12\n',
   );
-  expect((await line.gantry('get job/web --at 150s -o jsonpath={.spec.replicas}')).out).toBe('11');
+  expect((await line.gantry(`get job/web --at ${at11} -o jsonpath={.spec.replicas}`)).out).toBe('11');
   await clock.advance(20_000);
   await renew();
   expect((await line.gantry('diff job/web --from 1s')).code).toBe(0);
@@ -67,7 +71,7 @@ test('diff --from maps a time to a revision by using node lease renewals', async
   await store.compact((await store.status()).revision);
   // After compaction, the recorded object history supplies the old versions.
   expect((await line.gantry('get job/web --at 1h')).err).toContain('not found');
-  expect((await line.gantry('get job/web --at 150s -o jsonpath={.spec.replicas}')).out).toBe('11');
+  expect((await line.gantry(`get job/web --at ${at11} -o jsonpath={.spec.replicas}`)).out).toBe('11');
 });
 
 test.each(readdirSync('manifests'))(
