@@ -165,7 +165,11 @@ export const names = {
     { ...managed, health: 'reservation', affectsScheduling: true },
   ),
   Probe: declareKind('Probe', gantryOnly, { ...managed, restorable: true, health: 'probe' }),
-  MemberCluster: declareKind('MemberCluster', { ...gantryCluster, shortNames: ['member', 'members'] }, basic),
+  MemberCluster: declareKind(
+    'MemberCluster',
+    { ...gantryCluster, shortNames: ['member', 'members'] },
+    { ...basic, health: 'controllerConditions' },
+  ),
   BackupTarget: declareKind('BackupTarget', gantryCluster, { ...basic, ...data }),
   VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, ...data, health: 'operation' }),
   VolumeBackupSchedule: declareKind('VolumeBackupSchedule', gantryOnly, {

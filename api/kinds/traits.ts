@@ -45,7 +45,10 @@ export interface Traits {
    * `gantry plan` warns that it does not simulate such an object.
    */
   affectsScheduling: boolean;
-  /** The name of a rule in health/health.ts. `conditions` reads the standard status conditions. */
+  /**
+   * The name of a rule in health/health.ts. `conditions` reads the standard status conditions. If Gantry's
+   * controllers write those, use `controllerConditions`, which distrusts them while the controllers are down.
+   */
   health: string;
   roles: RolesTrait;
 }

@@ -6,6 +6,7 @@
 
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
 import { clustersPath } from '../kinds/fleet/member-state.ts';
+import { controllersStatusPath } from '../kinds/health/evidence.ts';
 import { registryRoot } from '../kinds/images/registry-names.ts';
 import { namespaceRestorePath, restorePath } from '../meta/restore-report.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
@@ -21,6 +22,7 @@ import { handleMemberRequest, memberPermission } from './aggregation/member-prox
 import { handleBackup, handleRestore } from './backup/backup-endpoints.ts';
 import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/secret-key-endpoints.ts';
 import type { Backend } from './call.ts';
+import { controllersStatus } from './computed/component-statuses.ts';
 import { handleControlPlane } from './control-plane/control-plane-endpoints.ts';
 import type { ApiDocuments } from './discovery/api-documents.ts';
 import { secretKeysPath } from './encryption/secret-keys.ts';
@@ -177,6 +179,7 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
     handle: ({ backend }, authenticated) => handleMemberRequest(backend, authenticated),
   },
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
+  readOnly([controllersStatusPath], ({ backend }) => jsonResponse(200, controllersStatus(backend))),
   readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),
   readOnly(configurationPaths, ({ backend, serverUrl }) => configurationResponse(backend.tokens, serverUrl)),
   readOnly(keySetPaths, ({ backend }) => keySetResponse(backend.tokens)),

@@ -1,7 +1,11 @@
 /** Routes a resource request to its handler by path and verb. */
 import { names } from '../kinds/names.ts';
 import { type Backend, type Call, checkScope } from './call.ts';
-import { handleComponentStatuses, isComponentsPath } from './computed/component-statuses.ts';
+import {
+  handleComponentStatuses,
+  isComponentsPath,
+  warnOfStaleTable,
+} from './computed/component-statuses.ts';
 import { computedKind } from './computed/computed-kinds.ts';
 import { handleHistoryRequest, isHistoryRequest } from './computed/object-history.ts';
 import { handlePointInTimeRead, isPointInTimeRead } from './computed/point-in-time-reads.ts';
@@ -59,6 +63,7 @@ export function route(
   if (isComponentsPath(path)) return () => handleComponentStatuses(call);
   if (isHistoryRequest(call)) return () => handleHistoryRequest(call);
   if (isPointInTimeRead(call)) return () => handlePointInTimeRead(call);
+  warnOfStaleTable(call);
   const handle = isBinding ? bindingVerb(call) : verbFor(call);
   if (handle === 'no such subresource') throw noSuchResource();
   if (handle === 'no such verb') throw methodNotAllowed(request.method);

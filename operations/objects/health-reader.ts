@@ -1,4 +1,5 @@
 /** Derives the health of objects, and reads the related objects that this needs. */
+import { type ControllersStatus, controllersStatusPath } from '../../api/kinds/health/evidence.ts';
 import {
   type Health,
   healthOf,
@@ -6,7 +7,7 @@ import {
   relatedIn,
   relatedKindsOf,
 } from '../../api/kinds/health/health.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 
@@ -16,12 +17,19 @@ export function healthReader(
   nowMs: number,
 ): (object: KubeObject) => Promise<Health | undefined> {
   const known = new Map<string, Related>();
+  let controllers: ControllersStatus | undefined;
   return async (object) => {
+    controllers ??= await readControllersStatus(client);
     const key = `${object.apiVersion} ${object.kind} ${object.metadata.namespace}`;
     const related = known.get(key) ?? (await readRelated(client, object, nowMs));
     known.set(key, related);
-    return healthOf(object, related);
+    return healthOf(object, { ...related, ...controllers });
   };
+}
+
+export async function readControllersStatus(client: Pick<Client, 'raw'>): Promise<ControllersStatus> {
+  // An older API server does not serve the path, and refuses unknown paths to all but administrators.
+  return (await client.raw(controllersStatusPath).catch(undefinedIf('NotFound', 'Forbidden'))) ?? {};
 }
 
 async function readRelated(client: Client, object: KubeObject, nowMs: number): Promise<Related> {

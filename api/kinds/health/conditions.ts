@@ -1,7 +1,9 @@
 /** Derives health from status conditions. Pure functions. */
+
 import type { Condition } from '../../meta/conditions.ts';
-import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
+import { fromCondition, type Health, type HealthState, isProblem } from '../../meta/health.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { isOutdated, reconciling } from './evidence.ts';
 
 /** Maps `Type=Status` or `Type=Status/Reason` to a state. The first rule that matches a condition applies. */
 export type ConditionRules = Readonly<Record<string, HealthState>>;
@@ -62,11 +64,14 @@ export function byStandardConditions(status: object | undefined): Health | undef
 }
 
 /** Returns the health of an object whose kind has no rules of its own. */
-export function genericHealth({ metadata, status }: AnyObject): Health | undefined {
+export function genericHealth(object: AnyObject): Health | undefined {
+  const { status } = object;
   const found = byStandardConditions(status);
-  const observed = status?.['observedGeneration'];
-  const isStale = typeof observed === 'number' && observed < (metadata.generation ?? 0);
-  return found && isStale && !isProblem(found)
-    ? health('Progressing', 'Reconciling', 'the controller has not seen the last change yet')
-    : found;
+  if (!found || isProblem(found)) return found;
+  if (isOutdated(object, status)) return reconciling;
+  if (found.state !== 'Healthy') return found;
+  const conditions = (status?.['conditions'] as Condition[] | undefined)?.filter(
+    (each) => !isOutdated(object, each),
+  );
+  return byStandardConditions({ conditions })?.state === 'Healthy' ? found : reconciling;
 }

@@ -4,12 +4,13 @@
  *
  * Invariant: this folder loads no schema and no Node.js module, because it also runs in the browser.
  */
+
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health } from '../../meta/health.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
-import { type BuiltinNames, traitsOf } from '../names.ts';
+import { type BuiltinNames, type KindReference, traitsOf } from '../names.ts';
 import { type Application, Job, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { applicationHealth, memberKinds } from './applications.ts';
@@ -24,6 +25,7 @@ import {
   signingRequestHealth,
 } from './cluster.ts';
 import { genericHealth } from './conditions.ts';
+import { controllersDown, isOutdated, reconciling } from './evidence.ts';
 import { gatewayHealth, ingressHealth, routeHealth, serviceHealth } from './networking.ts';
 import { probeHealth } from './probes.ts';
 import type { Related } from './related.ts';
@@ -54,6 +56,7 @@ type Rule = [(object: never, related: Related) => Health | undefined, ...Resourc
 /** Each kind names one of these rules in its traits. */
 const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
   conditions: [genericHealth],
+  controllerConditions: [genericHealth],
   task: [(task: Task, { nowMs }) => taskHealth(task, new NextDeadline(nowMs))],
   pod: [podHealth, Task],
   job: [jobHealth],
@@ -105,8 +108,30 @@ function ruleOf(type: TypeMeta): Rule {
 export function healthOf(object: KubeObject, related: Related = { nowMs: 0 }): Health | undefined {
   const [derive] = ruleOf(object);
   const found = derive(((object as AnyObject).status ? object : { ...object, status: {} }) as never, related);
-  const isTerminating = found?.state === 'Healthy' && object.metadata.deletionTimestamp !== undefined;
-  return isTerminating ? health('Progressing', 'Terminating') : found;
+  if (found?.state !== 'Healthy' && found?.state !== 'Progressing') return found;
+  const { controllersDownSince } = related;
+  if (controllersDownSince && reliesOnControllers(object)) return controllersDown(controllersDownSince);
+  if (found.state !== 'Healthy') return found;
+  if (object.metadata.deletionTimestamp !== undefined) return health('Progressing', 'Terminating');
+  return awaitsController(object as AnyObject) ? reconciling : found;
+}
+
+/** Returns whether a failure of such an object would go unreported while Gantry's controllers are down. */
+export function reliesOnControllers(type: KindReference): boolean {
+  return traitsOf(type).health !== 'conditions';
+}
+
+/** A task runs on while its spec changes, and an application without a source has no deployer to wait for. */
+const rulesWithoutGeneration = ['task', 'pod', 'application'];
+
+function awaitsController(object: AnyObject): boolean {
+  // Generation 0 is a default, and not a controller's report.
+  const hasReport = Boolean(object.status?.['observedGeneration']);
+  return (
+    hasReport &&
+    isOutdated(object, object.status) &&
+    !rulesWithoutGeneration.includes(traitsOf(object).health)
+  );
 }
 
 /** Returns the kinds to list, in the object's namespace, for `relatedIn`. */

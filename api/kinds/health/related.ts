@@ -1,4 +1,5 @@
 /** Looks up the other objects on which an object's health depends, such as the tasks behind a Service. */
+
 import { addToGroup, groupBy } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
@@ -14,8 +15,9 @@ import {
   Task,
 } from '../resources.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
+import type { ControllersStatus } from './evidence.ts';
 
-export interface Related {
+export interface Related extends ControllersStatus {
   nowMs: number;
   /** The related objects. If unset, health is derived from the object alone, and may not name the cause. */
   objects?: RelatedObjects;

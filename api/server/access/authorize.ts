@@ -10,6 +10,7 @@ import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';
 import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { ingressCaConfigMap, serviceCaConfigMap } from '../../kinds/certificates/certificate-names.ts';
+import { controllersStatusPath } from '../../kinds/health/evidence.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { ingressDestinations } from '../../kinds/networking/ingress-names.ts';
 import { nodeRanges } from '../../kinds/nodes/node-ranges.ts';
@@ -305,9 +306,15 @@ export const loginPath = '/login-providers';
 const anonymousPaths = ['/healthz', '/livez', '/readyz', '/version', loginPath];
 /**
  * Non-resource paths that every authenticated user may read: health checks, version, login providers,
- * discovery and OpenAPI.
+ * discovery, OpenAPI, and whether the controllers run.
  */
-export const commonPaths: readonly string[] = [...anonymousPaths, '/api', '/apis', '/openapi'];
+export const commonPaths: readonly string[] = [
+  ...anonymousPaths,
+  '/api',
+  '/apis',
+  '/openapi',
+  controllersStatusPath,
+];
 
 export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, 'of'>): Decision {
   const decision = 'path' in attributes ? authorizePath(attributes) : authorizeResource(attributes);

@@ -1,12 +1,17 @@
 /**
  * Serves get and list for core/v1 ComponentStatus. The scheduler and the controller manager are healthy while
  * their leader keeps renewing its Lease. The store is healthy if it responds during the request.
+ *
+ * Only administrators may read ComponentStatuses, so this file also tells other users when the controllers are down.
  */
 
 import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
 import type { Lease } from '../../kinds/control-plane/lease.ts';
+import { type ControllersStatus, controllersDown } from '../../kinds/health/evidence.ts';
+import { reliesOnControllers } from '../../kinds/health/health.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
+import { timestamp } from '../../meta/object-meta.ts';
 import type { Backend, Call } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -48,10 +53,29 @@ function component(name: string, problem: string | undefined): ComponentStatus {
   };
 }
 
-function leaseProblem({ cache, clock }: Backend, name: string): string | undefined {
-  const lease = cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse<Lease>();
+function leaseOf({ cache }: Backend, name: string): Lease | undefined {
+  return cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse<Lease>();
+}
+
+function leaseProblem(backend: Backend, name: string): string | undefined {
+  const lease = leaseOf(backend, name);
   if (!lease?.spec.holderIdentity) return 'no leader is elected';
   const { holderIdentity, renewTime = '', leaseDurationSeconds = 0 } = lease.spec;
-  const isFresh = clock.now() - Date.parse(renewTime) <= leaseDurationSeconds * 1000;
+  const isFresh = backend.clock.now() - Date.parse(renewTime) <= leaseDurationSeconds * 1000;
   return isFresh ? undefined : `leader ${holderIdentity} has not renewed its Lease since ${renewTime}`;
+}
+
+/** How long the controllers' Lease may go without a renewal. A standby takes over well within this time. */
+const failoverMs = 30_000;
+
+export function controllersStatus(backend: Backend): ControllersStatus {
+  const renewedMs = Date.parse(leaseOf(backend, leases['controller-manager'])?.spec.renewTime ?? '');
+  return backend.clock.now() - renewedMs > failoverMs ? { controllersDownSince: timestamp(renewedMs) } : {};
+}
+
+/** Adds a warning to a table while the controllers are down. Its cells cannot say so, because they repeat the status. */
+export function warnOfStaleTable({ backend, request, served, warnings }: Call): void {
+  if (!request.headers['accept']?.includes('as=Table') || !reliesOnControllers(served.kind)) return;
+  const { controllersDownSince } = controllersStatus(backend);
+  if (controllersDownSince) warnings.push(controllersDown(controllersDownSince).message);
 }

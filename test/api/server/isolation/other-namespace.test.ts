@@ -162,7 +162,8 @@ describe.each([userNamed('nobody'), viewer, editor])('the user $name', (user) =>
 
   // Not every secret is visible as a marker: a backup is compressed, and keys are random.
   it('is served only the public non-resource routes, and the history of its own namespace', async () => {
-    const isPublic = /^\/(apis?|openapi|healthz|livez|readyz|version|login-providers)($|\/)|^\/v2\/?$/;
+    const isPublic =
+      /^\/(apis?|openapi|healthz|livez|readyz|version|login-providers|controllers-status)($|\/)|^\/v2\/?$/;
     const isOwn = new RegExp(`^/(journal|measurements)\\?.*name(space)?=${ownNamespace}`);
     const requests = (await nonResourceRequests(cluster.server, cluster.guesses)).filter(
       ({ url }) => !isPublic.test(url) && !isOwn.test(url) && !url.startsWith('/ui'),
