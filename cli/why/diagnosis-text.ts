@@ -13,6 +13,7 @@ import {
   type Problem,
   referenceTo,
 } from '../../operations/why/diagnosis.ts';
+import { tellingLine } from '../../operations/why/log-errors.ts';
 import type { ProblemList } from '../../operations/why/problems.ts';
 import { detailsText } from './details-text.ts';
 
@@ -25,9 +26,9 @@ export function diagnosisText(diagnosis: Diagnosis, details: readonly Details[],
     summaryLines(diagnosis, nowMs).join('\n'),
     chain.length > 1 ? formatTable(chain.map(chainRow)) : '',
     ...details.map((each) => detailsText(each, diagnosis.cause ?? '', nowMs)),
-    // Skip a log that has only one line, because the summary has already shown that line.
+    // Skip a first log that has only one line, because the summary has already shown that line.
     ...evidence
-      .filter(({ type, lines }) => type !== 'Log' || lines.length > 1)
+      .filter(({ type, lines }, at) => type !== 'Log' || at > 0 || lines.length > 1)
       .map(({ title, lines }) => [`${title}:`, ...lines].join('\n  ')),
     remedies
       .toReversed()
@@ -40,17 +41,20 @@ export function diagnosisText(diagnosis: Diagnosis, details: readonly Details[],
     .join('\n\n')}\n`;
 }
 
-function summaryLines({ object, health, cause, evidence }: Diagnosis, nowMs: number): string[] {
+function summaryLines(
+  { object, health, cause, evidence, suspects, unknown }: Diagnosis,
+  nowMs: number,
+): string[] {
   const state = `${referenceTo(object)} ${stateText({ object, health }, nowMs)}`;
   if (cause === undefined) return [health?.message ? `${state}: ${health.message}` : state];
   const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
-  // Prefer the last line that names an error, because a stack trace or a version banner often follows it.
-  const telling =
-    log.findLast((line) => !/^\s/.test(line) && /error|fatal|panic|exception/i.test(line)) ?? log.at(-1);
+  const telling = tellingLine(log);
   return [
     state,
     `${health?.state === 'Healthy' ? 'Warning' : 'Cause'}: ${cause}`,
     ...(telling ? [`Log: ${telling}`] : []),
+    ...(unknown ? [`Not known: ${unknown}`] : []),
+    ...suspects.map(({ message }) => `Suspected: ${message}`),
   ];
 }
 
@@ -76,11 +80,14 @@ export function problemsText({ problems, namespace }: ProblemList, nowMs: number
 }
 
 function problemText(problem: Problem, namespace: string | undefined, nowMs: number): string {
-  const { object, cause, affected, remedies } = problem;
+  const { object, cause, certainty, affected, remedies } = problem;
   const names = affected.map((link) => nameOf(link.object, object.namespace ?? namespace));
   return [
     `${nameOf(object, namespace)} ${stateText(problem, nowMs)}`,
     `Cause: ${cause}`,
+    ...(certainty && certainty !== 'Known'
+      ? [`Certainty: the root cause is ${certainty.toLowerCase()}`]
+      : []),
     ...(names.length > 0 ? [`Affects: ${someNames(names, maxAffected)}`] : []),
     ...remedies.slice(-1).map(({ command }) => `Details: ${command}`),
   ].join('\n  ');

@@ -2,6 +2,7 @@
 import { localShellWord } from '../../lib/platform.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { parseReference } from '../../operations/objects/task-name.ts';
+import { inSequence } from '../../operations/why/causes/remedies.ts';
 import { diagnoseInDetail } from '../../operations/why/diagnose.ts';
 import { diagnosisJson, type Remedy } from '../../operations/why/diagnosis.ts';
 import { listProblems } from '../../operations/why/problems.ts';
@@ -79,5 +80,7 @@ function inSameCluster(
   const flags = Object.entries({ kubeconfig, context, name }).map(([flag, value]) =>
     value ? ` --${flag} ${localShellWord(value)}` : '',
   );
-  return remedies.map((remedy) => ({ ...remedy, command: `${remedy.command}${flags.join('')}` }));
+  return remedies.map(({ description, command, steps = [command] }) =>
+    inSequence(steps.map((step) => ({ description, command: step + flags.join('') }))),
+  );
 }

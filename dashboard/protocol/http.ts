@@ -17,6 +17,7 @@ export interface Problem {
   object: ObjectReference;
   health: Health;
   cause: string;
+  certainty?: 'Known' | 'Suspected' | 'Unknown' | undefined;
   /** The first few of the `affectedCount` objects that are unhealthy because of this one. */
   affected: ChainLink[];
   affectedCount: number;
@@ -26,6 +27,8 @@ export interface Problem {
 /** The result of `gantry why` for one object. */
 export interface Diagnosis {
   cause?: string | undefined;
+  suspects: { message: string }[];
+  unknown?: string | undefined;
   chain: ChainLink[];
   evidence: { type: string; title: string; lines: string[] }[];
   remedies: Remedy[];

@@ -84,6 +84,8 @@ export interface NodeFacts {
   linkedServices?: (namespace: string) => readonly Service[];
   /** The node's cache of the endpoints of jobs. If unset, members of distributed jobs cannot start. */
   jobEndpoints?: Pick<ServiceData, 'slicesOfJob' | 'onNextJobChange'>;
+  /** Finds the Service behind an address. If unset, the connections of tasks are not reported. */
+  serviceNames?: Pick<ServiceData, 'service' | 'serviceAt' | 'slicesAt'>;
   /** Assigns devices to containers. Unset if tasks run as plain processes. */
   devices?: Pick<NodeDevices, 'prepare' | 'checkAfterFailure'>;
   /** Provides tasks with service account credentials for the API server. If unset, tasks get none. */

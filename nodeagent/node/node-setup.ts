@@ -277,6 +277,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
       : {}),
     ...(network.policies ? { policies: network.policies } : {}),
     jobEndpoints: network.data,
+    serviceNames: network.data,
     linkedServices: (namespace) => network.linkedServices(namespace),
   };
 }

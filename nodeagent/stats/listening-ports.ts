@@ -1,12 +1,7 @@
-/**
- * Finds the TCP ports on which a task listens, by reading /proc. `gantry why` compares them with the ports of
- * Services and probes. The result is complete or absent, because a partial list would blame a correct port.
- */
-import { createReadStream } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { groupBy } from '../../lib/group-by.ts';
-import { lines } from '../../lib/terminal/lines.ts';
+import { socketsIn } from './socket-table.ts';
 
 interface Listener {
   port: number;
@@ -18,7 +13,6 @@ const maxPorts = 32;
 /** Limits on the open files and listening sockets to examine, which bound the work that a task can cause. */
 const maxDescriptors = 2000;
 const maxListeners = 5000;
-const listenState = '0A';
 /** 127.0.0.0/8, its IPv4-mapped form and ::1, in the little-endian words that the kernel prints. */
 const loopback = /^((0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000)$/;
 
@@ -58,17 +52,10 @@ async function socketInodes(pids: readonly number[]): Promise<Set<string>> {
 
 async function listenersIn(file: string): Promise<Listener[]> {
   const listeners: Listener[] = [];
-  try {
-    for await (const line of lines(createReadStream(file, { highWaterMark: 4096 }))) {
-      const [slot, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/);
-      if (slot === 'sl') continue;
-      // The kernel lists listening sockets first, so the connections of a busy node need not be read.
-      if (state !== listenState || listeners.length >= maxListeners) break;
-      const [address = '', port = ''] = local.split(':');
-      listeners.push({ port: Number.parseInt(port, 16), isLoopback: loopback.test(address), inode });
-    }
-  } catch {
-    // The process has exited, or the kernel has no IPv6.
+  for await (const { isListening, local, inode } of socketsIn(file)) {
+    // The kernel lists listening sockets first, so the connections of a busy node need not be read.
+    if (!isListening || listeners.length >= maxListeners) break;
+    listeners.push({ port: local.port, isLoopback: loopback.test(local.hex), inode });
   }
   return listeners;
 }

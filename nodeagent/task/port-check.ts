@@ -1,4 +1,4 @@
-/** Keeps a task's record of its listening ports up to date. The task's sync loop calls it. */
+/** Keeps a task's record of its listening ports and connections up to date. The task's sync loop calls it. */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
@@ -6,6 +6,7 @@ import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
+import { remoteEndsOf, withConnectedServices } from '../stats/connected-services.ts';
 import { listeningPortsOf } from '../stats/listening-ports.ts';
 import { isReady, type TaskRecord } from './task-record.ts';
 
@@ -49,11 +50,22 @@ export class PortCheck {
       return members.length > 0 ? [pid, ...members] : [];
     });
     const { hostNetwork = true } = record.task.spec;
-    await this.#store(await listeningPortsOf([...new Set(pids)], { hostNetwork }));
+    const ports = await listeningPortsOf([...new Set(pids)], { hostNetwork });
+    // On the host network, each task would have to search all connections of the node.
+    if (hostNetwork || !node.serviceNames || pids[0] === undefined) return this.#store(ports);
+    await this.#store(
+      ports,
+      withConnectedServices(record.connectedServices, await remoteEndsOf(pids[0]), node.serviceNames),
+    );
   }
 
-  async #store(ports: TaskRecord['listeningPorts']): Promise<void> {
-    if (isDeepStrictEqual(ports, this.#record.listeningPorts)) return;
+  async #store(
+    ports: TaskRecord['listeningPorts'],
+    services = this.#record.connectedServices,
+  ): Promise<void> {
+    const { listeningPorts, connectedServices } = this.#record;
+    if (isDeepStrictEqual([ports, services], [listeningPorts, connectedServices])) return;
+    this.#record.connectedServices = services;
     this.#record.listeningPorts = ports;
     await this.#options.save();
   }

@@ -174,6 +174,7 @@ export interface TaskRecord {
   secondAddress?: string;
   containers: ContainerRecord[];
   listeningPorts?: Task['status']['listeningPorts'];
+  connectedServices?: Task['status']['connectedServices'];
   /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
   /**

@@ -57,6 +57,7 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
     ...hostStatus(node),
     addresses: allAddresses(record.address === undefined ? node : record),
     ...(phase === 'Running' && record.listeningPorts ? { listeningPorts: record.listeningPorts } : {}),
+    ...(record.connectedServices ? { connectedServices: record.connectedServices } : {}),
     startTime: timestamp(startedAtMs),
     ...(allContainersTerminated(record) ? { finishTime: timestamp(finishedAtMs) } : {}),
     ...(generation === undefined ? {} : { observedGeneration: generation }),

@@ -32,7 +32,7 @@ export interface ConnectionQuery {
   to: string;
   /**
    * The destination port, such as `80`, `53/UDP` or `http`. If unset, every port that the destination (`to`)
-   * declares is checked.
+   * declares is checked, or else every port on which it listens.
    */
   port?: string | undefined;
 }
@@ -55,7 +55,7 @@ export async function explainConnection(
   const [from, to] = inOneFamily(await partyNamed(query.from, scope), await partyNamed(query.to, scope));
   const ports =
     (await servicePorts(query, to, scope)) ??
-    (query.port === undefined ? declaredPorts(to) : [portNamed(query.port, to)]);
+    (query.port === undefined ? knownPorts(to) : [portNamed(query.port, to)]);
   if (ports.length === 0) return { from, to, ports: [] };
   const { items: policies } = await scope.client.list(NetworkPolicy);
   return {
@@ -143,9 +143,10 @@ async function servicePorts(
   });
 }
 
-function declaredPorts({ task }: ConnectionEndpoint): Port[] {
+function knownPorts({ task }: ConnectionEndpoint): Port[] {
   const ports = (task?.spec.containers ?? []).flatMap((container) => container.ports ?? []);
-  return ports.map(({ protocol, containerPort: port }) => ({ protocol, port }));
+  if (ports.length > 0) return ports.map(({ protocol, containerPort: port }) => ({ protocol, port }));
+  return (task?.status.listeningPorts ?? []).map(({ port }) => ({ protocol: 'TCP', port }));
 }
 
 /** Parses a port given as a number (`80`), with a protocol (`53/UDP`), or by name (`http`). */

@@ -1,29 +1,29 @@
 /**
  * Answers `gantry why` for one object (design 0084):
  *
- *   find the object → trace its cause (causes/) → read the evidence → add the kind's details → redact
+ *   find the object → trace its cause (causes/) → add the kind's details → find the change behind it
+ *   (conclusion.ts) → collect the evidence → redact
  *
  * Invariant: every read uses the caller's own permissions. One that is refused becomes a warning.
  */
 import { isKind } from '../../api/kinds/health/related.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { isProblem } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import { messageOf } from '../../lib/errors.ts';
 import type { ObjectReference } from '../objects/task-name.ts';
-import { templateRemedies, workloadOf } from './causes/remedies.ts';
+import { workloadOf } from './causes/remedies.ts';
 import { failingContainer } from './causes/tasks.ts';
 import { type Trace, tracerOf } from './causes/trace.ts';
+import { changeEvidence } from './changes/recent-changes.ts';
+import { type Conclusion, conclude } from './conclusion.ts';
 import { type Details, type DetailsRequest, detailSubjects, readDetails } from './details.ts';
 import { detailsJson } from './details-json.ts';
-import { type ChainLink, type Diagnosis, type Evidence, idOf, type Remedy } from './diagnosis.ts';
-import { readChange, readEvents, readLog } from './evidence.ts';
+import { type ChainLink, type Diagnosis, type Evidence, idOf } from './diagnosis.ts';
+import { connectionEvidence, logEvidence, readEvents } from './evidence.ts';
 import { type FindScope, findObject } from './find-object.ts';
+import { Investigation } from './investigation.ts';
 import { readMemberEvidence } from './member-evidence.ts';
-import { ObjectGraph } from './object-graph.ts';
 import { quarantineCause } from './quarantine-why.ts';
-import { ObjectReader } from './read-objects.ts';
-import { hiddenLogNote, safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
+import { safeLine, withoutProgramText } from './redaction.ts';
 import { refineCause } from './refine-cause.ts';
 
 export type { Diagnosis };
@@ -31,16 +31,8 @@ export type { Diagnosis };
 /** Suggested commands name the namespace unless `namespaceFlag` is empty. */
 export type DiagnoseRequest = FindScope & Omit<DetailsRequest, 'onWarning'>;
 
-interface Traced extends Trace {
-  graph: ObjectGraph;
-}
-
-interface Collected {
-  evidence: Evidence[];
-  /** The values to redact. */
-  secrets?: string[] | undefined;
-  undo?: Remedy | undefined;
-}
+const unexplained =
+  'why the program fails; no dependency or recent change that Gantry could check explains it';
 
 /** Throws ApiError NotFound or Forbidden if the object itself cannot be read. */
 export async function diagnose(reference: ObjectReference, request: DiagnoseRequest): Promise<Diagnosis> {
@@ -60,96 +52,76 @@ export async function diagnoseInDetail(
     onWarning: (message: string): void => void warnings.push(message),
   };
   const object = await findObject(reference, scope);
-  const traced = await traceObject(object, scope);
-  const { graph, context } = traced;
-  const subjects = detailSubjects(traced, graph);
-  const quarantine = await quarantineCause(traced.chain, scope);
-  const [{ evidence, secrets, undo }, details] = await Promise.all([
-    collectEvidence({ ...traced, cause: quarantine ?? traced.cause }, scope),
+  const investigation = new Investigation(scope);
+  const { trace, subjects, graph } = await investigation.evaluate((graph) => {
+    const trace = tracerOf(graph)(object);
+    // Make the lookups that the chain's links need, so that their kinds are read too.
+    for (const each of trace.chain) graph.health(workloadOf(each, graph));
+    return { trace, subjects: detailSubjects(trace, graph), graph };
+  });
+  const [quarantine, details] = await Promise.all([
+    quarantineCause(trace.chain, scope),
     readDetails(subjects, scope),
   ]);
-  const cause = quarantine ?? refineCause(traced, { evidence, details }, graph);
-  const safe = (text: string): string => safeLine(text, secrets);
+  const cause = quarantine ?? (await investigation.evaluate((graph) => refineCause(trace, details, graph)));
+  const conclusion = cause && (await conclude({ ...trace, cause }, investigation));
+  const evidence = await collectEvidence(trace, conclusion, investigation);
+  const { safe } = investigation;
   const linkTo = (each: KubeObject): ChainLink => {
     const health = graph.health(each);
     return { object: idOf(each), health: health && { ...health, message: safe(health.message) } };
   };
   // Hide the Gantry Job behind a Kubernetes workload, because it only repeats the workload's health.
-  const shown = traced.chain.filter(
+  const shown = trace.chain.filter(
     (each, at) => at === 0 || !isKind(each, Job) || workloadOf(each, graph) === each,
   );
   const diagnosis: Diagnosis = {
     ...linkTo(object),
-    cause: cause && safe(context ? `${context}: ${cause.message}` : cause.message),
+    cause: conclusion && safe(conclusion.message),
     causeReason: cause?.reason,
+    certainty: conclusion?.certainty,
+    origin: conclusion?.origin,
+    suspects: (conclusion?.suspects ?? []).map((each) => ({ ...each, message: safe(each.message) })),
+    unknown: conclusion?.certainty === 'Unknown' ? unexplained : undefined,
     chain: shown.map(linkTo),
     evidence: evidence.map(({ type, title, lines }) => ({
       type,
       title: safeLine(title),
       lines: lines.map(safe),
     })),
-    remedies: [cause?.fix, undo, cause?.inspect].filter((remedy) => remedy !== undefined),
+    remedies: [conclusion?.fix, conclusion?.inspect].filter((remedy) => remedy !== undefined),
     details: detailsJson(details, safe),
-    warnings,
+    warnings: [...investigation.warnings, ...warnings],
   };
   return { diagnosis, details };
 }
 
-/** Reads only the kinds that the chain reaches, so that the question needs few requests and permissions. */
-async function traceObject(
-  object: KubeObject,
-  { client, clock, namespace, namespaceFlag, onWarning }: DetailsRequest,
-): Promise<Traced> {
-  const reader = new ObjectReader(client, namespace);
-  const defaultNamespace = namespaceFlag === '' ? namespace : undefined;
-  for (;;) {
-    const graph = new ObjectGraph(reader.objects, {
-      nowMs: clock.now(),
-      kinds: reader.kinds,
-      defaultNamespace,
-    });
-    const trace = tracerOf(graph)(object);
-    // Make the lookups that the caller will need later, so that `graph.wanted` includes their kinds too.
-    detailSubjects(trace, graph);
-    for (const each of trace.chain) graph.health(workloadOf(each, graph));
-    if (await reader.read(graph.wanted)) continue;
-    for (const warning of reader.warnings) onWarning(warning);
-    return { ...trace, graph };
-  }
-}
-
-async function collectEvidence({ chain, cause, graph }: Traced, scope: DetailsRequest): Promise<Collected> {
+async function collectEvidence(
+  { chain, clients }: Trace,
+  conclusion: Conclusion | undefined,
+  investigation: Investigation,
+): Promise<Evidence[]> {
+  const { scope } = investigation;
   const root = chain.at(-1)!;
-  const optional = <T>(what: string, read: Promise<T>): Promise<T | undefined> =>
-    read.catch((error: unknown) => void scope.onWarning(`cannot read ${what}: ${messageOf(error)}`));
   if (isKind(root, Job) && root.status.dispatch?.uid)
-    return { evidence: (await optional('the pods', readMemberEvidence(root, scope))) ?? [] };
-  if (!cause && graph.health(root)?.state !== 'Progressing') return { evidence: [] };
+    return (await investigation.optional('the pods', readMemberEvidence(root, scope))) ?? [];
   const task = chain.findLast((each) => isKind(each, Task));
-  const container = task && task.status.phase !== 'Unknown' ? failingContainer(task, graph) : undefined;
-  const secrets = task && container ? await secretValuesOf(task, scope.client) : [];
-  if (container?.log && !secrets) scope.onWarning(hiddenLogNote);
-  const isOfTemplate = root === task || cause?.reason === 'FailedCreate';
-  const [log, change, events] = await Promise.all([
-    container?.log && secrets ? optional('the log', readLog(container, scope)) : undefined,
-    cause &&
-      optional(
-        'the history',
-        readChange(workloadOf(root, graph), isOfTemplate ? /^(spec\.template|settings)/ : /^spec/, scope),
-      ),
-    optional('the events', readEvents(root, cause?.message ?? '', scope)),
-  ]);
-  if (events && !secrets) events.lines = events.lines.map(withoutProgramText);
-  const canUndo =
-    change?.isLatest &&
-    isOfTemplate &&
-    isProblem(graph.health(workloadOf(root, graph))) &&
-    cause?.reason !== 'NodeLost';
-  return {
-    evidence: [log, change?.evidence, events]
-      .filter((each) => each !== undefined)
-      .filter(({ lines }) => lines.length > 0),
-    secrets,
-    undo: canUndo ? templateRemedies(root, graph)?.run('Revert the change', 'undo') : undefined,
-  };
+  const found = await investigation.evaluate((graph) => {
+    if (!conclusion && graph.health(root)?.state !== 'Progressing') return undefined;
+    const failing = task && failingContainer(task, graph) && task;
+    const logged = new Set([failing, clients.at(-1), conclusion?.failure.implicated?.echo, clients[0]]);
+    return [
+      ...[...logged].map((each) => each && logEvidence(each, graph)),
+      clients[0] && connectionEvidence(clients[0], graph),
+      ...(conclusion?.changes ?? []).map((change) => changeEvidence(change, graph.nowMs)),
+    ];
+  });
+  if (!found) return [];
+  const events = await investigation.optional(
+    'the events',
+    readEvents(root, conclusion?.message ?? '', scope),
+  );
+  const canRedact = !task || (await investigation.hideSecretsOf(task));
+  if (events && !canRedact) events.lines = events.lines.map(withoutProgramText);
+  return [...found, events].filter((each) => each !== undefined).filter(({ lines }) => lines.length > 0);
 }

@@ -17,7 +17,7 @@ export interface ChainLink {
 }
 
 export interface Evidence {
-  type: 'Log' | 'Change' | 'Events';
+  type: 'Log' | 'Change' | 'Events' | 'Connections';
   title: string;
   /** Plain text, without control characters or Secret values. */
   lines: string[];
@@ -27,6 +27,16 @@ export interface Remedy {
   description: string;
   /** Quoted for a POSIX shell. */
   command: string;
+  /** Set if `command` joins several commands with `&&`. */
+  steps?: string[];
+}
+
+/** Whether the root cause was observed, is inferred from timing or settings, or was not found. */
+export type Certainty = 'Known' | 'Suspected' | 'Unknown';
+
+export interface Suspect {
+  object: ObjectId;
+  message: string;
 }
 
 export interface Diagnosis extends ChainLink {
@@ -34,6 +44,13 @@ export interface Diagnosis extends ChainLink {
   cause?: string | undefined;
   /** The cause as one CamelCase word. */
   causeReason?: string | undefined;
+  certainty?: Certainty | undefined;
+  /** The object that is at fault, or whose change is. It may have been deleted. */
+  origin?: ObjectId | undefined;
+  /** What may lie behind `cause`, which itself states only facts. The most likely comes first. */
+  suspects: Suspect[];
+  /** Says what could not be found out. Set if `certainty` is Unknown. */
+  unknown?: string | undefined;
   /** Starts with the object, and ends with the one that has the cause. */
   chain: ChainLink[];
   evidence: Evidence[];
@@ -51,6 +68,9 @@ export interface Problem {
   health: Health;
   cause: string;
   causeReason: string;
+  /** As in a diagnosis. Unset if only the objects' status was examined, and shows no more than a symptom. */
+  certainty?: Certainty | undefined;
+  origin: ObjectId;
   /** The other objects that are unhealthy for the same cause. */
   affected: ChainLink[];
   remedies: Remedy[];
@@ -58,6 +78,10 @@ export interface Problem {
 
 export function idOf({ apiVersion, kind, metadata: { namespace, name } }: KubeObject): ObjectId {
   return { apiVersion, kind, ...(namespace === undefined ? {} : { namespace }), name };
+}
+
+export function idKey({ apiVersion, kind, namespace, name }: ObjectId): string {
+  return `${apiVersion} ${kind} ${namespace} ${name}`;
 }
 
 /** The groups whose kinds resolve without a suffix on a command line. */

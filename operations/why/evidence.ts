@@ -1,37 +1,37 @@
-/** Reads the evidence for a cause: the log, the preceding change and warning events. The caller redacts it. */
-import { builtinResources, Event, Task } from '../../api/kinds/resources.ts';
-import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+/** Reads the evidence for a cause: logs, connections and warning events. The caller redacts it. */
+import { Event, Task } from '../../api/kinds/resources.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { isJsonObject } from '../../lib/json.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import { authorOf } from '../history/change-summary.ts';
-import { recordedVersions } from '../history/recorded-versions.ts';
-import { changeLine, changesBetween } from '../objects/object-changes.ts';
-import type { FailingContainer } from './causes/tasks.ts';
+import { basisText, targetText } from './dependencies/connections.ts';
+import { dependenciesOf } from './dependencies/dependencies.ts';
 import { type Evidence, idOf, referenceTo } from './diagnosis.ts';
-import { typeOf } from './object-graph.ts';
+import { errorsIn, excerptOf } from './log-errors.ts';
+import type { ContainerLog, ObjectGraph } from './object-graph.ts';
 
 interface Source {
   client: Client;
   clock: Clock;
 }
 
-const tailLines = 15;
-const limitBytes = 256 * 1024;
+/** One error with its stack trace and fields can take dozens of lines, and an access log may follow it. */
+const tailLines = 300;
+const limitBytes = 1024 * 1024;
 /** The timeout is short, because the task's node may be what is broken. */
 const logTimeoutMs = 5000;
 const maxEvents = 3;
-const maxChanges = 6;
-const recentChangeMs = 24 * 3600_000;
 
 export async function readLog(
-  { task, spec, log }: FailingContainer,
+  task: Task,
+  { container, previous, sinceMs }: { container: string; previous?: boolean; sinceMs?: number },
   { client, clock }: Source,
-): Promise<Evidence> {
-  const query = { container: spec.name, previous: log === 'previous' || undefined, tailLines, limitBytes };
+): Promise<ContainerLog> {
+  const sinceTime = sinceMs === undefined ? undefined : timestamp(sinceMs);
+  const query = { container, previous: previous || undefined, sinceTime, tailLines, limitBytes };
   const timeout = new AbortController();
   const timer = clock.after(logTimeoutMs, () => timeout.abort());
   const found: string[] = [];
@@ -43,11 +43,7 @@ export async function readLog(
   } finally {
     timer.cancel();
   }
-  return {
-    type: 'Log',
-    title: `Last log lines of container ${spec.name} in task ${task.metadata.name}`,
-    lines: found,
-  };
+  return { container, lines: found };
 }
 
 /** Returns the latest warning of each reason, except those that only repeat `cause` or the scheduler's analysis. */
@@ -77,45 +73,23 @@ export async function readEvents(
   };
 }
 
-export interface RecentChange {
-  evidence: Evidence;
-  /** Whether nothing has changed since, so that `gantry undo` reverts this change. */
-  isLatest: boolean;
+/** Returns the part of the task's log that shows its failure. */
+export function logEvidence(task: Task, graph: ObjectGraph): Evidence | undefined {
+  const log = graph.containerLogOf(task);
+  return (
+    log && {
+      type: 'Log',
+      title: `Last log lines of container ${log.container} in task ${task.metadata.name}`,
+      lines: excerptOf(log.lines),
+    }
+  );
 }
 
-/** Returns the object's latest change to a field whose path matches `fields`, if it is recent. */
-export async function readChange(
-  object: KubeObject,
-  fields: RegExp,
-  { client, clock }: Source,
-): Promise<RecentChange | undefined> {
-  const resource = builtinResources.find((kind) => typeOf(kind) === typeOf(object));
-  const versions = (resource && (await recordedVersions(client, { resource, key: idOf(object) }))) ?? [];
-  for (const [at, { object: after, edit }] of versions.entries()) {
-    const before = versions[at + 1]?.object;
-    if (!after || !before || !edit || clock.now() - Date.parse(edit.time) > recentChangeMs) break;
-    const changes = changesBetween(byNames(before) as AnyObject, byNames(after) as AnyObject).filter(
-      // Ignore the first pins of a job's ConfigMaps and Secrets, because the controller adds them, not the user.
-      (change) =>
-        fields.test(change.path) && !(change.path.startsWith('settings') && change.before === undefined),
-    );
-    if (changes.length === 0) continue;
-    const title = `Change to ${referenceTo(idOf(object))} ${age(edit.time, clock.now())} ago (${authorOf(edit).by})`;
-    // Do not truncate values, because a Secret value that is cut in two could not be redacted.
-    const shown = changes.slice(0, maxChanges).map((change) => changeLine(change, Number.POSITIVE_INFINITY));
-    const more = changes.length > maxChanges ? [`and ${changes.length - maxChanges} more`] : [];
-    return { evidence: { type: 'Change', title, lines: [...shown, ...more] }, isLatest: at === 0 };
-  }
-  return undefined;
-}
-
-/** Turns lists of named items into maps, so that one new variable does not show as a change of the whole `env`. */
-function byNames(value: unknown): unknown {
-  if (isJsonObject(value))
-    return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, byNames(each)]));
-  if (!Array.isArray(value)) return value;
-  const isNamed = new Set(value.flatMap((item) => item?.name ?? [])).size === value.length;
-  return isNamed
-    ? Object.fromEntries(value.map(({ name, ...rest }) => [name, byNames(rest)]))
-    : value.map(byNames);
+/** Lists what was checked, so that the reader also learns what is not the cause. */
+export function connectionEvidence(task: Task, graph: ObjectGraph): Evidence {
+  const lines = dependenciesOf(task, errorsIn(graph.logOf(task)), graph).map((each) => {
+    const result = each.fault?.summary ?? (each.target ? 'shows no fault' : 'was not checked');
+    return `${[...each.via, each].map(targetText).join(' -> ')} (${basisText(each)}) ${result}`;
+  });
+  return { type: 'Connections', title: `Dependencies of task ${task.metadata.name}`, lines };
 }

@@ -11,14 +11,25 @@ import { type Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import { groupBy } from '../../lib/group-by.ts';
+import { idKey, idOf, type ObjectId } from './diagnosis.ts';
 import { withoutProgramText } from './redaction.ts';
 
 export type Kind = Resource<KubeObject>;
+
+export interface ContainerLog {
+  container: string;
+  /** Not redacted. */
+  lines: string[];
+}
 
 export interface GraphOptions {
   nowMs: number;
   /** The kinds that have been read. */
   kinds: readonly Kind[];
+  /** The kinds that have been read in each namespace. If unset, `kinds` covers all namespaces. */
+  namespaces?: ReadonlyMap<string, { kinds: readonly Kind[] }>;
+  /** The logs that have been requested, by the UID of their task. */
+  logs?: ReadonlyMap<string | undefined, ContainerLog | undefined>;
   /** The namespace for which suggested commands need no `-n`. */
   defaultNamespace?: string | undefined;
 }
@@ -37,19 +48,45 @@ const indexKeys: Record<'name' | 'owner' | 'job', (object: KubeObject) => string
 
 export class ObjectGraph {
   readonly wanted = new Set<Kind>();
+  readonly wantedNamespaces = new Map<string, Set<Kind>>();
+  readonly wantedLogs = new Set<Task>();
+  readonly nowMs: number;
   readonly defaultNamespace: string | undefined;
+  readonly #options: GraphOptions;
   readonly #read: Set<string>;
   readonly #related: Required<Related>;
   readonly #byScope: Map<string, KubeObject[]>;
   readonly #indexes = new Map<string, Map<string | undefined, KubeObject[]>>();
   readonly #health = new Map<KubeObject, Health | undefined>();
 
-  constructor(objects: readonly KubeObject[], { nowMs, kinds, defaultNamespace }: GraphOptions) {
+  constructor(objects: readonly KubeObject[], options: GraphOptions) {
+    const { nowMs, kinds, defaultNamespace } = options;
     const scopeOf = (object: KubeObject): string => `${typeOf(object)} ${object.metadata.namespace}`;
     this.defaultNamespace = defaultNamespace;
+    this.nowMs = nowMs;
+    this.#options = options;
     this.#read = new Set(kinds.map(typeOf));
     this.#related = { nowMs, objects: new RelatedObjects(objects) };
     this.#byScope = groupBy(objects, scopeOf);
+  }
+
+  /** Returns a copy in which one object is replaced, added or removed. */
+  with(id: ObjectId, replacement: KubeObject | undefined): ObjectGraph {
+    const others = [...this.#byScope.values()]
+      .flat()
+      .filter((each) => each.metadata.name !== id.name || idKey(idOf(each)) !== idKey(id));
+    return new ObjectGraph(replacement ? [...others, replacement] : others, this.#options);
+  }
+
+  /** Returns the log that shows the task's failure, or its recent log if it has not failed. */
+  containerLogOf(task: Task): ContainerLog | undefined {
+    const { logs } = this.#options;
+    if (!logs?.has(task.metadata.uid)) this.wantedLogs.add(task);
+    return logs?.get(task.metadata.uid);
+  }
+
+  logOf(task: Task): string[] {
+    return this.containerLogOf(task)?.lines ?? [];
   }
 
   hasRead(...kinds: Kind[]): boolean {
@@ -61,7 +98,10 @@ export class ObjectGraph {
   health(object: KubeObject): Health | undefined {
     if (!this.#health.has(object)) {
       const { nowMs } = this.#related;
-      const found = healthOf(object, this.hasRead(...relatedKindsOf(object)) ? this.#related : { nowMs });
+      const isComplete = relatedKindsOf(object)
+        .map((kind) => this.#covers(kind, object))
+        .every(Boolean);
+      const found = healthOf(object, isComplete ? this.#related : { nowMs });
       this.#health.set(object, found && { ...found, message: withoutProgramText(found.message) });
     }
     return this.#health.get(object);
@@ -83,7 +123,7 @@ export class ObjectGraph {
   }
 
   isMissing(kind: Kind, from: KubeObject, name: string): boolean {
-    return this.hasRead(kind) && !this.get(kind, from, name);
+    return this.#covers(kind, from) && !this.get(kind, from, name);
   }
 
   similarName(kind: Kind, from: KubeObject, name: string): string | undefined {
@@ -123,8 +163,18 @@ export class ObjectGraph {
     return this.#indexes.get(name) as Map<string | undefined, T[]>;
   }
 
+  /** Returns whether the kind has been read in the object's namespace. */
+  #covers(kind: Kind, { metadata: { namespace } }: KubeObject): boolean {
+    const { namespaces } = this.#options;
+    const isRead = this.hasRead(kind);
+    if (!namespaces || !kind.namespaced || namespace === undefined) return isRead;
+    if (namespaces.get(namespace)?.kinds.includes(kind)) return true;
+    this.wantedNamespaces.set(namespace, (this.wantedNamespaces.get(namespace) ?? new Set<Kind>()).add(kind));
+    return false;
+  }
+
   #scope(kind: Kind, from: KubeObject): string {
-    this.hasRead(kind);
+    this.#covers(kind, from);
     return `${typeOf(kind)} ${kind.namespaced ? from.metadata.namespace : undefined}`;
   }
 }

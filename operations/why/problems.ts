@@ -1,5 +1,6 @@
 /** Lists what is wrong in a cluster or a namespace, grouped by root cause. */
 
+import { isKind } from '../../api/kinds/health/related.ts';
 import { names } from '../../api/kinds/names.ts';
 import {
   Application,
@@ -46,6 +47,7 @@ import { Remedies, workloadOf } from './causes/remedies.ts';
 import { tracerOf } from './causes/trace.ts';
 import { idOf, type Problem } from './diagnosis.ts';
 import { type Kind, ObjectGraph, typeOf } from './object-graph.ts';
+import { mergedByOrigin, readOrigins } from './problem-origins.ts';
 import { ObjectReader } from './read-objects.ts';
 import { safeLine } from './redaction.ts';
 
@@ -87,6 +89,8 @@ export const problemKinds: readonly Kind[] = [
 /** The kinds whose failed runs are not listed. They report the failure themselves, unless a later run has succeeded. */
 const runOwners: readonly Kind[] = [...scheduleKinds, Workflow, Backfill];
 const forgetFailuresMs = 24 * 3600_000;
+/** For the jobs of `gantry run`, whose user has seen the exit code. */
+const forgetOneOffMs = 600_000;
 
 /** Returns the problems, worst first. `unreadable` names the kinds of `problemKinds` that `objects` lacks. Pure. */
 export function findProblems(
@@ -102,18 +106,23 @@ export function findProblems(
   const rootOf = (object: KubeObject): KubeObject =>
     trace(object)
       .chain.map((each) => workloadOf(each, graph))
-      .findLast((each) => isProblem(graph.health(each))) ?? object;
+      // An object that was stopped on purpose is no problem by itself, but it is the cause if others need it.
+      .findLast((each) => isProblem(graph.health(each)) || graph.health(each)?.state === 'Suspended') ??
+    object;
   const unhealthy = all
     .filter((object) => isListed(object, graph, nowMs))
     .sort((left, right) => worstFirst(healthOf(left), healthOf(right)));
   return [...groupBy(unhealthy, rootOf)].map(([root, members]): Problem => {
     const { cause, context } = trace(root);
-    const { reason, message, fix } = cause!;
+    const { reason, message, fix, isSymptom } = cause!;
+    const isSuspected = members.some((each) => trace(each).isSuspected);
     return {
       object: idOf(root),
       health: healthOf(root),
       cause: safeLine(context ? `${context}: ${message}` : message),
       causeReason: reason,
+      certainty: isSymptom ? undefined : isSuspected ? 'Suspected' : 'Known',
+      origin: idOf(root),
       affected: members
         .filter((each) => each !== root)
         .map((each) => ({ object: idOf(each), health: healthOf(each) })),
@@ -126,7 +135,9 @@ function isListed(object: KubeObject, graph: ObjectGraph, nowMs: number): boolea
   if (workloadOf(object, graph) !== object || graph.ownerOf(object, [Deployment])) return false;
   const health = graph.health(object);
   if (health?.state !== 'Failed' || object.kind === PersistentVolume.kind) return isProblem(health);
-  const isOld = nowMs - Date.parse(health.since ?? '') > forgetFailuresMs;
+  const isOneOff =
+    isKind(object, Job) && object.metadata.generateName && object.spec.ttlSecondsAfterFinished !== undefined;
+  const isOld = nowMs - Date.parse(health.since ?? '') > (isOneOff ? forgetOneOffMs : forgetFailuresMs);
   return !isOld && !graph.ownerOf(object, runOwners);
 }
 
@@ -180,7 +191,12 @@ export async function listProblems({
     ({ object, affected }) =>
       namespace === undefined || object.namespace === namespace || affected.length > 0,
   );
-  return { problems, namespace, warnings: [...reader.warnings, ...failures] };
+  const origins = await readOrigins(problems, { client, clock });
+  return {
+    problems: mergedByOrigin(problems, origins),
+    namespace,
+    warnings: [...reader.warnings, ...failures],
+  };
 }
 
 export function listFailure({ plural, group }: Kind, error: unknown): string {

@@ -12,6 +12,8 @@ const maxLineLength = 600;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
 const colorAndCursorCodes = /\u001b\[[\d;?]*[A-Za-z]/g;
 
+const urlPassword = /:\/\/[^\s:/@]{0,200}:([^\s/]{1,200})@/g;
+
 export const hiddenLogNote =
   "the log is not shown: the task's Secrets cannot be read, so their values cannot be hidden";
 
@@ -66,7 +68,13 @@ export function sensitiveValuesOf({ data = {} }: Secret, isHidden: (value: strin
   return Object.entries(data)
     .flatMap(([key, encoded]) => {
       const value = Buffer.from(encoded, 'base64').toString();
-      return isPlainSetting(key, value) ? [] : [encoded, ...value.split('\n')];
+      return isPlainSetting(key, value)
+        ? []
+        : [
+            encoded,
+            ...value.split('\n'),
+            ...Array.from(value.matchAll(urlPassword), ([, password = '']) => password),
+          ];
     })
     .map((value) => value.trim())
     .filter((value) => value.length >= minSecretLength && isHidden(value))

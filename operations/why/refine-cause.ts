@@ -10,13 +10,14 @@ import { hostPortAdvice } from './causes/scheduling.ts';
 import { programFailures } from './causes/tasks.ts';
 import type { Trace } from './causes/trace.ts';
 import type { Details } from './details.ts';
-import type { Evidence, Remedy } from './diagnosis.ts';
+import type { Remedy } from './diagnosis.ts';
+import { excerptOf } from './log-errors.ts';
 import type { ObjectGraph } from './object-graph.ts';
 import type { PendingTaskExplanation } from './task-why.ts';
 
 export function refineCause(
   { chain, cause }: Trace,
-  { evidence, details }: { evidence: readonly Evidence[]; details: readonly Details[] },
+  details: readonly Details[],
   graph: ObjectGraph,
 ): Cause | undefined {
   const root = chain.at(-1)!;
@@ -24,8 +25,8 @@ export function refineCause(
   const pending = details.find((each) => each.type === 'PendingTask');
   if (pending?.task === root) return withSimulation(cause, pending, graph);
   if (!cause || !programFailures.includes(cause.reason)) return cause;
-  const log = evidence.find(({ type }) => type === 'Log')?.lines;
-  if (!log) return { ...cause, inspect: new Remedies(root, graph).describe() };
+  const log = excerptOf(graph.logOf(root));
+  if (log.length === 0) return { ...cause, inspect: new Remedies(root, graph).describe() };
   // Look for a port conflict in the log, because the scheduler cannot prevent one on a port that is not declared.
   if (
     root.spec.hostNetwork === false ||
@@ -36,6 +37,7 @@ export function refineCause(
   return {
     ...cause,
     ...advice,
+    isSymptom: false,
     message: `${cause.message}; its log says that a port is in use, and ${advice.message}`,
   };
 }

@@ -20,6 +20,7 @@ const hiddenFields = new Set([
   'executorStatus',
   'outputs',
   'listeningPorts',
+  'connectedServices',
 ]);
 
 const hiddenContainerFields = new Set(['pid', 'failedProbe', 'peakMemory', 'readinessFailure']);

@@ -434,6 +434,16 @@ export const taskStatusShape = closedObject(
         'The TCP ports on which the task listens. The node agent checks about once a minute, and more often after a start. Unset if there are none, or if the agent cannot list them all.',
       ),
     ),
+    connectedServices: optional(
+      list(
+        closedObject({
+          namespace: text('The namespace of the Service.'),
+          name: text('The name of the Service.'),
+          port: count('The port to which the task connected.'),
+        }),
+        'The first 16 Services to which the task was seen to have a TCP connection. The node agent looks whenever it checks listeningPorts, so it can miss short connections. Unset with host networking.',
+      ),
+    ),
     startTime: optional(time('The time at which the node agent accepted the task.')),
     finishTime: optional(time("The time at which the task's last container terminated.")),
     finalState: optional(finalStateShape),

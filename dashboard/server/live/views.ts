@@ -1,5 +1,5 @@
 /** The result of each type of query (protocol/live.ts), as a stream that follows the cluster. */
-import { combineLatest, type Observable } from 'rxjs';
+import { combineLatest, map, type Observable } from 'rxjs';
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { rackLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
@@ -11,6 +11,7 @@ import { watchCustomResources } from './custom-resources.ts';
 import { mebibyte } from './limits.ts';
 import { listPage } from './list-page.ts';
 import { watchMemberHealth } from './member-health.ts';
+import { withOrigins } from './problem-origins.ts';
 import { maxTextLength, withShortTexts } from './short-texts.ts';
 import {
   computed,
@@ -114,16 +115,7 @@ const problems: View<'problems'> = ({ namespace }, context) =>
           [problem, ...problem.affected].some((link) => link.object.namespace === namespace),
       );
       return {
-        problems: found.slice(0, maxProblems).map(({ affected, remedies, ...problem }) =>
-          withShortTexts({
-            ...problem,
-            affected: affected.slice(0, maxAffected),
-            affectedCount: affected.length,
-            // Omit long commands, which would not work if truncated. The object's page shows them in full.
-            remedies: remedies.filter(({ command }) => command.length <= maxTextLength),
-          }),
-        ),
-        total: found.length,
+        found,
         unreadable: unreadable
           .filter(({ namespaced }) => namespaced || namespace === undefined)
           .map(typeOf)
@@ -132,6 +124,20 @@ const problems: View<'problems'> = ({ namespace }, context) =>
         warnings: custom.flatMap(({ warning }) => warning ?? []),
       };
     }),
+    withOrigins(context),
+    map(({ found, ...rest }) => ({
+      problems: found.slice(0, maxProblems).map(({ affected, remedies, ...problem }) =>
+        withShortTexts({
+          ...problem,
+          affected: affected.slice(0, maxAffected),
+          affectedCount: affected.length,
+          // Omit long commands, which would not work if truncated. The object's page shows them in full.
+          remedies: remedies.filter(({ command }) => command.length <= maxTextLength),
+        }),
+      ),
+      total: found.length,
+      ...rest,
+    })),
   );
 
 const views = { list, object, objects, members: watchMemberHealth, nodes, problems };

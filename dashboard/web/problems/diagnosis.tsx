@@ -38,9 +38,19 @@ function Answer({ address, health }: DiagnosisProps) {
     <div class={`diagnosis ${toneOf(health.state)}`}>
       <Card title="Why">
         <Loaded of={diagnosis}>
-          {({ cause = health.message, chain, evidence, remedies, details, warnings }) => (
+          {({ cause = health.message, unknown, suspects, chain, evidence, remedies, details, warnings }) => (
             <>
               <p class="cause">{cause}</p>
+              {unknown && (
+                <p>
+                  <strong>Not known:</strong> {unknown}
+                </p>
+              )}
+              {suspects.map(({ message }) => (
+                <p key={message}>
+                  <strong>Suspected:</strong> {message}
+                </p>
+              ))}
               {chain.length > 1 && (
                 <ol class="chain">
                   {chain.map((link, at) => (

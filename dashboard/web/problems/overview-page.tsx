@@ -91,7 +91,11 @@ export function OverviewPage() {
   );
 }
 
-function ProblemItem({ of: { object, health, cause, affected, affectedCount, remedies } }: { of: Problem }) {
+function ProblemItem({
+  of: { object, health, cause, certainty, affected, affectedCount, remedies },
+}: {
+  of: Problem;
+}) {
   return (
     <li>
       <div class="row">
@@ -111,6 +115,9 @@ function ProblemItem({ of: { object, health, cause, affected, affectedCount, rem
       <p>
         {cause} · <ObjectLink to={object} text="See the evidence" />
       </p>
+      {certainty && certainty !== 'Known' && (
+        <p class="quiet">The root cause is {certainty.toLowerCase()}.</p>
+      )}
       {affectedCount > 0 && (
         <div class="row">
           <span class="quiet">Also affects</span>

@@ -1,13 +1,19 @@
 /** What the rule for a kind finds out about one object, and helpers that the rules share. Pure functions. */
+
+import type { Task } from '../../../api/kinds/resources.ts';
 import { type Health, worstFirst } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
-import type { Remedy } from '../diagnosis.ts';
+import type { ObjectId, Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 
 export interface Cause {
   reason: string;
   /** A complete sentence that makes sense whichever object the user asked about. */
   message: string;
+  /** Set if the message says only how a program fails, and not why. */
+  isSymptom?: boolean | undefined;
+  /** The object that is missing or at fault, if it is not on the chain. */
+  subject?: ObjectId | undefined;
   /** A command that removes the cause. */
   fix?: Remedy | undefined;
   /** A command that shows more. */
@@ -20,6 +26,10 @@ export interface Finding {
   next?: KubeObject | undefined;
   /** Introduces a cause further along the chain, such as `job api depends on job db`. */
   context?: string | undefined;
+  /** The task whose program runs but fails, and whose log and connections were examined. */
+  program?: Task | undefined;
+  /** Set if nothing confirms that `cause` or `next` is what makes this object fail. */
+  isSuspected?: boolean;
 }
 
 export function labelsText(labels: Readonly<Record<string, string | undefined>>): string {

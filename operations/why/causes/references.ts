@@ -27,6 +27,12 @@ export function missingObject(
   return {
     reason: `${kind.kind}NotFound`,
     message: `${referenceTo(idOf(workloadOf(from, graph)))} refers to ${kind.kind} "${name}", which does not exist${suggestionText(guess)}`,
+    subject: {
+      apiVersion: kind.apiVersion,
+      kind: kind.kind,
+      ...(kind.namespaced && { namespace: from.metadata.namespace ?? '' }),
+      name,
+    },
     fix: editable?.replace(field, name, guess),
     inspect: own.list(kind),
   };
@@ -64,6 +70,7 @@ export function brokenReference(from: Task | Job, error: string, graph: ObjectGr
   const guess = didYouMean(key, keys);
   return {
     reason: 'KeyNotFound',
+    subject: idOf(source),
     message: `${source.kind} "${named.name}" has no key "${key}"${suggestionText(guess)}`,
     fix: templateRemedies(from, graph)?.replace(/KeyRef\/key$/, key, guess),
     inspect: new Remedies(source, graph).run('List its keys', 'describe'),

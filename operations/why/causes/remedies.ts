@@ -23,6 +23,17 @@ export function templateRemedies(object: KubeObject, graph: ObjectGraph): Remedi
   return isImmutable || controllerOf(workload) ? undefined : new Remedies(workload, graph);
 }
 
+/** Joins remedies that help only together. */
+export function inSequence(remedies: readonly Remedy[]): Remedy {
+  const steps = [...new Set(remedies.flatMap(({ command, steps = [command] }) => steps))];
+  const description = remedies
+    .map((each) => each.description)
+    .reduce((text, next) =>
+      text.toLowerCase().includes(next.toLowerCase()) ? text : `${text}, and ${next.toLowerCase()}`,
+    );
+  return { description, command: steps.join(' && '), ...(steps.length > 1 && { steps }) };
+}
+
 /** The commands for one object. */
 export class Remedies {
   readonly #object: AnyObject;

@@ -8,6 +8,7 @@ import {
   type HTTPRoute,
   type Ingress,
   Service,
+  Task,
 } from '../../../api/kinds/resources.ts';
 import { problemsOf } from '../../../api/kinds/services/ingress-columns.ts';
 import { isProblem } from '../../../api/meta/health.ts';
@@ -17,6 +18,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, leastHealthy } from './finding.ts';
 import { missingObject } from './references.ts';
 import { Remedies } from './remedies.ts';
+import { examineRequests, failsRequests } from './requests.ts';
 
 export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
   const { ingressClassName } = ingress.spec ?? {};
@@ -36,8 +38,21 @@ export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
     };
   const finding = examineBackends(ingress, ingressBackends(ingress), graph);
   const own = problems.find(({ reason }) => reason !== 'NoEndpoints');
-  if (finding.cause || (finding.next && isProblem(graph.health(finding.next)))) return finding;
+  if (finding.cause || finding.program || (finding.next && isProblem(graph.health(finding.next))))
+    return finding;
   if (own) return { cause: own };
+  const { reason, message } = graph.health(ingress) ?? {};
+  if (reason === 'CertificateExpired') {
+    const certificates = (ingress.spec?.tls ?? []).map(
+      ({ secretName, hosts }) => `Secret ${secretName} for ${hosts?.join(', ') ?? 'all hosts'}`,
+    );
+    return {
+      cause: {
+        reason,
+        message: `${referenceTo(idOf(ingress))}: ${message}; it uses ${certificates.join(' and ')}`,
+      },
+    };
+  }
   if (ingress.status.loadBalancer?.ingress?.length || ingressClassName !== builtInIngressClass)
     return finding;
   const inspect = {
@@ -77,10 +92,14 @@ function examineBackends(route: KubeObject, backends: readonly RouteBackend[], g
     const cause = missingObject(route, reference, graph) ?? missingPort(route, backend, graph);
     if (cause) return { cause };
   }
-  const next = leastHealthy(
-    backends.flatMap(({ name }) => graph.get(Service, route, name) ?? []),
-    graph,
-  );
+  const services = backends.flatMap(({ name }) => graph.get(Service, route, name) ?? []);
+  const next = leastHealthy(services, graph);
+  if (next && graph.health(next)?.state === 'Healthy' && failsRequests(route, graph))
+    return examineRequests(
+      route,
+      services.flatMap((each) => graph.related(Task).selectedBy(Task, each)),
+      graph,
+    );
   // Do not follow the chain from a failing route to a healthy Service, which cannot be the cause.
   return next && graph.health(next)?.state === 'Healthy' && isProblem(graph.health(route)) ? {} : { next };
 }

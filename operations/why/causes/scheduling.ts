@@ -1,5 +1,5 @@
 /** Finds why no node runs a task, from what the scheduler has recorded on it. Pure functions. */
-import { PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
+import { Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, labelsText } from './finding.ts';
@@ -29,7 +29,26 @@ export function examineUnscheduled(task: Task, graph: ObjectGraph): Finding {
   const { reason, message, nodes } = status.pending;
   const advice = adviceFor(task, nodes?.rejected.map(({ filter }) => filter) ?? [], graph);
   const text = [`task ${metadata.name} is not scheduled: ${message}`, advice.message ?? []].flat();
-  return { cause: { reason, ...advice, message: text.join('; ') } };
+  return {
+    cause: { reason, ...advice, message: text.join('; ') },
+    next: onlyNodeIfUnusable(task, graph),
+    context: `task ${metadata.name} can run on only one node`,
+  };
+}
+
+/** Returns the one node that the task's nodeSelector matches, if that node accepts no tasks. */
+function onlyNodeIfUnusable(task: Task, graph: ObjectGraph): Node | undefined {
+  const selector = Object.entries(task.spec.nodeSelector ?? {});
+  const isOut = task.status.pending?.nodes?.rejected.some(({ filter }) =>
+    ['NodeUnschedulable', 'NodeReady'].includes(filter),
+  );
+  if (selector.length === 0 || !isOut) return undefined;
+  const [node, other] = graph
+    .list(Node, task)
+    .filter(({ metadata }) => selector.every(([key, value]) => metadata.labels?.[key] === value));
+  return node && !other && (node.spec.unschedulable || graph.health(node)?.state === 'Unavailable')
+    ? node
+    : undefined;
 }
 
 function adviceFor(task: Task, filters: readonly string[], graph: ObjectGraph): Partial<Cause> {

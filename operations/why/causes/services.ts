@@ -13,6 +13,7 @@ import { idOf, referenceTo } from '../diagnosis.ts';
 import { maxCandidates, type ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, labelsText, leastHealthy } from './finding.ts';
 import { Remedies, workloadOf } from './remedies.ts';
+import { examineRequests, failsRequests } from './requests.ts';
 import { onlyOpenPort } from './tasks.ts';
 
 type ServicePort = NonNullable<Service['spec']['ports']>[number];
@@ -27,6 +28,10 @@ export function examineService(service: Service, graph: ObjectGraph): Finding {
   for (const port of ready.length > 0 ? (service.spec.ports ?? []) : []) {
     const causeAt = (task: Task): Cause | undefined => portCause({ service, port, task }, graph);
     if (ready.every(causeAt)) return { cause: causeAt(ready[0]!) };
+  }
+  if (failsRequests(service, graph)) {
+    const job = related.selectedBy(Job, service).find((each) => isProblem(graph.health(each)));
+    return job ? { next: workloadOf(job, graph) } : examineRequests(service, ready, graph);
   }
   if (ready.length > 0 && isProblem(health)) return {};
   const backend = leastHealthy(tasks, graph) ?? leastHealthy(related.selectedBy(Job, service), graph);

@@ -20,6 +20,7 @@ import { claimCause } from './storage.ts';
 export const programFailures = [
   'Error',
   'CrashLoopBackOff',
+  'Restarted',
   'ReadinessProbeFailed',
   'LivenessProbeFailed',
   'StartupProbeFailed',
@@ -46,18 +47,21 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
   const advice = container ? adviceFor(container, health.reason, graph) : {};
   const cause = brokenReference(task, health.message, graph) ?? {
     ...own,
+    isSymptom: programFailures.includes(health.reason) && !advice.fix,
     inspect: container && logRemedy(container, graph),
     ...advice,
     message: [own.message, advice.message ?? []].flat().join('; '),
   };
-  const claim = [...programFailures, 'Evicted', 'FailedMount'].includes(health.reason)
-    ? faultyClaim(task, graph)
+  const next = [...programFailures, 'Evicted', 'FailedMount'].includes(health.reason)
+    ? blockingClaim(task, graph)
     : undefined;
-  // Do not blame a volume that is only almost full, because it still accepts writes.
-  return {
-    cause,
-    next: claim && claimCause(claim, graph)?.reason !== 'VolumeAlmostFull' ? claim : undefined,
-  };
+  return { cause, next, program: programFailures.includes(health.reason) ? task : undefined };
+}
+
+/** Returns a claim that the task cannot use. A volume that is only almost full still accepts writes. */
+export function blockingClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | undefined {
+  const claim = faultyClaim(task, graph);
+  return claim && claimCause(claim, graph)?.reason !== 'VolumeAlmostFull' ? claim : undefined;
 }
 
 function faultyClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | undefined {
@@ -102,6 +106,7 @@ const exitCodeHints: Readonly<Record<number, string>> = {
 /** Returns advice for a failing container. Its message complements the message of the task's health. */
 function adviceFor(container: FailingContainer, reason: string, graph: ObjectGraph): Partial<Cause> {
   const { spec, status } = container;
+  const { exitCode = 1 } = status.state.terminated ?? status.lastState?.terminated ?? {};
   switch (reason) {
     case 'OOMKilled':
       return memoryAdvice(container, graph);
@@ -137,7 +142,8 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
     case 'Error':
     case 'CrashLoopBackOff':
       return {
-        message: exitCodeHints[(status.state.terminated ?? status.lastState?.terminated)?.exitCode ?? 1],
+        message: exitCodeHints[exitCode],
+        isSymptom: ![126, 127].includes(exitCode),
       };
     default:
       return {};

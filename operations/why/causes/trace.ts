@@ -23,6 +23,7 @@ import {
 import { jobOwnerKinds, scheduleKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { examineAsClient } from '../dependencies/dependencies.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { type Kind, type ObjectGraph, typeOf } from '../object-graph.ts';
 import { examineApplication } from './applications.ts';
@@ -53,7 +54,7 @@ const kindsByRule: [Rule, ...Kind[]][] = [
   [examineWorkload, ...jobOwnerKinds],
   [examineFramework, Framework],
   [examineJob, Job],
-  [examineTask, Task],
+  [(task: Task, graph) => examineAsClient(task, graph) ?? examineTask(task, graph), Task],
   [examineClaim, PersistentVolumeClaim],
   [examineNode, Node],
 ];
@@ -70,6 +71,12 @@ export interface Trace {
   cause: Cause | undefined;
   /** How the first object depends on the cause, where the chain does not show that. */
   context: string | undefined;
+  /** The task whose failing program shows the cause. */
+  program?: Task | undefined;
+  /** All failing programs on the way to the cause. */
+  clients: Task[];
+  /** Whether a step of the chain is only suspected. */
+  isSuspected?: boolean;
 }
 
 /** Returns a function that traces objects of the graph. It examines each object only once. */
@@ -91,12 +98,21 @@ export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
       object = finding.next;
     }
     const last = findings.findLastIndex(({ cause }) => cause);
-    if (last < 0) return { chain, cause: undefined, context: undefined };
+    if (last < 0) return { chain, cause: undefined, context: undefined, clients: [] };
     const context = findings
       .slice(0, last)
       .flatMap((finding) => finding.context ?? [])
       .reduce<string | undefined>(joinClauses, undefined);
-    return { chain: chain.slice(0, last + 1), cause: findings[last]?.cause, context };
+    const { cause, program } = findings[last]!;
+    const followed = findings.slice(0, last + 1);
+    return {
+      chain: chain.slice(0, last + 1),
+      cause,
+      context,
+      program,
+      clients: followed.flatMap((each) => each.program ?? []),
+      isSuspected: followed.some((each) => each.isSuspected),
+    };
   };
 }
 

@@ -24,12 +24,13 @@ import { conditionOf } from '../../../api/meta/conditions.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { replicaFailureOf } from '../../jobs/replica-failure.ts';
+import { examineAsClient } from '../dependencies/dependencies.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, leastHealthy, newestFirst } from './finding.ts';
 import { brokenReference, missingObject } from './references.ts';
 import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
-import { programFailures } from './tasks.ts';
+import { examineRequests, failsRequests } from './requests.ts';
 
 export function examineJob(job: Job, graph: ObjectGraph): Finding {
   const { dispatch, problem } = job.status;
@@ -41,25 +42,20 @@ export function examineJob(job: Job, graph: ObjectGraph): Finding {
   if (waiting) return waiting;
   const cause = jobCause(job, graph);
   if (cause) return { cause };
+  if (failsRequests(job, graph)) return examineRequests(job, graph.tasksOf(job), graph);
   const task = taskToExamine(job, graph);
-  const health = task && graph.health(task);
-  if (!task || !health) return {};
-  const down =
-    graph.health(job)?.state !== 'Failed' &&
-    [...programFailures, 'Starting'].includes(health.reason) &&
-    dependenciesOf(job, graph).find((each) => graph.health(each)?.state === 'Unavailable');
-  if (down)
-    return {
-      next: down,
-      context: `job ${job.metadata.name} depends on job ${down.metadata.name}, which is down`,
-    };
-  return { next: task, context: contextOf(job, task, graph) };
+  if (!task) return {};
+  return examineAsClient(task, graph) ?? { next: task, context: contextOf(job, task, graph) };
 }
 
 function contextOf(job: Job, task: Task, graph: ObjectGraph): string | undefined {
   const [ofJob, isFailing] = [graph.health(job), isProblem(graph.health(task))];
   if (!isFailing && !isProblem(ofJob)) return undefined;
-  if (isCurrent(task, job) && graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job)))
+  if (
+    isFailing &&
+    isCurrent(task, job) &&
+    graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job))
+  )
     return 'the rollout is stuck, and the old version still runs';
   // If the task is a replacement that is only starting, lead with the job's message, which names the earlier failure.
   return isFailing ? undefined : `${ofJob?.message.replace(/\.$/, '')}; now`;
@@ -87,10 +83,6 @@ export function taskToExamine(job: Job, graph: ObjectGraph): Task | undefined {
     leastHealthy(live, graph) ??
     tasks.find(({ status }) => status.phase === 'Succeeded')
   );
-}
-
-function dependenciesOf(job: Job, graph: ObjectGraph): Job[] {
-  return (job.spec.after ?? []).flatMap((entry) => graph.get(Job, job, entry.job) ?? []);
 }
 
 /** Returns undefined unless `spec.after` holds the job back. */

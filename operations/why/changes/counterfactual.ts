@@ -1,0 +1,74 @@
+/** Finds the change behind a cause that the objects show, by running the rules as if it had been undone. Pure functions. */
+import { isKind, taskLabels } from '../../../api/kinds/health/related.ts';
+import { traitsOf } from '../../../api/kinds/names.ts';
+import { Job, NetworkPolicy, Node, PersistentVolumeClaim, Service } from '../../../api/kinds/resources.ts';
+import type { AnyObject, KubeObject } from '../../../api/meta/object-meta.ts';
+import { workloadOf } from '../causes/remedies.ts';
+import { tracerOf } from '../causes/trace.ts';
+import { idKey, idOf } from '../diagnosis.ts';
+import type { ObjectGraph } from '../object-graph.ts';
+import type { Failure } from './failure.ts';
+import type { Histories, RecentChange } from './recent-changes.ts';
+
+/** Each trial indexes the namespace again. */
+const maxTrials = 12;
+
+/** Returns the changes that must all be undone to remove the cause, or none. */
+export function provenChanges(failure: Failure, histories: Histories, graph: ObjectGraph): RecentChange[] {
+  const { cause, root } = failure;
+  if (cause.isSymptom) return [];
+  const deletions = [...histories.values()].flatMap(([last]) => (last?.before && !last.after ? last : []));
+  const backendsOf = (service: KubeObject): RecentChange[] =>
+    isKind(service, Service) && graph.related(Job).selectedBy(Job, service).length === 0
+      ? deletions.filter(({ before }) => selects(service, before!))
+      : [];
+  const missing = deletions.find(({ object }) => cause.subject && idKey(object) === idKey(cause.subject));
+  if (missing) return [...backendsOf(missing.before!), missing];
+  if (cause.reason === 'NoMatchingTasks' && backendsOf(root).length > 0) return backendsOf(root);
+  const found = [...histories.values()]
+    .flat()
+    .filter((change) => canBeTried(change, failure, graph))
+    .sort((left, right) => right.edit.revision - left.edit.revision)
+    .slice(0, maxTrials)
+    .find((change) => removesCause(change, failure, graph));
+  return found ? [found] : [];
+}
+
+function selects({ spec: { selector = {} } }: Service, workload: AnyObject): boolean {
+  const { template } = (workload.spec ?? {}) as Partial<Job['spec']>;
+  const labels = isKind(workload, Job) ? taskLabels(workload) : (template?.metadata?.labels ?? {});
+  const wanted = Object.entries(selector);
+  return wanted.length > 0 && wanted.every(([key, value]) => labels[key] === value);
+}
+
+/** The rules cannot predict what the tasks of another template would do, or what a node or a volume would report. */
+function canBeTried(
+  { object, before, after, fields, timeMs, undoTo }: RecentChange,
+  { root }: Failure,
+  graph: ObjectGraph,
+): boolean {
+  if (traitsOf(object).workload || object.kind === Node.kind || object.kind === PersistentVolumeClaim.kind)
+    return false;
+  if (before) return after ? fields.length > 0 : undoTo === undefined;
+  // A policy that is older than its client has not broken it, and may be meant to keep it out.
+  return (
+    object.kind === NetworkPolicy.kind &&
+    timeMs > Date.parse(workloadOf(root, graph).metadata.creationTimestamp ?? '')
+  );
+}
+
+function removesCause(
+  { object, before }: RecentChange,
+  { root, cause }: Failure,
+  graph: ObjectGraph,
+): boolean {
+  const isRoot = idKey(idOf(root)) === idKey(object);
+  // Keep what controllers report about the object now, because a former status proves nothing.
+  const former = isRoot ? ({ ...root, spec: before?.spec } as KubeObject) : before;
+  const other = graph.with(object, former);
+  const { cause: remaining, chain } = tracerOf(other)(isRoot ? former! : root);
+  if (!remaining || remaining.isSymptom) return true;
+  if (remaining.message === cause.message) return false;
+  // An object's own report is out of date in this trial, so only a cause that the rules derive counts against it.
+  return !remaining.subject && !remaining.fix && chain.length === 1 && !isKind(root, Service);
+}

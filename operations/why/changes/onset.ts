@@ -1,0 +1,288 @@
+/**
+ * Finds the changes with which a task's failure began. A change qualifies if the workload worked before it, and
+ * has not worked since the change reached its tasks. Pure functions.
+ */
+import { healthOf } from '../../../api/kinds/health/health.ts';
+import { restartedAtAnnotation, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { Job, type Task } from '../../../api/kinds/resources.ts';
+import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
+import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
+import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { isJsonObject, sameJson } from '../../../lib/json.ts';
+import type { Change } from '../../objects/object-changes.ts';
+import { newestFirst } from '../causes/finding.ts';
+import { workloadOf } from '../causes/remedies.ts';
+import { connectionsOf, decodedData, jobOf, serversOf } from '../dependencies/connections.ts';
+import { idKey, idOf } from '../diagnosis.ts';
+import { mentions } from '../log-errors.ts';
+import type { ObjectGraph } from '../object-graph.ts';
+import { configOf, type Failure, serverTasks } from './failure.ts';
+import type { Histories, RecentChange } from './recent-changes.ts';
+
+/** A program that works for longer than this after a change has not failed because of it, as far as timing can tell. */
+const promptMs = 25_000;
+/** How long a change can take to show in a client's probes, or to reach a mounted file. */
+const indirectMs = 90_000;
+const rolloutMs = 600_000;
+const clockSkewMs = 2000;
+const maxRuns = 20;
+
+/** The fields that decide a failure of each reason directly, however much later it occurs. */
+const decidingFields: [reason: RegExp, fields: RegExp][] = [
+  [/OOMKilled|Evicted/, /\.resources|sizeLimit/],
+  [/Image/, /\.image/],
+  [/LivenessProbe/, /\.livenessProbe/],
+  [/StartupProbe/, /\.startupProbe/],
+  [
+    /Unschedulable|NotScheduled|HostPort/,
+    /\.(resources|node|affinity|tolerations|topology|ports|hostNetwork|volumes|scheduler|runtimeClass|priority)|^spec\.replicas/,
+  ],
+  [/FailedCreate/, /^spec\.(template\.spec|replicas)/],
+  [/ScaledToZero|Suspended/, /^spec\.(replicas|suspend)/],
+  [/DnsNotUsed/, /\.dns/],
+];
+/** Only the deciding fields can cause these failures. A rollout merely exposes them, and so would its undo. */
+const placementFailures = /Image|Unschedulable|NotScheduled|NodeLost/;
+
+export interface Inquiry {
+  failure: Failure;
+  histories: Histories;
+  graph: ObjectGraph;
+}
+
+/** Returns the changes to the failing workload and its settings, or else those to a dependency. */
+export function changesAtOnset(inquiry: Inquiry): RecentChange[] {
+  const { failure, histories, graph } = inquiry;
+  const { task, root, cause, implicated, dependencies, program } = failure;
+  const edits = sinceItWorked(
+    histories.get(idKey(idOf(workloadOf(task ?? root, graph)))) ?? [],
+    cause.reason,
+  );
+  const [, deciding] = decidingFields.find(([reason]) => reason.test(cause.reason)) ?? [];
+  const decisive = edits.findLast(({ fields }) => fields.some(({ path }) => deciding?.test(path)));
+  if (decisive) return [decisive];
+  if (!task || placementFailures.test(cause.reason)) return [];
+  const release = edits.findLast((edit) => isRelease(edit) && !isRevert(edit, histories));
+  const own = [
+    ...(release && failedOnArrival(release, task, inquiry) ? [release] : []),
+    ...(program || cause.reason === 'OOMKilled' ? settingChanges(task, inquiry) : []).filter((each) =>
+      brokeTask(each, task, inquiry),
+    ),
+  ];
+  const ofServers = serverTasks(implicated ? [implicated] : dependencies, graph).flatMap((server) =>
+    serverChanges(server, inquiry),
+  );
+  const all = [...new Set([...own, ...ofServers])];
+  const logged = all.filter((change) => isInErrors(change, failure.errors));
+  if (logged.length > 0) return logged;
+  const latest = Math.max(...all.map(({ edit }) => edit.revision));
+  return own.some(({ edit }) => edit.revision === latest)
+    ? own
+    : all.filter(({ edit }) => edit.revision === latest);
+}
+
+/** Returns the edits since the workload last worked, newest first, or none if it is not known to have worked. */
+function sinceItWorked(edits: readonly RecentChange[], reason: string): RecentChange[] {
+  const since = edits.slice(0, edits.findIndex((edit) => workedBefore(edit, reason)) + 1);
+  // An edit to a workload that was already failing is an attempt to repair it.
+  return since.filter(
+    ({ before, timeMs }, at) =>
+      at === since.length - 1 || (before && !isProblem(healthOf(before, { nowMs: timeMs }))),
+  );
+}
+
+function workedBefore({ before, timeMs }: RecentChange, reason: string): boolean {
+  if (!before) return false;
+  const { metadata, spec, status } = before as Job;
+  const { readyReplicas = 0, replicas, updatedReplicas = replicas, observedGeneration } = status ?? {};
+  if (observedGeneration !== metadata.generation || updatedReplicas !== replicas) return false;
+  const health = healthOf(before, { nowMs: timeMs });
+  // A job stays Degraded for a while after an earlier problem, although all its tasks are ready again.
+  const hasRecovered =
+    health?.state === 'Degraded' && health.reason !== reason && readyReplicas >= (spec.replicas ?? 1);
+  return health?.state === 'Healthy' || hasRecovered;
+}
+
+/** Returns whether a field exists only to replace the tasks. */
+function isRestart({ path, before, after }: Change): boolean {
+  const leaves = (value: unknown, at: string): string[] =>
+    isJsonObject(value) ? Object.entries(value).flatMap(([key, each]) => leaves(each, `${at}.${key}`)) : [at];
+  return leaves(after ?? before, path).every(
+    (leaf) => leaf.endsWith(restartedAtAnnotation) || /\.annotations\..*checksum/.test(leaf),
+  );
+}
+
+export const isSubstantial = ({ fields }: RecentChange): boolean => !fields.every(isRestart);
+
+function isRelease({ fields }: RecentChange): boolean {
+  return fields.some((field) => field.path.startsWith('spec.template') && !isRestart(field));
+}
+
+const createdMs = ({ metadata }: Task): number => Date.parse(metadata.creationTimestamp ?? '');
+
+/** Returns when a container of the task last started, and so read its variables. */
+export function lastStartMs(task: Task): number {
+  const starts = containerStatusesOf(task).flatMap(
+    ({ state, lastState }) => (state.running ?? state.terminated ?? lastState?.terminated)?.startedAt ?? [],
+  );
+  return Math.max(createdMs(task), ...starts.map(Date.parse));
+}
+
+/** Returns whether the tasks that were created after the change failed at once. */
+function failedOnArrival({ timeMs, object }: RecentChange, task: Task, { failure, graph }: Inquiry): boolean {
+  const job = jobOf(task, graph);
+  const siblings = job ? graph.tasksOf(job) : [task];
+  const hashOf = ({ metadata }: Task): string | undefined => metadata.labels?.[templateHashLabel];
+  const reached = siblings.filter((each) => createdMs(each) >= timeMs && hashOf(each) === hashOf(task));
+  if (!reached.includes(task) || failure.onsetMs < timeMs - clockSkewMs) return false;
+  const isSettled = (each: Task): boolean =>
+    graph.health(each)?.state === 'Healthy' && lastStartMs(each) + promptMs < graph.nowMs;
+  const isHealthy = graph.health(task)?.state === 'Healthy';
+  if (!isHealthy && reached.some(isSettled)) return false;
+  if (!isHealthy && siblings.some((each) => isServing(each) && !reached.includes(each))) return true;
+  const firstStartMs = (each: Task): number =>
+    containerStatusesOf(each).some(({ restartCount }) => restartCount > 0)
+      ? createdMs(each)
+      : lastStartMs(each);
+  const arrivalMs = Math.min(...reached.map(firstStartMs));
+  // A release replaces tasks at once, while a setting waits for the next start.
+  const isLate = object.kind === workloadOf(task, graph).kind && arrivalMs > timeMs + rolloutMs;
+  return !isLate && failure.onsetMs <= arrivalMs + promptMs;
+}
+
+/** Returns the task's settings that a change to a ConfigMap or Secret has altered. */
+export function alteredSettings({ object, before, after }: RecentChange, { spec }: Task): Setting[] {
+  const [old = [], next = []] = [before, after].map((version) =>
+    settingsOf(spec, ({ kind, name }) =>
+      version && kind === object.kind && name === object.name ? decodedData(version) : undefined,
+    ),
+  );
+  const only = (some: Setting[], others: Setting[]): Setting[] => {
+    const known = new Set(others.map(({ name, value }) => `${name}=${value}`));
+    return some.filter(({ name, value }) => !known.has(`${name}=${value}`));
+  };
+  return [...only(next, old), ...only(old, next)];
+}
+
+/** Returns whether a change brought back an older value than the one that it replaced. */
+function isRevert(change: RecentChange, histories: Histories): boolean {
+  const history = histories.get(idKey(change.object)) ?? [];
+  const contentOf = (version: AnyObject | undefined): unknown =>
+    version?.['data'] ?? (version as Job | undefined)?.spec?.template?.spec;
+  const age = (version: AnyObject | undefined): number =>
+    history.findLastIndex(({ before }) => before && sameJson(contentOf(before), contentOf(version)));
+  return age(change.after) > age(change.before);
+}
+
+function lastSettingChanges(task: Task, histories: Histories): RecentChange[] {
+  return configOf(task).flatMap(
+    (id) =>
+      histories
+        .get(idKey(id))
+        ?.find((each) => each.fields.length > 0 && alteredSettings(each, task).length > 0) ?? [],
+  );
+}
+
+function settingChanges(task: Task, { histories }: Inquiry): RecentChange[] {
+  return lastSettingChanges(task, histories).filter((change) => !isRevert(change, histories));
+}
+
+/** Returns a change that the failing task has not read yet, and that its errors are about. */
+export function unreadChange({ failure: { task, errors }, histories }: Inquiry): RecentChange | undefined {
+  if (!task) return undefined;
+  return lastSettingChanges(task, histories).find(
+    (change) => change.timeMs > lastStartMs(task) && isInErrors(change, errors),
+  );
+}
+
+function brokeTask(change: RecentChange, task: Task, inquiry: Inquiry): boolean {
+  const { failure, histories, graph } = inquiry;
+  const { timeMs } = change;
+  const later = (histories.get(idKey(idOf(workloadOf(task, graph)))) ?? []).filter(
+    ({ edit }) => edit.revision > change.edit.revision,
+  );
+  const rollout = later.findLastIndex(({ fields }) =>
+    fields.some(({ path }) => path.startsWith('spec.template')),
+  );
+  const hasWorkedWithIt = later
+    .slice(0, Math.max(0, rollout))
+    .some((edit) => workedBefore(edit, failure.cause.reason));
+  if (hasWorkedWithIt || failure.onsetMs < timeMs - clockSkewMs) return false;
+  const isLogged = isInErrors(change, failure.errors);
+  if (createdMs(task) >= timeMs) return isLogged || failedOnArrival(change, task, inquiry);
+  const isMounted = alteredSettings(change, task).some(({ type }) => type === 'file');
+  // A variable cannot have caused the first crash of an older task, but it can keep the task from starting again.
+  return isMounted
+    ? isLogged || failure.onsetMs <= timeMs + indirectMs
+    : isLogged && lastStartMs(task) >= timeMs;
+}
+
+/** Returns the changes with which a dependency restarted just before its client failed. */
+function serverChanges(server: Task, inquiry: Inquiry): RecentChange[] {
+  const { failure, histories, graph } = inquiry;
+  const startMs = lastStartMs(server);
+  const edits = sinceItWorked(histories.get(idKey(idOf(workloadOf(server, graph)))) ?? [], '');
+
+  const releases = edits
+    .filter(isRelease)
+    .slice(-1)
+    .filter((release) => !isRevert(release, histories));
+  return [...releases, ...settingChanges(server, inquiry)].filter(
+    ({ timeMs }) =>
+      timeMs <= startMs &&
+      startMs <= timeMs + rolloutMs &&
+      timeMs - clockSkewMs <= failure.onsetMs &&
+      failure.onsetMs <= startMs + (failure.implicated ? indirectMs : promptMs),
+  );
+}
+
+/** Returns whether an error quotes a changed setting's name or new value, or is about a credential that changed. */
+export function isInErrors({ before, after, fields }: RecentChange, errors: readonly string[]): boolean {
+  const text = errors.slice(0, 2).join('\n');
+  const [old = {}, next = {}] = [before, after].map((version) => version && decodedData(version));
+  const wordsOf = (value: unknown): string[] =>
+    (
+      JSON.stringify(value)
+        ?.replaceAll('\\n', ' ')
+        .match(/[\w.-]{3,}(?![\w.-]*":)/g) ?? []
+    ).slice(0, 500);
+  const passwordOf = (value: unknown): string | undefined =>
+    /:\/\/[^:/]{0,200}:(\S{1,200})@/.exec(`${value}`)?.[1];
+  return fields.some((field) => {
+    const [, key] = /^data\.(.*)/.exec(field.path) ?? [];
+    const [from, to] = key ? [old[key], next[key]] : [field.before, field.after];
+    const name = key ?? /\.env\.(\w+)/.exec(field.path)?.[1];
+    const known = new Set(wordsOf(from));
+    const terms = [name ?? [], wordsOf(to).filter((word) => !known.has(word))].flat();
+    const isCredential =
+      terms.some((term) => /pass|pwd|token|api_?key|auth/i.test(term)) || passwordOf(from) !== passwordOf(to);
+    return (
+      (isCredential && /passw|wrongpass|auth|credential|access denied/i.test(text)) ||
+      terms.some((term) => mentions(text, term))
+    );
+  });
+}
+
+/** Returns a batch job, such as a migration, that used a dependency of the failing task when the failure began. */
+export function runAtOnset({ failure, graph }: Inquiry): Job | undefined {
+  const { task, implicated, dependencies, onsetMs } = failure;
+  const shared = (implicated ? [implicated] : dependencies).flatMap((each) => serversOf(each, graph));
+  if (!task || shared.length === 0) return undefined;
+  const ranAtOnset = (run: Task): boolean =>
+    Date.parse(run.status.startTime ?? '') - clockSkewMs <= onsetMs &&
+    onsetMs <= (run.status.finishTime ? Date.parse(run.status.finishTime) : createdMs(run)) + promptMs;
+  return graph
+    .list(Job, task)
+    .filter(
+      (job) => job.spec.type === 'Batch' && job !== jobOf(task, graph) && graph.tasksOf(job).some(ranAtOnset),
+    )
+    .sort(newestFirst)
+    .slice(0, maxRuns)
+    .find((job) =>
+      connectionsOf(job, [], graph).some((each) =>
+        serversOf(each, graph).some((server) => shared.includes(server)),
+      ),
+    );
+}

@@ -1,0 +1,135 @@
+/**
+ * Runs the pure rules against the cluster. It reads only the kinds, namespaces and logs that they ask for, so that
+ * a question needs few requests and permissions.
+ */
+import type { Task } from '../../api/kinds/resources.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { failingContainer } from './causes/tasks.ts';
+import { jobOf } from './dependencies/connections.ts';
+import { readLog } from './evidence.ts';
+import { errorsIn } from './log-errors.ts';
+import { type ContainerLog, type Kind, ObjectGraph } from './object-graph.ts';
+import { ObjectReader } from './read-objects.ts';
+import { hiddenLogNote, safeLine, secretValuesOf } from './redaction.ts';
+
+export interface InvestigationScope {
+  client: Client;
+  clock: Clock;
+  namespace: string;
+  /** Empty if suggested commands need not name the namespace. */
+  namespaceFlag?: string | undefined;
+}
+
+const maxNamespaces = 8;
+const maxContainers = 3;
+/** How long before a failure was noticed its errors may have been logged. Older errors belong to other incidents. */
+const logLeadMs = 60_000;
+
+export class Investigation {
+  readonly scope: InvestigationScope;
+  readonly #own: ObjectReader;
+  readonly #others = new Map<string, ObjectReader>();
+  readonly #logs = new Map<string | undefined, ContainerLog | undefined>();
+  readonly #warnings = new Set<string>();
+  #secrets: string[] = [];
+
+  constructor(scope: InvestigationScope) {
+    this.scope = scope;
+    this.#own = new ObjectReader(scope.client, scope.namespace);
+  }
+
+  get warnings(): string[] {
+    return [...this.#own.warnings, ...this.#warnings];
+  }
+
+  /** Calls `rule` again until the graph has had everything that it looked up. */
+  async evaluate<T>(rule: (graph: ObjectGraph) => T): Promise<T> {
+    const { clock, namespace, namespaceFlag } = this.scope;
+    for (;;) {
+      const graph = new ObjectGraph(
+        [this.#own, ...this.#others.values()].flatMap(({ objects }) => objects),
+        {
+          nowMs: clock.now(),
+          kinds: this.#own.kinds,
+          namespaces: new Map([...this.#others, [namespace, this.#own]]),
+          logs: this.#logs,
+          defaultNamespace: namespaceFlag === '' ? namespace : undefined,
+        },
+      );
+      const result = rule(graph);
+      if (await this.#readObjects(graph)) continue;
+      if (graph.wantedLogs.size === 0) return result;
+      await Promise.all(
+        [...graph.wantedLogs].map(async (task) =>
+          this.#logs.set(task.metadata.uid, await this.optional('the log', this.#readLog(task, graph))),
+        ),
+      );
+    }
+  }
+
+  /** Turns a failed read into a warning. */
+  optional<T>(what: string, read: Promise<T>): Promise<T | undefined> {
+    return read.catch(
+      (error: unknown) => void this.#warnings.add(`cannot read ${what}: ${messageOf(error)}`),
+    );
+  }
+
+  hide(values: readonly string[]): void {
+    this.#secrets = [...new Set([...this.#secrets, ...values])].sort(
+      (left, right) => right.length - left.length,
+    );
+  }
+
+  /** Hides the values of the task's Secrets. Returns false if the user may not read them. */
+  async hideSecretsOf(task: Task): Promise<boolean> {
+    const values = await secretValuesOf(task, this.scope.client);
+    this.hide(values ?? []);
+    return values !== undefined;
+  }
+
+  /** Returns the text as one line, without the Secret values of any task whose log was read. */
+  readonly safe = (text: string): string => safeLine(text, this.#secrets);
+
+  async #readObjects({ wanted, wantedNamespaces }: ObjectGraph): Promise<boolean> {
+    const hasNewKinds = await this.#own.read(wanted);
+    for (const namespace of wantedNamespaces.keys())
+      if (
+        !this.#others.has(namespace) &&
+        namespace !== this.scope.namespace &&
+        this.#others.size < maxNamespaces
+      )
+        this.#others.set(namespace, new ObjectReader(this.scope.client, namespace));
+    const read = ([namespace, kinds]: [string, Set<Kind>]) => this.#others.get(namespace)?.read(kinds);
+    return (await Promise.all([...wantedNamespaces].map(read))).some(Boolean) || hasNewKinds;
+  }
+
+  async #readLog(task: Task, graph: ObjectGraph): Promise<ContainerLog | undefined> {
+    const failing = failingContainer(task, graph);
+    if (task.status.phase === 'Unknown' || (failing ? !failing.log : task.status.phase === 'Pending'))
+      return undefined;
+    if (!(await this.hideSecretsOf(task))) return void this.#warnings.add(hiddenLogNote);
+    const { since } = graph.health(failing ? task : (jobOf(task, graph) ?? task)) ?? {};
+    const sinceMs = (since ? Date.parse(since) : graph.nowMs - logLeadMs) - logLeadMs;
+    if (failing) {
+      const { spec, status, log } = failing;
+      const read = (previous: boolean) =>
+        readLog(
+          task,
+          { container: spec.name, previous, ...(status.state.running && !previous && { sinceMs }) },
+          this.scope,
+        );
+      const first = await read(log === 'previous');
+      if (first.lines.length > 0 || status.restartCount === 0) return first;
+      // The container may have restarted since its status was written.
+      return read(log !== 'previous').catch(() => first);
+    }
+    const logs = await Promise.all(
+      task.spec.containers
+        .slice(0, maxContainers)
+        .map(({ name }) => readLog(task, { container: name, sinceMs }, this.scope)),
+    );
+    return logs.find(({ lines }) => errorsIn(lines).length > 0) ?? logs[0];
+  }
+}

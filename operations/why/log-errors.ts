@@ -1,0 +1,65 @@
+/** Finds the errors in a program's log, whatever its language and format. Pure functions. */
+
+const strongError = /error|fatal|panic|exception/i;
+const weakError =
+  /\b(err|fail(s|ed|ure)?|cannot|can't|could not|unable|denied|invalid|not (allowed|found|exist))\b/i;
+const lookupError =
+  /ENOTFOUND|EAI_AGAIN|NXDOMAIN|getaddrinfo|no such host|bad address|unknown ?host|resolve|translate host|service not known|name resolution/i;
+const connectError =
+  /ECONN|ETIMEDOUT|UNREACH|time[d ]{0,2}out|deadline exceeded|no route|(?<!many )connect(ion|ing)?\b|socket|broken pipe/i;
+
+const maxErrors = 5;
+const excerptLines = 15;
+const phraseWords = 4;
+
+/** An indented line continues the line before it, as in a stack trace. */
+const isHead = (line: string): boolean => /^[^\s}\]]/.test(line);
+const isError = (line: string): boolean =>
+  [strongError, weakError, lookupError, /refused|timed out|ECONN|unreachable/i].some((words) =>
+    words.test(line),
+  );
+
+export const isLookupError = (text: string): boolean => lookupError.test(text);
+export const isNetworkError = (text: string): boolean => lookupError.test(text) || connectError.test(text);
+
+/** Returns the last few errors, newest first, each with its continuation lines but without stack frames. */
+export function errorsIn(log: readonly string[]): string[] {
+  const records: string[][] = [];
+  for (const line of log) {
+    if (isHead(line) || records.length === 0) records.push([line]);
+    else if (!/^\s+(at|File|from) /.test(line)) records.at(-1)!.push(line);
+  }
+  return records
+    .filter(([head = '']) => isError(head))
+    .slice(-maxErrors)
+    .reverse()
+    .map((lines) => lines.join('\n').slice(0, 2000));
+}
+
+/** Returns the line that best says what went wrong. A stack trace or a version banner often follows it. */
+export function tellingLine(log: readonly string[]): string | undefined {
+  const errors = log.filter((line) => isHead(line) && isError(line)).slice(-maxErrors);
+  return errors.findLast((line) => strongError.test(line)) ?? errors.at(-1) ?? log.at(-1);
+}
+
+/** Returns the end of the log, or an earlier part if that has the telling line. Repeated lines appear once. */
+export function excerptOf(log: readonly string[]): string[] {
+  const lines = log.filter((line, at) => line !== log[at - 1]);
+  const telling = lines.lastIndexOf(tellingLine(log) ?? '');
+  const start = Math.max(0, Math.min(telling - 2, lines.length - excerptLines));
+  return lines.slice(start, start + excerptLines);
+}
+
+/** Returns whether the text has `term` as a whole word, name or address, in any case. */
+export function mentions(text: string, term: string): boolean {
+  return new RegExp(`(?<![\\w-])${term.replace(/\W/g, '\\$&')}(?![\\w-])`, 'i').test(text);
+}
+
+/** Returns whether two errors share a phrase, as when a client quotes its server. */
+export function sharePhrase(one: string, other: string): boolean {
+  const wordsOf = (text: string): string[] => text.toLowerCase().match(/[a-z_]{2,}/g) ?? [];
+  const [words, text] = [wordsOf(one), wordsOf(other).join(' ')];
+  return words
+    .slice(phraseWords - 1)
+    .some((_, at) => text.includes(words.slice(at, at + phraseWords).join(' ')));
+}
