@@ -67,9 +67,14 @@ function chainRow({ object, health }: ChainLink, at: number): string[] {
   return [`${at === 0 ? '  ' : '->'} ${referenceTo(object)}`, health?.state ?? '', health?.reason ?? ''];
 }
 
-export function problemsText({ problems, namespace }: ProblemList, nowMs: number): string {
+export function problemsText(
+  { problems, namespace, controllersDownSince }: ProblemList,
+  nowMs: number,
+): string {
   const place = namespace === undefined ? 'the cluster' : `namespace ${namespace}`;
   const { length } = problems;
+  if (length === 0 && controllersDownSince)
+    return `The state of ${place} is unknown, because the controllers are down.\n`;
   if (length === 0) return `No problems found in ${place}.\n`;
   const sections = [
     `${counted(length, 'problem')} in ${place}`,

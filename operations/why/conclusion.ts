@@ -256,8 +256,8 @@ function byServer({ failure: { implicated, errors }, graph }: Inquiry): Explanat
 
 /** Lists the faults and changes that can reach the failure, although nothing ties them to it. */
 function otherSuspects({ failure, histories, graph }: Inquiry, certainty: Certainty): Suspect[] {
-  const { dependencies, onsetMs, root, cause } = failure;
-  const isUnexplained = cause.isSymptom && certainty !== 'Known';
+  const { dependencies, onsetMs, root } = failure;
+  const isUnexplained = certainty === 'Unknown';
   const faults = (isUnexplained ? dependencies : []).flatMap((each): Suspect[] =>
     each.fault
       ? [

@@ -9,6 +9,7 @@
 import { isKind } from '../../api/kinds/health/related.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { readControllersStatus } from '../objects/health-reader.ts';
 import type { ObjectReference } from '../objects/task-name.ts';
 import { workloadOf } from './causes/remedies.ts';
 import { failingContainer } from './causes/tasks.ts';
@@ -52,7 +53,7 @@ export async function diagnoseInDetail(
     onWarning: (message: string): void => void warnings.push(message),
   };
   const object = await findObject(reference, scope);
-  const investigation = new Investigation(scope);
+  const investigation = new Investigation({ ...scope, ...(await readControllersStatus(scope.client)) });
   const { trace, subjects, graph } = await investigation.evaluate((graph) => {
     const trace = tracerOf(graph)(object);
     // Make the lookups that the chain's links need, so that their kinds are read too.

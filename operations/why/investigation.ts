@@ -2,6 +2,8 @@
  * Runs the pure rules against the cluster. It reads only the kinds, namespaces and logs that they ask for, so that
  * a question needs few requests and permissions.
  */
+
+import type { ControllersStatus } from '../../api/kinds/health/evidence.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -14,7 +16,7 @@ import { type ContainerLog, type Kind, ObjectGraph } from './object-graph.ts';
 import { ObjectReader } from './read-objects.ts';
 import { hiddenLogNote, safeLine, secretValuesOf } from './redaction.ts';
 
-export interface InvestigationScope {
+export interface InvestigationScope extends ControllersStatus {
   client: Client;
   clock: Clock;
   namespace: string;
@@ -46,12 +48,13 @@ export class Investigation {
 
   /** Calls `rule` again until the graph has had everything that it looked up. */
   async evaluate<T>(rule: (graph: ObjectGraph) => T): Promise<T> {
-    const { clock, namespace, namespaceFlag } = this.scope;
+    const { clock, namespace, namespaceFlag, controllersDownSince } = this.scope;
     for (;;) {
       const graph = new ObjectGraph(
         [this.#own, ...this.#others.values()].flatMap(({ objects }) => objects),
         {
           nowMs: clock.now(),
+          controllersDownSince,
           kinds: this.#own.kinds,
           namespaces: new Map([...this.#others, [namespace, this.#own]]),
           logs: this.#logs,

@@ -4,6 +4,8 @@
  *
  * Invariant: an object is reported as missing only if its kind has been read.
  */
+
+import type { ControllersStatus } from '../../api/kinds/health/evidence.ts';
 import { type Health, healthOf, type Related, relatedKindsOf } from '../../api/kinds/health/health.ts';
 import { RelatedObjects } from '../../api/kinds/health/related.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -22,7 +24,7 @@ export interface ContainerLog {
   lines: string[];
 }
 
-export interface GraphOptions {
+export interface GraphOptions extends ControllersStatus {
   nowMs: number;
   /** The kinds that have been read. */
   kinds: readonly Kind[];
@@ -54,19 +56,19 @@ export class ObjectGraph {
   readonly defaultNamespace: string | undefined;
   readonly #options: GraphOptions;
   readonly #read: Set<string>;
-  readonly #related: Required<Related>;
+  readonly #related: Related & { objects: RelatedObjects };
   readonly #byScope: Map<string, KubeObject[]>;
   readonly #indexes = new Map<string, Map<string | undefined, KubeObject[]>>();
   readonly #health = new Map<KubeObject, Health | undefined>();
 
   constructor(objects: readonly KubeObject[], options: GraphOptions) {
-    const { nowMs, kinds, defaultNamespace } = options;
+    const { nowMs, kinds, defaultNamespace, controllersDownSince } = options;
     const scopeOf = (object: KubeObject): string => `${typeOf(object)} ${object.metadata.namespace}`;
     this.defaultNamespace = defaultNamespace;
     this.nowMs = nowMs;
     this.#options = options;
     this.#read = new Set(kinds.map(typeOf));
-    this.#related = { nowMs, objects: new RelatedObjects(objects) };
+    this.#related = { nowMs, controllersDownSince, objects: new RelatedObjects(objects) };
     this.#byScope = groupBy(objects, scopeOf);
   }
 
@@ -97,11 +99,11 @@ export class ObjectGraph {
 
   health(object: KubeObject): Health | undefined {
     if (!this.#health.has(object)) {
-      const { nowMs } = this.#related;
+      const { nowMs, controllersDownSince } = this.#related;
       const isComplete = relatedKindsOf(object)
         .map((kind) => this.#covers(kind, object))
         .every(Boolean);
-      const found = healthOf(object, isComplete ? this.#related : { nowMs });
+      const found = healthOf(object, isComplete ? this.#related : { nowMs, controllersDownSince });
       this.#health.set(object, found && { ...found, message: withoutProgramText(found.message) });
     }
     return this.#health.get(object);

@@ -1,5 +1,6 @@
 /** Lists what is wrong in a cluster or a namespace, grouped by root cause. */
 
+import { type ControllersStatus, controllersDown } from '../../api/kinds/health/evidence.ts';
 import { isKind } from '../../api/kinds/health/related.ts';
 import { names } from '../../api/kinds/names.ts';
 import {
@@ -43,6 +44,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { type ApiResource, Discovery } from '../objects/discovery.ts';
+import { readControllersStatus } from '../objects/health-reader.ts';
 import { Remedies, workloadOf } from './causes/remedies.ts';
 import { tracerOf } from './causes/trace.ts';
 import { idOf, type Problem } from './diagnosis.ts';
@@ -107,8 +109,10 @@ export function findProblems(
     trace(object)
       .chain.map((each) => workloadOf(each, graph))
       // An object that was stopped on purpose is no problem by itself, but it is the cause if others need it.
-      .findLast((each) => isProblem(graph.health(each)) || graph.health(each)?.state === 'Suspended') ??
-    object;
+      .findLast(
+        (each) =>
+          isProblem(graph.health(each)) || (graph.health(each)?.state === 'Suspended' && trace(each).cause),
+      ) ?? object;
   const unhealthy = all
     .filter((object) => isListed(object, graph, nowMs))
     .sort((left, right) => worstFirst(healthOf(left), healthOf(right)));
@@ -150,7 +154,7 @@ export interface ProblemsRequest {
   ownNamespace?: string | undefined;
 }
 
-export interface ProblemList {
+export interface ProblemList extends ControllersStatus {
   problems: Problem[];
   /** The namespace that was checked. Unset for the whole cluster. */
   namespace?: string | undefined;
@@ -191,10 +195,13 @@ export async function listProblems({
     ({ object, affected }) =>
       namespace === undefined || object.namespace === namespace || affected.length > 0,
   );
+  const { controllersDownSince } = await readControllersStatus(client);
+  if (controllersDownSince) failures.push(controllersDown(controllersDownSince).message);
   const origins = await readOrigins(problems, { client, clock });
   return {
     problems: mergedByOrigin(problems, origins),
     namespace,
+    controllersDownSince,
     warnings: [...reader.warnings, ...failures],
   };
 }

@@ -66,7 +66,9 @@ export function changesAtOnset(inquiry: Inquiry): RecentChange[] {
   if (!task || placementFailures.test(cause.reason)) return [];
   const release = edits.findLast((edit) => isRelease(edit) && !isRevert(edit, histories));
   const own = [
-    ...(release && failedOnArrival(release, task, inquiry) ? [release] : []),
+    ...(release && !workedForAWhile(release, histories) && failedOnArrival(release, task, inquiry)
+      ? [release]
+      : []),
     ...(program || cause.reason === 'OOMKilled' ? settingChanges(task, inquiry) : []).filter((each) =>
       brokeTask(each, task, inquiry),
     ),
@@ -128,6 +130,16 @@ export function lastStartMs(task: Task): number {
     ({ state, lastState }) => (state.running ?? state.terminated ?? lastState?.terminated)?.startedAt ?? [],
   );
   return Math.max(createdMs(task), ...starts.map(Date.parse));
+}
+
+/** A later edit replaces the tasks, but its record shows when their failure began. */
+function workedForAWhile(release: RecentChange, histories: Histories): boolean {
+  const history = histories.get(idKey(release.object)) ?? [];
+  const { before, timeMs = 0 } = history[history.indexOf(release) - 1] ?? {};
+  if (!before) return false;
+  const { replicas, updatedReplicas } = (before as Job).status;
+  const { since } = healthOf(before, { nowMs: timeMs }) ?? {};
+  return updatedReplicas === replicas && (since ? Date.parse(since) : timeMs) > release.timeMs + 2 * promptMs;
 }
 
 /** Returns whether the tasks that were created after the change failed at once. */
@@ -255,7 +267,8 @@ export function isInErrors({ before, after, fields }: RecentChange, errors: read
     const [from, to] = key ? [old[key], next[key]] : [field.before, field.after];
     const name = key ?? /\.env\.(\w+)/.exec(field.path)?.[1];
     const known = new Set(wordsOf(from));
-    const terms = [name ?? [], wordsOf(to).filter((word) => !known.has(word))].flat();
+    const added = field.path.endsWith('.env') ? Object.keys(to ?? from ?? {}) : [];
+    const terms = [name ?? added, wordsOf(to).filter((word) => !known.has(word))].flat();
     const isCredential =
       terms.some((term) => /pass|pwd|token|api_?key|auth/i.test(term)) || passwordOf(from) !== passwordOf(to);
     return (

@@ -110,7 +110,13 @@ function byNames(value: unknown): unknown {
 
 /** Returns a clause such as `secret/db was changed 40s ago (PASSWORD)`. */
 export function changeClause({ object, edit, before, after, fields }: RecentChange, nowMs: number): string {
-  const names = fields.map(({ path }) =>
+  const paths = fields.flatMap(({ path, before, after }) => {
+    const value = after ?? before;
+    return path.endsWith('.env') && isJsonObject(value)
+      ? Object.keys(value).map((name) => `${path}.${name}`)
+      : path;
+  });
+  const names = paths.map((path) =>
     path.replace(/^(data|spec(\.template(\.spec(\.containers\.[^.]+)?)?)?)\.|\.value$/g, ''),
   );
   const verb = !before ? 'created' : after ? 'changed' : 'deleted';

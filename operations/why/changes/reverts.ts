@@ -23,10 +23,12 @@ export function revertOf(changes: readonly RecentChange[], graph: ObjectGraph): 
   const hasSpec = ({ before }: RecentChange): number => Number(before?.spec !== undefined);
   const undos = changes
     .toSorted((left, right) => hasSpec(left) - hasSpec(right))
-    .map(({ before, after, undoTo }) => {
+    .map(({ before, after, fields, undoTo }) => {
       const remedies = new Remedies((before ?? after)!, graph);
       if (!before) return remedies.run('Delete the new object', 'delete');
       if (!after) return remedies.run('Restore what was deleted', 'undo');
+      if (fields.length === 1 && fields[0]?.path === 'spec.replicas')
+        return remedies.run('Scale it back', 'scale', '--replicas', `${fields[0].before}`);
       return undoTo
         ? remedies.run('Revert the change and those after it', 'undo', '--to', undoTo)
         : remedies.run('Revert the change', 'undo');

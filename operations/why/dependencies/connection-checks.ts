@@ -51,8 +51,11 @@ export function faultOf(connection: Connection, graph: ObjectGraph): Fault | und
   // A job with `spec.scale` stops its tasks on purpose, and starts them on demand.
   const isStopped = state === 'Suspended' && !servers.some(({ spec }) => spec.scale && !spec.suspend);
   // Clients of a headless Service choose their own port, whatever the Service declares.
-  if (isStopped || (state === 'Unavailable' && !(ready.length > 0 && isDirect(target))))
-    return { type: 'Down', summary: 'is down', next: target };
+  if (
+    isStopped ||
+    (state === 'Unavailable' && !(ready.length > 0 && isKind(target, Service) && isDirect(target)))
+  )
+    return { type: 'Down', summary: 'is down', next: target, cause: noEndpoints(connection, graph) };
   const blocked =
     unreachable('cannot be resolved', dnsCause(connection, graph)) ??
     unreachable('does not have that port', portCause(connection, ready, graph)) ??
@@ -63,12 +66,12 @@ export function faultOf(connection: Connection, graph: ObjectGraph): Fault | und
   const impaired = [target, ...servers].find((each) => isProblem(graph.health(each)));
   if (impaired) return { type: 'Impaired', summary: 'is degraded', next: impaired };
   if (state !== 'Progressing' || ready.length > 0) return undefined;
-  const message = `${subjectText(connection, graph)}, which has no ready task yet`;
+
   return {
     type: 'Impaired',
     summary: 'is not ready',
     next: target,
-    cause: { reason: 'NoEndpoints', message },
+    cause: noEndpoints(connection, graph),
   };
 }
 
@@ -80,6 +83,14 @@ const isDirect = (target: Service | Job): boolean =>
 
 const subjectText = (connection: Connection, graph: ObjectGraph): string =>
   `${clientText(connection, graph)} connects to ${targetText(connection)} (${basisText(connection)})`;
+
+function noEndpoints(connection: Connection, graph: ObjectGraph): Cause {
+  return {
+    reason: 'NoEndpoints',
+    message: `${subjectText(connection, graph)}, which has no ready task`,
+    subject: idOf(connection.target!),
+  };
+}
 
 function missingCause(connection: Connection, graph: ObjectGraph): Cause {
   const { from, missing } = connection;

@@ -10,7 +10,7 @@ import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { Finding } from '../causes/finding.ts';
 import { examineTask, programFailures } from '../causes/tasks.ts';
-import { errorsIn, isNetworkError, mentions, sharePhrase } from '../log-errors.ts';
+import { errorsIn, isLookupError, isNetworkError, mentions, sharePhrase } from '../log-errors.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { clientText, type Fault, faultOf } from './connection-checks.ts';
 import { backendsOf, type Connection, connectionsOf, jobOf, serversOf, targetText } from './connections.ts';
@@ -130,7 +130,7 @@ function isPlausible(
   dependency: Dependency,
   graph: ObjectGraph,
 ): boolean {
-  const { fault, basis, missing, target } = dependency;
+  const { fault, basis, missing, target, via } = dependency;
   const job = jobOf(task, graph);
   const servers = serversOf(dependency, graph);
   const isDeclared = servers.some(({ metadata }) =>
@@ -143,7 +143,9 @@ function isPlausible(
       connectionsOf(server, [], graph).some((back) => job && serversOf(back, graph).includes(job)),
   );
   if (isMutual && !isDeclared) return false;
-  if (errors.slice(0, 1).some(isNetworkError)) return true;
+  const [error = ''] = errors;
+  if (missing ? isLookupError(error) : isNetworkError(error)) return true;
+  if (fault?.type === 'Down' && via.some((each) => isNamedIn(error, each, graph))) return true;
   const hashOf = ({ metadata }: Task): string | undefined => metadata.labels?.[templateHashLabel];
   const otherVersionWorks =
     job && graph.tasksOf(job).some((each) => isServing(each) && hashOf(each) !== hashOf(task));

@@ -50,6 +50,9 @@ export const workingObjects: object[] = [
     { replicas: 2, task: { hostNetwork: false } },
   ),
   deployment('store', {}),
+  job('caller', shell('while :; do sleep 20 | nc shop.team.svc.cluster.local. 80; done'), {
+    task: { hostNetwork: false },
+  }),
 ];
 
 export const mistakes: Mistake[] = [

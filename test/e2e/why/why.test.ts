@@ -10,6 +10,7 @@ import { commandInProcess } from '../command-in-process.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { mistakes, password, refusedMistakes, workingObjects } from './mistakes.ts';
 import { object } from './objects.ts';
+import { applicationOf, outages } from './outages.ts';
 
 const cluster = new LocalCluster('why');
 const fixable = mistakes.filter(({ fix }) => fix);
@@ -39,11 +40,12 @@ async function followAdvice(ask: string, expected = /^ {2}gantry /): Promise<voi
     expect(last).toMatch(expected);
     return last;
   });
-  await run(
-    execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' })
-      .split('\n')
-      .slice(1, -1),
-  );
+  for (const step of command!.split(' && '))
+    await run(
+      execFileSync('sh', ['-c', `printf '%s\\n' ${step}`], { encoding: 'utf8' })
+        .split('\n')
+        .slice(1, -1),
+    );
 }
 
 const untilHealthy = (ask: string): Promise<void> =>
@@ -54,12 +56,18 @@ beforeAll(async () => {
   await apply([
     object('v1 Namespace', 'team', {}),
     ...workingObjects,
+    ...outages.flatMap(applicationOf),
     ...mistakes.flatMap(({ objects }) => objects),
   ]);
   await gantry('rollout status job/release');
   await gantry('rollout status deploy/store');
+  for (const { name } of outages) await untilHealthy(`job/${name}-web`);
   await gantry('set env job/release MODE=bad');
   await gantry('set image deploy/store main=busybox:v2');
+  for (const { commands = [], objects } of outages) {
+    if (objects) await apply(objects);
+    for (const command of commands) await gantry(command);
+  }
 }, 300_000);
 afterAll(() => cluster.remove());
 
@@ -75,6 +83,23 @@ test.each(mistakes)('why names the cause of $mistake', async ({ ask, cause }) =>
   });
   expect(text).toMatch(/\n {2}gantry .*$/);
   for (const unwanted of ['SCORE', password, '\u001b', '\u0007']) expect(text).not.toContain(unwanted);
+});
+
+test.each(outages)('why leads from a client to $outage, and names the fix', async ({ name, cause, fix }) => {
+  const text = await eventuallyPasses(async () => {
+    const output = await gantry(`why job/${name}-web`);
+    expect(output).toMatch(cause);
+    return output;
+  });
+  console.log(text);
+  expect(text).not.toContain(password);
+  await followAdvice(`job/${name}-web`, fix);
+});
+
+test('the agent reports the Services to which a task connects', async () => {
+  await eventuallyPasses(async () =>
+    expect(await gantry('get task/caller-0-0 -o jsonpath={.status.connectedServices[*].name}')).toBe('shop'),
+  );
 });
 
 test('a stuck rollout shows the change that started it', async () => {
@@ -105,7 +130,10 @@ test.each(fixable)('the suggested command is accepted for $mistake', ({ ask, fix
   followAdvice(ask, fix),
 );
 
-test.each([...fixable.map(({ ask }) => ask), 'pvc/small'])('%s then recovers', untilHealthy);
+test.each([...fixable.map(({ ask }) => ask), ...outages.map(({ name }) => `job/${name}-web`), 'pvc/small'])(
+  '%s then recovers',
+  untilHealthy,
+);
 
 test.each(['job/typo', 'job/image', 'job/files', 'job/ssd', 'job/queued', 'job/class', 'svc/local'])(
   'the command that is suggested for %s runs',
