@@ -64,6 +64,7 @@ import {
 } from './networking/network-policy/reconcile.ts';
 import type { ClusterRange } from './networking/node-ipam/cluster-range.ts';
 import { nodeIpamController } from './networking/node-ipam/reconcile.ts';
+import { trafficController } from './networking/traffic/reconcile.ts';
 import { NodeLifecycle } from './nodes/node-lifecycle/node-lifecycle.ts';
 import type { EvictionRates } from './nodes/node-lifecycle/zones.ts';
 import { nodeHealthCheckController } from './nodes/node-maintenance/health-check/reconcile.ts';
@@ -165,6 +166,7 @@ const controllers = (
   ingressController(),
   ingressDestinationsController(),
   gatewayController(turns),
+  trafficController(),
   certificatesController(certificates),
   releaseController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
   namespaceController,

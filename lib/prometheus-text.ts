@@ -6,7 +6,7 @@
 /** The labels of a sample. An undefined value is written as the empty string. */
 export type Labels = Readonly<Record<string, string | number | undefined>>;
 
-export type MetricType = 'counter' | 'gauge';
+export type MetricType = 'counter' | 'gauge' | 'histogram';
 
 /**
  * Formats one metric family. Samples without a value are omitted, and so is a family without samples. A sample

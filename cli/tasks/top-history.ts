@@ -41,15 +41,11 @@ export async function topPast(
   const by = options.sortBy;
   if (by !== undefined && by !== 'cpu' && by !== 'memory')
     throw new UsageError(`--sort-by: expected cpu or memory, got ${JSON.stringify(by)}`);
-  const nowMs = context.clock.now();
-  const from = parsePastTime(options.from, '--from', nowMs);
-  const to = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
-  if (from > to) throw new UsageError('--from is later than --to');
+  const range = timeRangeOf(options, context.clock.now());
   if (name !== undefined) checkName(name);
   const { client, namespace } = await context.session();
   const isAll = of === 'node' || (options.allNamespaces && name === undefined);
-  const stepMinutes = Math.max(1, Math.ceil((to - from) / minuteMs / steps));
-  const query = { of, from, to, step: `${stepMinutes}m`, name, namespace: isAll ? undefined : namespace };
+  const query = { of, ...range, name, namespace: isAll ? undefined : namespace };
   const { series } = (await client.raw(withQuery('/measurements', query))) as Measurements;
   const used = series.filter(({ values }) => values.cpu?.some((value) => value !== null));
   if (used.length === 0)
@@ -78,6 +74,14 @@ export async function topPast(
   ];
   context.io.out(formatTable(options.headers === false ? rows : [head, ...rows]));
   return exitCodes.ok;
+}
+
+/** Returns the query parameters for `--from` and `--to`, with a step that suits a sparkline. */
+export function timeRangeOf(options: TopOptions & { from: string }, nowMs: number) {
+  const from = parsePastTime(options.from, '--from', nowMs);
+  const to = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
+  if (from > to) throw new UsageError('--from is later than --to');
+  return { from, to, step: `${Math.max(1, Math.ceil((to - from) / minuteMs / steps))}m` };
 }
 
 function cellsOf(

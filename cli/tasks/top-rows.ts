@@ -47,4 +47,16 @@ export const topRows: readonly CommandRow[] = [
     flags: [...flags.slice(1), ...past, allNamespaces],
     load: async () => (await import('./top-history.ts')).topJobs,
   },
+  {
+    name: 'top traffic',
+    arguments: '[name]',
+    summary: 'show the request rate, errors and latency of Ingresses, routes and Services',
+    flags: [
+      ...flags.slice(2),
+      { flags: '--from <time>', description: 'start of the time range, such as 6h or 02:00 (default: 5m)' },
+      ...past.slice(1),
+      allNamespaces,
+    ],
+    load: async () => (await import('./top-traffic.ts')).topTraffic,
+  },
 ];

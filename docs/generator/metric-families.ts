@@ -2,9 +2,12 @@
  * Collects the metric families of each endpoint. Most labels are not declared anywhere, so this file runs the
  * code that serves the metrics on sample data and reads the labels from the result. Values are ignored.
  */
+
 import { Metrics } from '../../api/server/metrics.ts';
 import { kindMetrics, objectLabels } from '../../api/server/state-metrics/state-metrics.ts';
 import { routeCounters, routeLabels } from '../../controllers/networking/ingress/proxy/metrics.ts';
+import { TrafficCounter } from '../../controllers/networking/ingress/proxy/traffic/traffic-counter.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { agentMetrics } from '../../nodeagent/stats/agent-metrics.ts';
 import { type ClaimStats, claimMetrics } from '../../nodeagent/stats/claim-usage.ts';
 import { containerMetrics, type Machine } from '../../nodeagent/stats/container-metrics.ts';
@@ -116,6 +119,20 @@ export const resourceFamilies = (): MetricFamily[] => parseFamilies(resourceMetr
 
 export const routeFamilies = (): MetricFamily[] =>
   routeCounters.map(({ name, help }) => ({ name, type: 'counter', labels: routeLabels, help }));
+
+export function trafficFamilies(): MetricFamily[] {
+  const counter = new TrafficCounter(systemClock);
+  const path = {
+    kind: 'Ingress',
+    namespace: 'default',
+    route: 'web',
+    service: 'web',
+    task: '',
+    isUnserved: false,
+  };
+  counter.add({ path, status: 200, isError: false, latencyMs: 1, endMs: 0 });
+  return parseFamilies(counter.metrics());
+}
 
 /** Reads the families from the Prometheus text format. */
 function parseFamilies(text: string): MetricFamily[] {

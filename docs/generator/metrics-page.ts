@@ -1,6 +1,8 @@
 /** Generates metrics.md. */
+
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import { statePath } from '../../api/server/state-metrics/state-metrics.ts';
+import { trafficMetricsPath } from '../../controllers/networking/ingress/proxy/metrics.ts';
 import { proxyPorts } from '../../controllers/networking/ingress/proxy-job.ts';
 import { anchor, code, codeList, page, paragraph, sentence, table } from './markdown.ts';
 import {
@@ -13,6 +15,7 @@ import {
   routeFamilies,
   schedulerFamilies,
   stateFamilies,
+  trafficFamilies,
 } from './metric-families.ts';
 
 const agent = 'Node agent';
@@ -80,6 +83,14 @@ export async function metricsPage(): Promise<string> {
       note: `The request needs the proxy's bearer token. \`/metrics\` on the same port serves HAProxy's
         built-in metrics, which are not listed here.`,
       blocks: [familyTable(routeFamilies())],
+    },
+    {
+      title: 'Traffic metrics',
+      server: `Each proxy, on port ${proxyPorts.metrics}`,
+      path: trafficMetricsPath,
+      note: `The request needs the proxy's bearer token. These counters survive a reload of HAProxy. A series
+        disappears after an hour without requests.`,
+      blocks: [familyTable(trafficFamilies())],
     },
   ];
   return page('Metrics reference', 'the code that serves the metrics', [

@@ -4,8 +4,18 @@
  */
 
 /** The levels at which resource metrics are recorded, from the whole cluster down to a single task. */
-export const measurementScopes = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
+export const usageScopes = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
+/** The kinds for which only traffic is recorded. Jobs have both usage and traffic. */
+export const trafficScopes = ['ingress', 'httproute', 'grpcroute', 'service'] as const;
+export const measurementScopes = [...usageScopes, ...trafficScopes] as const;
 export type MeasurementScope = (typeof measurementScopes)[number];
+
+export function isTrafficScope(scope: string): scope is (typeof trafficScopes)[number] {
+  return trafficScopes.some((each) => each === scope);
+}
+
+/** Requests and errors per second, and the mean and the 95th percentile of the latency in milliseconds. */
+export type TrafficMeasure = 'requestRate' | 'errorRate' | 'latency' | 'latencyP95';
 
 /**
  * The name of a metric. CPU is in millicores and memory in bytes. `cpu` is the mean usage over one sampling
@@ -15,6 +25,7 @@ export type MeasurementScope = (typeof measurementScopes)[number];
  */
 export type Measure =
   | `${'cpu' | 'memory'}${'' | 'Least' | 'Most' | 'Requests' | 'Limits' | 'Capacity' | 'Room'}`
+  | TrafficMeasure
   | 'pending'
   | 'running'
   | 'ready'
@@ -23,7 +34,7 @@ export type Measure =
   | 'unknown';
 
 export interface MeasuredSeries {
-  /** The namespace of the measured object. Set only for jobs and tasks. */
+  /** The namespace of the measured object. Unset for the cluster, nodes, queues and namespaces. */
   namespace?: string;
   name: string;
   /** The values of each metric: one for each timestamp in `Measurements.times`, or null where there is no sample. */

@@ -20,6 +20,9 @@ export const gatewayLabel = 'gantry.dev/gateway';
  */
 export const gatewayAnnotation = 'gantry.dev/gateway';
 
+/** The start of the name of each job that runs a Gateway's proxies. */
+export const gatewayJobPrefix = 'gateway-';
+
 /** The resource requests of the containers in a Gateway's proxy task. Ingress proxies use the same values. */
 export const proxyRequests = {
   proxy: { cpu: '100m', memory: '64Mi' },

@@ -4,9 +4,11 @@
  * has the values of one object. A reader can therefore parse only the objects that it needs. The functions
  * have no side effects.
  */
+
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { Measure } from '../../kinds/history/measurements.ts';
+import { summarizeTraffic } from '../../kinds/history/traffic-summary.ts';
 
 /** The metric values of one object at one point in time. */
 export type Measured = Partial<Record<Measure, number>>;
@@ -73,7 +75,7 @@ export function withSample({ times, objects }: Block, atMs: number, sample: Samp
 /**
  * Merges consecutive metrics samples into a single sample, to lower the resolution. For CPU and memory usage,
  * the merged sample keeps the mean, the minimum and the maximum. For ready tasks it keeps the minimum, so
- * that an outage stays visible. For every other metric, it keeps the last value.
+ * that an outage stays visible. Traffic has its own rules. For every other metric, it keeps the last value.
  */
 function oneStepOf(columns: Columns, from: number, to: number): Measured {
   const within = (measure: Measure): number[] =>
@@ -90,6 +92,8 @@ function oneStepOf(columns: Columns, from: number, to: number): Measured {
     step[`${measure}Least`] = Math.min(...values, ...within(`${measure}Least`));
     step[`${measure}Most`] = Math.max(...values, ...within(`${measure}Most`));
   }
+  for (const [measure, value] of Object.entries(summarizeTraffic(columns, from, to) ?? {}))
+    step[measure as Measure] = rounded(value);
   return step;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Serves the metrics history at `GET /measurements?of=cluster|node|queue|namespace|job|task`. The other query
+ * Serves the metrics history at `GET /measurements?of=SCOPE`, such as `node`, `job` or `ingress`. The other query
  * parameters are:
  *
  * - `namespace`, `name` and (for tasks) `job`, which filter the series.
@@ -11,6 +11,7 @@
  * nodes. Namespace totals require permission to list that namespace's tasks.
  */
 import {
+  isTrafficScope,
   type MeasurementScope,
   type Measurements,
   measurementScopes,
@@ -25,7 +26,7 @@ import { methodNotAllowed } from '../http/routing-errors.ts';
 import type { User } from '../user.ts';
 import { historyStartTime } from '../writes/former-namespaces.ts';
 import { downsample } from './measured-block.ts';
-import { readMeasured } from './read-measurements.ts';
+import { readMeasured, storageOf } from './read-measurements.ts';
 
 const dayMs = 86_400_000;
 
@@ -51,16 +52,17 @@ export async function handleMeasurements(
   if (stepMs < 0) throw badParameter('step', query.get('step'), 'must not be negative');
   const read = { user, kind: kindsMeasured[asked.of], namespace: namespaceOf(asked) };
   const since = await historyStartTime({ cache, store, grants }, read);
-  const measured = await readMeasured(store, asked.of, {
+  const { scope, prefix } = storageOf(asked.of);
+  const isSelected = selectionOf(asked);
+  const measured = await readMeasured(store, scope, {
     fromMs,
     toMs,
-    isWanted: selectionOf(asked),
+    isWanted: (key) => key.slice(0, key.indexOf(':') + 1) === prefix && isSelected(key.slice(prefix.length)),
     ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
   });
   const { times, objects } = stepMs > 0 ? downsample(measured, stepMs) : measured;
-  const isNamespaced = asked.of === 'job' || asked.of === 'task';
   const series = [...objects].map(([key, values]) => ({
-    ...(isNamespaced ? splitKey(key) : { name: key }),
+    ...(isNamespaced(asked.of) ? splitKey(key.slice(prefix.length)) : { name: key }),
     values: { ...values, cpuCapacity: values.cpuRoom, memoryCapacity: values.memoryRoom },
   }));
   series.sort((left, right) => keyOf(left).localeCompare(keyOf(right)));
@@ -79,16 +81,12 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   const of = measurementScopes.find((thing) => thing === text);
   if (!of) throw badParameter('of', text, `must be one of ${measurementScopes.join(', ')}`);
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
-  if (namespace !== undefined && of !== 'job' && of !== 'task')
-    throw badParameter(
-      'namespace',
-      namespace,
-      'can only be used when the query parameter "of" is "job" or "task"',
-    );
+  if (namespace !== undefined && !isNamespaced(of))
+    throw badParameter('namespace', namespace, `cannot be used when the query parameter "of" is "${of}"`);
   if (job !== undefined && of !== 'task')
     throw badParameter('job', job, 'can only be used when the query parameter "of" is "task"');
   const one = name ?? job;
-  if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))
+  if (one !== undefined && namespace === undefined && isNamespaced(of))
     throw badParameter(name === undefined ? 'job' : 'name', one, 'requires the namespace parameter');
   return { of, namespace, name, job };
 }
@@ -104,7 +102,15 @@ const kindsMeasured = {
   namespace: names.Task,
   job: names.Job,
   task: names.Task,
+  ingress: names.Ingress,
+  httproute: names.HTTPRoute,
+  grpcroute: names.GRPCRoute,
+  service: names.Service,
 };
+
+function isNamespaced(of: MeasurementScope): boolean {
+  return of === 'job' || of === 'task' || isTrafficScope(of);
+}
 
 function namespaceOf({ of, namespace, name }: MeasurementsQuery): string | undefined {
   return of === 'namespace' ? name : namespace;

@@ -7,7 +7,7 @@
  */
 
 import { Loop } from '../../../lib/loop.ts';
-import { type MeasurementScope, measurementScopes } from '../../kinds/history/measurements.ts';
+import { type MeasurementScope, usageScopes } from '../../kinds/history/measurements.ts';
 import type { Backend } from '../call.ts';
 import { progressKey } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
@@ -50,7 +50,7 @@ const mostBytes = (thing: MeasurementScope): number => (thing === 'task' ? 17 : 
  */
 const spreadMs = 10_000;
 
-type Parts = Pick<Backend, 'cache' | 'summaries' | 'clock' | 'random' | 'logger' | 'store'>;
+type Parts = Pick<Backend, 'cache' | 'summaries' | 'nodeClient' | 'clock' | 'random' | 'logger' | 'store'>;
 
 export class MeasurementRecorder {
   readonly #parts: Parts;
@@ -98,7 +98,7 @@ export class MeasurementRecorder {
     const lastMs = before?.block.times.at(-1) ?? 0;
     if (Math.floor(lastMs / minuteMs) >= Math.floor(nowMs / minuteMs)) return;
     const sample = await takeSample(this.#parts);
-    for (const thing of measurementScopes) {
+    for (const thing of usageScopes) {
       const isFirst = await this.#append(fine, thing, nowMs, sample.get(thing) ?? new Map());
       if (!isFirst) return;
     }
@@ -112,7 +112,7 @@ export class MeasurementRecorder {
   async #keepSteps(nowMs: number): Promise<void> {
     const { store } = this.#parts;
     const startMs = startOf(fine, nowMs);
-    for (const thing of measurementScopes) {
+    for (const thing of usageScopes) {
       const known = { fromMs: startMs - fine.keptSeconds * 1000, toMs: startMs, isWanted: () => false };
       const fromMs = ((await readLevel(store, coarse, thing, known)).times.at(-1) ?? 0) + 1;
       const minutes = await readLevel(store, fine, thing, { fromMs, toMs: startMs - 1 });

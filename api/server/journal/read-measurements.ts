@@ -2,7 +2,7 @@
  * Defines how the metrics history is laid out in the store, and reads that history. The last 6 hours are
  * stored at a resolution of one minute. The last 24 hours are stored at a resolution of ten minutes.
  */
-import type { MeasurementScope } from '../../kinds/history/measurements.ts';
+import { isTrafficScope, type MeasurementScope } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
 import { measurementPrefix } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
@@ -31,6 +31,14 @@ export const coarse: Level = {
 
 export function startOf({ blockMs }: Level, atMs: number): number {
   return Math.floor(atMs / blockMs) * blockMs;
+}
+
+/**
+ * Returns the scope whose blocks hold the series of `of`, and the prefix of their keys. Traffic shares the blocks of
+ * the namespaces, so that it needs no writes of its own.
+ */
+export function storageOf(of: MeasurementScope): { scope: MeasurementScope; prefix: string } {
+  return isTrafficScope(of) ? { scope: 'namespace', prefix: `${of}:` } : { scope: of, prefix: '' };
 }
 
 export function thingPrefix({ name }: Level, thing: MeasurementScope): string {

@@ -1,6 +1,6 @@
 /**
  * Samples the current usage, requests and limits of the cluster and its nodes, queues, namespaces, jobs and
- * running tasks.
+ * running tasks, and the traffic through the proxies.
  */
 
 import { forEachInTurns } from '../../../lib/in-turns.ts';
@@ -20,6 +20,8 @@ import type { NodeSummary, Usage } from '../agents/node-summary.ts';
 import type { Backend } from '../call.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { type Measured, rounded, type Sample } from './measured-block.ts';
+import { storageOf } from './read-measurements.ts';
+import { sampleTraffic } from './traffic-sample.ts';
 
 /**
  * The key under which cluster-wide metrics are recorded. All other metrics are recorded under the key of the
@@ -54,11 +56,11 @@ interface Share {
 const shares = new Memo<string, Share>(1_000);
 
 export async function takeSample(
-  backend: Pick<Backend, 'cache' | 'summaries'>,
+  backend: Pick<Backend, 'cache' | 'summaries' | 'nodeClient' | 'random'>,
 ): Promise<Map<MeasurementScope, Sample>> {
   const { cache } = backend;
   const nodes = [...cache.kind(names.Node).list()].map((object) => object.fact(readNode));
-  const summaries = await summariesOf(backend, nodes);
+  const [summaries, traffic] = await Promise.all([summariesOf(backend, nodes), sampleTraffic(backend)]);
   const usage = new Map(
     [...summaries.values()].flatMap(({ pods }) => pods.map((pod) => [pod.podRef.uid, pod])),
   );
@@ -83,6 +85,10 @@ export async function takeSample(
     for (const [thing, key] of groups) sums.add(thing, key, used);
     if (tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
   });
+  for (const [of, key, measured] of traffic) {
+    const { scope, prefix } = storageOf(of);
+    sums.add(scope, prefix + key, measured);
+  }
   return sums.samples();
 }
 

@@ -7,6 +7,7 @@ import { ingressProxy } from '../../../api/kinds/networking/ingress-names.ts';
 import type { Gateway, Job, Service, Task } from '../../../api/kinds/resources.ts';
 import {
   gatewayAnnotation,
+  gatewayJobPrefix,
   gatewayLabel,
   gatewayProxies,
 } from '../../../api/kinds/services/gateway-proxies.ts';
@@ -17,11 +18,11 @@ import { proxyPorts, proxyTemplate } from '../ingress/proxy-job.ts';
 
 const { namespace } = ingressProxy;
 
-const prefix = 'gateway-';
-
 /** Returns whether the task is a Gateway's proxy. */
 export function isProxy({ metadata }: Task): boolean {
-  return metadata.namespace === namespace && metadata.labels?.[jobNameLabel]?.startsWith(prefix) === true;
+  return (
+    metadata.namespace === namespace && metadata.labels?.[jobNameLabel]?.startsWith(gatewayJobPrefix) === true
+  );
 }
 
 /**
@@ -35,7 +36,7 @@ export function gatewayProxyIdentity(gateway: string): { name: string; namespace
     .replace(/[^a-z0-9]+/g, '-')
     .slice(0, 40)
     .replace(/-$/, '');
-  return { name: `${prefix}${readable}-${label}`, namespace, label };
+  return { name: `${gatewayJobPrefix}${readable}-${label}`, namespace, label };
 }
 
 function metadataOf(gateway: Gateway) {

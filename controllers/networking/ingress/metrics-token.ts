@@ -2,8 +2,10 @@
  * The `namespace/name` of the Secret that holds the bearer token for the ingress proxies' metrics. The
  * metrics require a token because they reveal route and Service names from every namespace.
  */
+
 import { randomBytes } from 'node:crypto';
 import { proxyMetricsSecret } from '../../../api/kinds/networking/ingress-names.ts';
+import { metricsToken } from '../../../api/kinds/networking/proxy-metrics.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
@@ -29,15 +31,6 @@ export async function ensureMetricsToken({
     .catch((error: unknown) => {
       if (!hasReason(error, 'AlreadyExists') && !isApiRejection(error)) throw error;
     });
-}
-
-/** Carries the token through the API server's proxy, which does not forward the Authorization header. */
-export const metricsTokenHeader = 'x-metrics-token';
-
-export function metricsToken(secret: Secret | undefined): string {
-  return Buffer.from(secret?.data?.['token'] ?? '', 'base64')
-    .toString()
-    .trim();
 }
 
 /** Returns the hex SHA-256 digest of the token. HAProxy's configuration contains only this digest. */

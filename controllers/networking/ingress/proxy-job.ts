@@ -6,6 +6,7 @@
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { apiAccessPath } from '../../../api/kinds/names.ts';
 import { ingressProxy } from '../../../api/kinds/networking/ingress-names.ts';
+import { proxyMetricsPort } from '../../../api/kinds/networking/proxy-metrics.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { proxyRequests } from '../../../api/kinds/services/gateway-proxies.ts';
 import type { Draft } from '../../../client/client.ts';
@@ -14,7 +15,7 @@ const volumeMounts = [{ name: 'run', mountPath: '/run/ingress' }];
 const unprivileged = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
 
 /** The host ports that the ingress proxy listens on. */
-export const proxyPorts = { http: 80, https: 443, metrics: 8404 };
+export const proxyPorts = { http: 80, https: 443, metrics: proxyMetricsPort };
 
 const routesProgram = 'gantry-ingress';
 

@@ -1,4 +1,5 @@
 /** Summarizes an Ingress or Gateway in the annotations that `gantry get` shows as columns. Pure functions. */
+
 import type { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { Ingress } from '../../../api/kinds/resources.ts';
@@ -7,6 +8,7 @@ import {
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../../../api/kinds/services/ingress-columns.ts';
+import { requestsFailingAnnotation } from '../../../api/kinds/services/request-failure.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Change } from '../../../client/informer.ts';
 import type { Problem } from './routes.ts';
@@ -52,15 +54,20 @@ export function changedAnnotations(
 }
 
 /**
- * Returns whether an Ingress update changed only what the ingress controller itself writes: the status and
- * the controller's own annotations.
+ * Returns whether an Ingress update changed only what the controllers write: the status and
+ * their own annotations.
  */
 export function isStatusOnlyChange(change: Change<KubeObject>): boolean {
   if (change.type !== 'updated' || change.object.kind !== Ingress.kind) return false;
   return isDeepStrictEqual(desiredStateOf(change.old as Ingress), desiredStateOf(change.object as Ingress));
 }
 
-const reports = [readyBackendsAnnotation, certificateExpiryAnnotation, problemsAnnotation];
+const reports = [
+  readyBackendsAnnotation,
+  certificateExpiryAnnotation,
+  problemsAnnotation,
+  requestsFailingAnnotation,
+];
 
 function desiredStateOf({ metadata: { uid, deletionTimestamp, annotations = {} }, spec }: Ingress): unknown {
   return [

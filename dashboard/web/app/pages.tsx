@@ -1,4 +1,5 @@
 /** Chooses the page for an address. Kinds without an entry here get the generic list and object pages. */
+
 import type { FunctionComponent } from 'preact';
 import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
 import { ApplicationsPage, applicationView } from '../applications/application-view.tsx';
@@ -9,6 +10,7 @@ import { HistoryView } from '../history/history.tsx';
 import { KindsPage } from '../lists/kinds-page.tsx';
 import { PageList } from '../lists/object-list.tsx';
 import { ingressView } from '../network/ingress-view.tsx';
+import { routeView } from '../network/route-view.tsx';
 import { serviceView } from '../network/service-view.tsx';
 import { nodeView } from '../nodes/node-view.tsx';
 import { NodesPage } from '../nodes/nodes-page.tsx';
@@ -68,6 +70,8 @@ const kindViews = new Map<string, KindView<never>>([
     workflows: workflowView,
     workflowtemplates: templateView,
     'ingresses.networking.k8s.io': ingressView,
+    'httproutes.gateway.networking.k8s.io': routeView,
+    'grpcroutes.gateway.networking.k8s.io': routeView,
     services: serviceView,
     persistentvolumeclaims: claimView,
     persistentvolumes: volumeView,

@@ -1,7 +1,11 @@
 /** The last day of an object or of the cluster: charts of its usage, and the timeline for the same range. */
 import { useMemo, useState } from 'preact/hooks';
 import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
-import type { MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
+import {
+  isTrafficScope,
+  type MeasurementScope,
+  type Measurements,
+} from '../../../api/kinds/history/measurements.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { useFetched } from '../data/fetched.ts';
 import { withQuery } from '../data/request.ts';
@@ -61,7 +65,7 @@ export function HistoryView({ of, namespace, name, target, version }: HistoryPro
   return (
     <>
       {of && (
-        <Card title="Usage" tools={picker}>
+        <Card title={isTrafficScope(of) ? 'Traffic' : 'Usage'} tools={picker}>
           <Charts
             of={of}
             path={withQuery('/measurements', {
@@ -102,6 +106,7 @@ function Charts({ of, path, entries, chosen, choose }: ChartsProps) {
         times.length < 2 || charts.length === 0 ? (
           <Empty title="No metrics yet">
             Metrics are sampled every minute. The charts appear after the second sample.
+            {isTrafficScope(of) && ' Only requests through an Ingress or Gateway are counted.'}
           </Empty>
         ) : (
           <>

@@ -2,6 +2,7 @@
 
 import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
 import type { Measure, MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
+import { latencyText, requestRateText } from '../../../api/kinds/history/traffic-summary.ts';
 import { bytesText, coresText } from '../ui/units.ts';
 
 export interface Line {
@@ -27,7 +28,7 @@ export interface ChartData {
 
 type Column = (number | null)[];
 
-/** Returns the CPU, memory and task count charts for the first time series in a metrics history response. */
+/** Returns the CPU, memory, task count and traffic charts for the first series in a metrics history response. */
 export function chartsOf({ series: [first], times }: Measurements): ChartData[] {
   if (!first) return [];
   const { values } = first;
@@ -47,6 +48,7 @@ export function chartsOf({ series: [first], times }: Measurements): ChartData[] 
     resourceChart('CPU, cores', 'cpu', { columnOf, size: 1000 }),
     resourceChart(`Memory, ${unit}`, 'memory', { columnOf, size: bytes }),
     taskChart(columnOf, times.length),
+    ...trafficCharts(columnOf),
   ].filter(({ lines }) => lines.length > 0);
 }
 
@@ -75,6 +77,29 @@ function resourceChart(
     ...(used && least && most ? { band: { least, most } } : {}),
     format: (value) => (resource === 'cpu' ? coresText(value) : bytesText(value * size)),
   };
+}
+
+function trafficCharts(columnOf: (measure: Measure) => Column | undefined): ChartData[] {
+  if (!columnOf('requestRate')) return [];
+  const rates = (measure: Measure): Column => (columnOf(measure) ?? []).map((value) => value ?? 0);
+  return [
+    {
+      title: 'Requests per second',
+      lines: [
+        { label: 'all', color: '--accent', values: rates('requestRate') },
+        { label: 'errors', color: '--bad', values: rates('errorRate') },
+      ],
+      format: requestRateText,
+    },
+    {
+      title: 'Latency, ms',
+      lines: [
+        { label: 'mean', color: '--accent', values: columnOf('latency') ?? [] },
+        { label: '95th percentile', color: '--warning', values: columnOf('latencyP95') ?? [] },
+      ],
+      format: latencyText,
+    },
+  ];
 }
 
 const states = [

@@ -1,4 +1,5 @@
 /** The page of an Ingress: the path of each rule to its tasks, and the certificates. */
+
 import type { Ingress } from '../../../api/kinds/resources.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { Summary } from '../objects/generic-cards.tsx';
@@ -8,6 +9,7 @@ import { Card, Facts } from '../ui/panels.tsx';
 import { Table } from '../ui/table.tsx';
 import { routesOf } from './ingress-routes.ts';
 import { ServicePath } from './service-path.tsx';
+import { TrafficCard } from './traffic-card.tsx';
 
 /** Limits the request paths that are drawn, because each uses two of the tab's `maxSubscriptions`. */
 const maxDrawnPaths = 20;
@@ -38,6 +40,7 @@ function Overview({ object, address }: ViewProps<Ingress>) {
           )}
         />
       </Card>
+      <TrafficCard address={address} />
       <Summary address={address} />
       {tls.length > 0 && (
         <Card title="Certificates">

@@ -1,4 +1,5 @@
 /** The page of a Service: the Ingresses that lead to it, and the tasks behind it. */
+
 import type { Ingress, Service } from '../../../api/kinds/resources.ts';
 import { formatLabelSelector } from '../../../api/meta/label-selector.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -10,6 +11,7 @@ import { Card } from '../ui/panels.tsx';
 import { TasksCard } from '../workloads/task-list.tsx';
 import { routesOf } from './ingress-routes.ts';
 import { ServicePath } from './service-path.tsx';
+import { TrafficCard } from './traffic-card.tsx';
 
 export const serviceView: KindView<Service> = { Overview };
 
@@ -38,6 +40,7 @@ function Overview({ object, address }: ViewProps<Service>) {
           </p>
         </ServicePath>
       </Card>
+      <TrafficCard address={address} />
       <Summary address={address} />
       {labelSelector && <TasksCard namespace={namespace} labelSelector={labelSelector} />}
     </>

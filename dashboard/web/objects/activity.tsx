@@ -4,9 +4,15 @@ import type { ObjectAddress } from '../../protocol/kinds.ts';
 import { HistoryView } from '../history/history.tsx';
 import type { ViewProps } from './kind-view.ts';
 
+const qualifiedTypes: Partial<Record<MeasurementScope, string>> = {
+  ingress: 'ingresses.networking.k8s.io',
+  httproute: 'httproutes.gateway.networking.k8s.io',
+  grpcroute: 'grpcroutes.gateway.networking.k8s.io',
+};
+
 /** Returns the metrics scope of the object's kind, or undefined for a kind without metrics. */
 export function scopeOf({ type }: ObjectAddress): MeasurementScope | undefined {
-  return measurementScopes.find((scope) => `${scope}s` === type);
+  return measurementScopes.find((scope) => (qualifiedTypes[scope] ?? `${scope}s`) === type);
 }
 
 /** `measured` is the object whose metrics are shown. */

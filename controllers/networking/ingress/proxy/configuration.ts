@@ -3,6 +3,7 @@
  * the configuration itself: hosts and paths are in map files, and backend and server names are validated in
  * ../decide-routes.ts. Pure functions.
  */
+
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { shareDirective, shareEntries, shareScript } from './fixed-shares.ts';
 import { ingressFrontend, portFrontends, subrequestFrontend } from './frontends.ts';
@@ -20,6 +21,7 @@ import {
 } from './policy-directives.ts';
 import { policyScript } from './policy-script.ts';
 import { policyText, rangeEntries } from './policy-text.ts';
+import { recordRing } from './traffic/request-record.ts';
 
 /** HAProxy limits a crt-list line to 64 KiB, so a certificate with many hosts is split over several lines. */
 const hostsInLine = 200;
@@ -101,6 +103,7 @@ export function filesFor(
       paths.configuration,
       [
         settings(place, generation, headerBytes),
+        recordRing(paths),
         frontends,
         metricsSections(place, routes.metricsTokenDigest),
         backendsText(routes, paths, headerBytes === undefined ? '' : headerLimitDirectives),

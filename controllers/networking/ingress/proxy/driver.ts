@@ -57,6 +57,8 @@ export class Driver {
    * time keeps the IDs distinct.
    */
   readonly #startedMs: number;
+  /** The backend that last used each spare. It outlasts a reload, because requests are logged when they end. */
+  readonly #borrowers = new Map<string, string>();
   #running: RunningState | undefined;
   #reloads = 0;
 
@@ -80,6 +82,11 @@ export class Driver {
   /** The names of all backends that HAProxy currently has, whether or not they are healthy. */
   get backends(): string[] {
     return [...(this.#running?.backends.keys() ?? [])];
+  }
+
+  /** Returns the backend that appears under this name in HAProxy's log. The two differ for a spare backend. */
+  backendOf(name: string): string {
+    return this.#borrowers.get(name) ?? name;
   }
 
   /**
@@ -114,6 +121,7 @@ export class Driver {
     const routes = withStandbys(wanted);
     const changes = this.#running && !tidily && decideChanges(this.#running, routes, this.#paths);
     if (changes) {
+      for (const [backend, spare] of changes.next.aliases) this.#borrowers.set(spare, backend);
       await this.#write(routes);
       if (await this.#sendCommands(changes.commands)) {
         this.#running = changes.next;

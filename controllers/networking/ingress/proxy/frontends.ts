@@ -2,11 +2,13 @@
  * Generates the HAProxy frontends: where the proxy listens, and how it selects a backend for each request.
  * The text is fixed except for the port numbers. Pure functions.
  */
+
 import { defaultRule, fallback, type PortProtocol, refused } from '../routes.ts';
 import { binds, type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 import { rulesTable } from './metrics.ts';
 import { limitsTable, pathCheckDirectives, policyDirectives } from './policy-directives.ts';
 import { subrequestFrontendName } from './policy-script.ts';
+import { recordDirectives } from './traffic/request-record.ts';
 
 /** Returns the frontend for Ingresses, which serves all hosts on the standard HTTP and HTTPS ports. */
 export const ingressFrontend = (layout: ProxyLayout, paths = pathsIn(layout)): string => `frontend ingress
@@ -136,7 +138,7 @@ const routeRequestDirectives = (
   paths: ProxyPaths,
   { beforePlan = '', afterPlan = '', isSubrequest = false } = {},
   isHttps = isSubrequest ? '{ dst_port 443 }' : '{ ssl_fc }',
-): string => `  tcp-request session set-var-fmt(sess.client) %[src]
+): string => `${isSubrequest ? '' : recordDirectives}  tcp-request session set-var-fmt(sess.client) %[src]
   http-request set-header X-Forwarded-For %[var(sess.client)]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]
   http-request set-header X-Forwarded-Proto https if ${isHttps}

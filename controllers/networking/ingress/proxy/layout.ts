@@ -59,6 +59,8 @@ export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
   master: `${directory}/master.sock`,
   worker: `${directory}/worker.sock`,
   auth: `${directory}/auth.sock`,
+  records: `${directory}/records.sock`,
+  traffic: `${directory}/traffic.sock`,
   subrequests: `${directory}/subrequests.sock`,
   socketOf: (frontend: string): string => `${directory}/${frontend}.sock`,
 });

@@ -17,6 +17,7 @@ import { ingressSource } from './ingress-source.ts';
 import { pathsIn, taskProxyLayout } from './layout.ts';
 import { RouteSyncer } from './route-syncer.ts';
 import { selfSigned } from './self-signed.ts';
+import { TrafficServer } from './traffic/traffic-server.ts';
 
 runProcess(async () => {
   const client = connect(await loadClusterConfig([]));
@@ -36,10 +37,14 @@ runProcess(async () => {
   const authServer =
     flag === '--gateway' ? undefined : new AuthServer({ paths: pathsIn(place), verify, clock, logger });
   const syncer = new RouteSyncer({ ...dependencies, driver, source, authServer });
+  const backendOf = (name: string): string => driver.backendOf(name);
+  const traffic = new TrafficServer({ paths: pathsIn(place), backendOf, clock, logger });
+  await traffic.start();
   await authServer?.start();
   await syncer.start();
   await terminated();
   await syncer.stop();
   await authServer?.stop();
+  await traffic.stop();
   client.close();
 });

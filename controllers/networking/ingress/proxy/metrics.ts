@@ -1,15 +1,21 @@
 /**
  * The HAProxy configuration and Lua script for the proxy's metrics port. `/metrics` serves HAProxy's built-in
- * metrics per backend and server, and `/metrics/routes` serves counters per route rule. Has no side effects.
+ * metrics per backend and server, and `/metrics/routes` serves counters per route rule. `gantry-ingress` serves
+ * the paths about traffic (see traffic/). Has no side effects.
  */
-import { metricsSecretKey, metricsTokenHeader } from '../metrics-token.ts';
-import { binds, type ProxyLayout } from './layout.ts';
+import { metricsTokenHeader } from '../../../../api/kinds/networking/proxy-metrics.ts';
+import { trafficReportPath } from '../../../../api/kinds/networking/traffic-report.ts';
+import { metricsSecretKey } from '../metrics-token.ts';
+import { binds, type ProxyLayout, pathsIn } from './layout.ts';
 
 /**
  * The name of the HAProxy stick table that counts requests for each route rule (see ../routes.ts). An entry
  * expires after a day without requests.
  */
 export const rulesTable = 'rules';
+
+export const trafficMetricsPath = '/metrics/traffic';
+const sidecarPaths = `${trafficMetricsPath} ${trafficReportPath}`;
 
 /**
  * Returns the HAProxy frontend for the metrics port. Any client address may request `/`, because readiness
@@ -24,11 +30,16 @@ ${binds(place, place.listen.metrics)}
   http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }
   acl has_token ${tokenDigest ? `http_auth_bearer,sha2(256),hex -m str -i ${tokenDigest}` : 'always_false'}
   acl has_token ${tokenDigest ? `req.hdr(${metricsTokenHeader}),sha2(256),hex -m str -i ${tokenDigest}` : 'always_false'}
-  http-request return status 401 hdr www-authenticate Bearer content-type text/plain string "send the token of the Secret ${metricsSecretKey} as a bearer token\\n" if { path /metrics/routes } !has_token
+  http-request return status 401 hdr www-authenticate Bearer content-type text/plain string "send the token of the Secret ${metricsSecretKey} as a bearer token\\n" if { path /metrics/routes ${sidecarPaths} } !has_token
   http-request set-uri /metrics?scope=global&scope=frontend if { path /metrics } !has_token
   http-request use-service lua.metrics if { path /metrics/routes }
   http-request use-service prometheus-exporter if { path /metrics }
-  http-request return status 200 content-type text/plain string "ok\\n"
+  http-request return status 200 content-type text/plain string "ok\\n" unless { path ${sidecarPaths} }
+  default_backend traffic
+
+backend traffic
+  retries 0
+  server sidecar unix@${pathsIn(place).traffic}
 
 backend ${rulesTable}
   stick-table type string len 600 size 100k expire 24h store http_req_cnt,http_err_cnt,http_fail_cnt,bytes_out_cnt

@@ -2,6 +2,7 @@
  * Serves Ingresses with a real HAProxy and the real authentication server. Proxies refuse loopback endpoints,
  * so the Services have a placeholder address, which this fixture replaces after the routes are decided.
  */
+
 import { type IncomingHttpHeaders, type RequestListener, request } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -13,10 +14,13 @@ import { matchesHash } from '../../../../../controllers/networking/ingress/proxy
 import type { IngressClusterState } from '../../../../../controllers/networking/ingress/route-draft.ts';
 import { systemClock as clock } from '../../../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../../../lib/logger.ts';
+import { sha256Hex } from '../../../../../lib/sha256.ts';
 import { service, slice, world } from '../objects.ts';
 import { TestProxy } from '../proxy.ts';
 
 export const placeholder = '192.0.2.1';
+export const metricsToken = 'token';
+const metricsTokenDigest = sha256Hex(metricsToken);
 const address = '127.0.0.1';
 
 export interface Request {
@@ -60,7 +64,9 @@ export class AnnotatedProxy {
 
   /** Starts the proxy, and the Services `web` and `api`, which echo their requests. */
   static async start(): Promise<AnnotatedProxy> {
-    const proxy = new AnnotatedProxy(await TestProxy.start(decideRoutes(world([])).routes));
+    const proxy = new AnnotatedProxy(
+      await TestProxy.start({ ...decideRoutes(world([])).routes, metricsTokenDigest }),
+    );
     await proxy.auth.start();
     for (const name of ['web', 'api']) await proxy.addService(name, echo(name));
     return proxy;
@@ -85,7 +91,7 @@ export class AnnotatedProxy {
       mapValues(servers, (each) => ({ ...each, address })),
     );
     this.auth.update(mapValues(routes.authentication ?? new Map(), onLoopback));
-    await this.haproxy.driver.apply({ ...routes, backends });
+    await this.haproxy.driver.apply({ ...routes, backends, metricsTokenDigest });
     return [...problems.values()].flat().map(({ reason }) => reason);
   }
 
