@@ -44,6 +44,7 @@ import { type ConnectMember, MemberPool } from './fleet/members/pool.ts';
 import { memberClusterController } from './fleet/members/reconcile.ts';
 import { alertDeliveryController, type DeliveryOptions } from './monitoring/alerts/delivery/reconcile.ts';
 import {
+  applicationAlertController,
   cronJobAlertController,
   cronWorkflowAlertController,
   jobAlertController,
@@ -211,6 +212,7 @@ const controllers = (
   cronJobAlertController,
   cronWorkflowAlertController,
   probeAlertController,
+  applicationAlertController,
   alertDeliveryController(alerts),
   networkPeersController,
   hostNetworkWarningController(),

@@ -16,8 +16,12 @@ export function notificationEntries(notifications: readonly Notification[] = [],
   return [{ key: 'Notifications', rows: [['ON', 'AGE', 'TO', 'RESULT', 'MESSAGE'], ...rows] }];
 }
 
-function outcome({ state, attempts = 0, lastAttemptTime, error }: Notification, nowMs: number): string {
+function outcome(
+  { state, attempts = 0, lastAttemptTime, error, cause }: Notification,
+  nowMs: number,
+): string {
   const last = lastAttemptTime === undefined ? '' : ` ${age(lastAttemptTime, nowMs)} ago`;
+  if (cause && attempts === 0) return `named in the message about ${cause.object}${last}`;
   if (state === 'Sent') return `sent${last}${error === undefined ? '' : `, but ${error}`}`;
   if (attempts === 0) return state === 'GivenUp' ? `abandoned: ${error}` : 'about to be sent';
   const tries = attempts === 1 ? `tried${last}` : `tried ${attempts} times, most recently${last}`;

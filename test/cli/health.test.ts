@@ -165,7 +165,7 @@ test.each<[string, string, string, () => Promise<unknown>]>([
   expect(await output('describe job web')).not.toContain('Health:');
   expect(await output('timeline job/web')).toMatch(/job\/web +Recovered/);
   await pass(320);
-  expect(alerts.slice(1)).toEqual(['Recovered: recovered from: Failed']);
+  expect(alerts.slice(1)).toEqual([expect.stringMatching(`^Recovered: the problem has ended .*${detail}`)]);
 });
 
 test('a crash-looping task is not shown as running while its container is up', async () => {

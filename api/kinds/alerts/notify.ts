@@ -62,7 +62,7 @@ const ruleShape = closedObject({
     list(
       oneOf(
         alertTypes,
-        "An alert type. Failed: a Batch job or a volume backup failed, a long-running job is unavailable or keeps crashing or going down, or the target of a Probe object (an uptime check) is down. Stuck: a rollout is not progressing, a job in spec.after blocks this one, or a task has been pending for too long. Late: a job or a volume backup did not start or finish on time. AtRisk: a volume that a job mounts is almost full, a Probe is on course to miss the SLO in its spec.objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
+        "An alert type. Failed: a Batch job, a volume backup or an application's release failed, a long-running job is unavailable, fails requests or keeps crashing or going down, or the target of a Probe object (an uptime check) is down. Stuck: a rollout is not progressing, a job in spec.after blocks this one, a task has been pending for too long, or an application cannot read its repository. Late: a job or a volume backup did not start or finish on time. AtRisk: a volume that a job mounts is almost full, a Probe is on course to miss the SLO in its spec.objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
       ),
       'The alert types to send to the receivers of this rule. Defaults to all types.',
       { minItems: 1, maxItems: alertTypes.length },
@@ -104,6 +104,19 @@ const notificationShape = closedObject({
   job: optional(
     text(
       'If the alert is about a job that a CronJob created or was due to create, the name of that job. For a CronWorkflow, the name of the workflow.',
+    ),
+  ),
+  cause: optional(
+    closedObject(
+      {
+        object: text('The node or job that is the likely cause, such as node/n2 or job/db.'),
+        jobs: list(text('The name of a job.'), 'The jobs that the message named as affected or at risk.'),
+        endTime: optional(time('The time at which the cause no longer explained this alert.')),
+      },
+      {
+        description:
+          'The shared cause that the message named. If attempts is unset, an earlier message about this cause had named the job, so no other was sent.',
+      },
     ),
   ),
   since: time('The start time of the problem or recovery that this notification reports.'),

@@ -1,5 +1,7 @@
 /** The schema of Application, and the types that follow from it. application.ts defines the kind. */
+
 import type { Static } from 'typebox';
+import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -88,6 +90,7 @@ const specShape = closedObject(
       ),
       '10m',
     ),
+    notify: optional(notifyShape),
     drift: withDefault(
       oneOf(
         ['Report', 'Revert'],
@@ -170,6 +173,7 @@ const statusShape = closedObject(
       text('The last value of the annotation gantry.dev/request that the deployer acted on.'),
     ),
     previews: optional(list(previewShape, 'The branches that have a preview.', { maxItems: maxPreviews })),
+    notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },
   { description: 'The releases and objects of the application. Set by its deployer, or by gantry apply.' },

@@ -2,10 +2,12 @@
  * Application is a named set of objects. With `spec.source`, a deployer task releases each commit of a Git repository.
  * Without it, `gantry apply` records what it deploys (design 0118).
  */
+
 import { durationError, durationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { dnsLabelError, isRelativePath } from '../../meta/names.ts';
+import { notifyCauses } from '../alerts/notify-rules.ts';
 import { forbidden, objectNameCauses } from '../causes.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -58,7 +60,11 @@ function beginDeletion(application: Application, old: Application): void {
   if (finalizers.includes('orphan')) application.status = { ...status, objects: [] };
 }
 
-function applicationCauses({ metadata, spec }: Application): Cause[] {
+function applicationCauses(application: Application): Cause[] {
+  return [...deliveryCauses(application), ...notifyCauses(application.spec.notify, 'spec.notify')];
+}
+
+function deliveryCauses({ metadata, spec }: Application): Cause[] {
   const { source, previews, values, timeout, drift, serviceAccountName } = spec;
   if (!source)
     return Object.entries({ previews, values, drift: drift === 'Revert' }).flatMap(([field, value]) =>

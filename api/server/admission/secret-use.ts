@@ -129,6 +129,7 @@ const ofMemberCluster: Finder = (object) => [
 ];
 
 const finders = new Map<string, Finder>([
+  [kindId(names.Application), ofSpec],
   [kindId(names.Probe), ofSpec],
   [kindId(names.VolumeBackupSchedule), ofSpec],
   [kindId(names.BackupTarget), ofBackupTarget],

@@ -1,4 +1,4 @@
-/** Types shared by all kinds that raise alerts: Job, CronJob, CronWorkflow, Probe and VolumeBackupSchedule. */
+/** Types shared by all kinds that raise alerts, which are those with `spec.notify`. */
 
 import type { AlertType } from '../../../api/kinds/alerts/alert-types.ts';
 import type { Health } from '../../../api/meta/health.ts';

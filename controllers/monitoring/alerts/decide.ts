@@ -112,11 +112,10 @@ function recovered(
   // one. Alertmanager keeps an alert firing until the alert is resolved.
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
-  const before = [...new Set(open.map(({ on }) => on))].join(', ');
-  const still = activeAlerts.map((alert) => alert.message || alert.reason).join(', ');
-  const message = still
-    ? `recovered from: ${before}; alerts still active: ${still}`
-    : `recovered from: ${before}`;
+  const describe = (alerts: readonly Pick<ActiveAlert, 'reason' | 'message'>[]): string =>
+    [...new Set(alerts.map((alert) => (alert.message || alert.reason).split('\n', 1)[0]))].join('; ');
+  const still = activeAlerts.length > 0 ? `; still active: ${describe(activeAlerts)}` : '';
+  const message = `the problem has ended (${describe(open).slice(0, maxMessage / 2)})${still}`;
   return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, notifyContext)];
 }
 

@@ -1,7 +1,9 @@
 /** Decides when the health of a job raises an alert, and when the job has recovered. Pure functions. */
+
 import { dependencyProblem, jobHealth, minRepeatedOutages } from '../../../api/kinds/jobs/job-health.ts';
 import { isFinished, progressSeconds } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job, PersistentVolumeClaim, Task } from '../../../api/kinds/resources.ts';
+import { requestFailureOf, requestFailureReasons } from '../../../api/kinds/services/request-failure.ts';
 import { almostFullCondition } from '../../../api/kinds/storage/volume-size.ts';
 import {
   containerStatusesOf,
@@ -44,7 +46,7 @@ export function evaluateJobAlerts(
         ...stuck(job, current, next),
         ...late(job, lateAfterSeconds, next),
       ];
-  const isServing = spec.type === 'Batch' || isStable(job, current, next);
+  const isServing = spec.type === 'Batch' || (isStable(job, current, next) && !requestFailureOf(job));
   return {
     // A volume that is almost full does not keep the job's other alerts from recovering.
     activeAlerts: [...activeAlerts, ...(isFinished(job) ? [] : almostFull(claims))],
@@ -70,10 +72,12 @@ function hasLasted(since: string | undefined, next: NextDeadline): boolean {
   return next.hasPassed(Date.parse(since ?? '') + alertDelayMs);
 }
 
-function outage({ status }: Job, health: Health, next: NextDeadline): ActiveAlert[] {
-  const isRepeated = (status.outages?.count ?? 0) >= minRepeatedOutages;
+function outage(job: Job, health: Health, next: NextDeadline): ActiveAlert[] {
+  const isRepeated = (job.status.outages?.count ?? 0) >= minRepeatedOutages;
   const isDown = health.state === 'Unavailable' && hasLasted(health.since, next);
-  return isRepeated || isDown ? [alertOf('Failed', health, next.nowMs)] : [];
+  if (isRepeated || isDown) return [alertOf('Failed', health, next.nowMs)];
+  const failure = requestFailureOf(job);
+  return failure?.reason === requestFailureReasons.failing ? [{ on: 'Failed', ...failure }] : [];
 }
 
 /** Alerts on a crash loop even while other tasks serve. The alert's reason is fixed, because receivers match on it. */

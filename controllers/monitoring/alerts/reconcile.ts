@@ -1,11 +1,13 @@
 /**
- * The alert controllers detect alerts on Jobs, CronJobs, CronWorkflows and Probes, and record them as pending
+ * The alert controllers detect alerts on Jobs, schedules, Probes and Applications, and record them as pending
  * notifications in the object's status. A separate controller, in delivery/, sends the notifications. They
  * are stored before they are sent, so a crash in between loses nothing.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { NotifyRule } from '../../../api/kinds/alerts/notify.ts';
 import {
+  Application,
   CronJob,
   CronWorkflow,
   Job,
@@ -31,6 +33,7 @@ import { isWritten } from '../../toolkit/ignoring-changes.ts';
 import { asCronJob, isScheduledRun } from '../../workflows/cron-workflow/decide.ts';
 import { whenRunFinishes } from '../../workloads/cron-job/act.ts';
 import type { AlertState } from './alert-state.ts';
+import { evaluateApplicationAlerts } from './application-alerts.ts';
 import { evaluateCronJobAlerts } from './cron-job-alerts.ts';
 import { type AlertingObject, decideNotifications } from './decide.ts';
 import { evaluateJobAlerts } from './job-alerts.ts';
@@ -82,6 +85,15 @@ export const probeAlertController: ControllerDefinition = controller(Probe)
   .reconcile((probe, context) =>
     recordNotifications(probe, { context, resource: Probe }, () =>
       evaluateProbeAlerts(probe, context.clock.now()),
+    ),
+  );
+
+export const applicationAlertController: ControllerDefinition = controller(Application)
+  .when(usesNotifications)
+  .options({ name: 'application-alert' })
+  .reconcile((application, context) =>
+    recordNotifications(application, { context, resource: Application }, () =>
+      evaluateApplicationAlerts(application, context.clock.now()),
     ),
   );
 

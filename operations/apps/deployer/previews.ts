@@ -103,7 +103,8 @@ async function ensurePreview(
   const listed = await client.list(Application, { namespace }).catch(undefinedIf('Forbidden'));
   if (!listed) return undefined;
   const child = listed.items.find(({ metadata }) => metadata.name === name);
-  const { previews, source, ...settings } = parent.spec;
+  // A failed branch is no incident, and the Secrets of the receivers are not in the preview's namespace.
+  const { previews, source, notify: _notify, ...settings } = parent.spec;
   const spec = {
     ...settings,
     source: { ...source!, ref: `refs/heads/${branch}`, paths: previews?.paths ?? source!.paths },

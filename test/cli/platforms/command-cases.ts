@@ -59,6 +59,7 @@ export const clientCases: Record<string, Case> = {
   usage: ['', 'CPU-HOURS'],
   'top nodes': ['', 'not available yet'],
   'top tasks': ['', 'not available yet'],
+  'top traffic': ['', 'no requests'],
   'top jobs': ['', 'no metrics found'],
   logs: ['web-0-0', 'listening'],
   exec: ['web-0-0 -- echo hello', 'hello'],

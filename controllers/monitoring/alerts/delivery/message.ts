@@ -5,12 +5,17 @@
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
 import { type Receiver, shortHash } from '../../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../../api/kinds/names.ts';
+import { groupBy } from '../../../../lib/group-by.ts';
 import { someNames } from '../../../../lib/name-list.ts';
+import { counted } from '../../../../lib/plural.ts';
 import type { AlertingObject } from '../decide.ts';
+import type { SharedCause } from './shared-causes.ts';
 
 export interface ObjectNotification {
   object: AlertingObject;
   notification: Notification;
+  /** The cause that the alert currently shares with other objects. */
+  cause?: SharedCause | undefined;
   /** See `AlertPayload.expiryMs`. */
   expiryMs?: number;
 }
@@ -31,6 +36,8 @@ export interface AlertPayload {
    * `Stuck`. If the object had two `Stuck` alerts and only one has ended, `Stuck` is not listed.
    */
   after?: string[];
+  /** The node or job that is the likely cause, such as `node/n2`, if the alert shares it with other objects. */
+  cause?: string;
   /** A suggested `gantry` command for investigating the alert. */
   command: string;
   /** When the alert expires in Alertmanager. Set only when an alert is resent to Alertmanager. */
@@ -49,6 +56,7 @@ export interface AlertMessage {
 
 const maxListed = 50;
 const maxNamed = 20;
+const maxDetails = 10;
 
 /**
  * Builds one message from the notifications in `all`, which must be non-empty and belong to one namespace.
@@ -60,12 +68,44 @@ export function buildAlertMessage(
 ): AlertMessage {
   const alarms = (alertmanager ? all : all.slice(0, maxListed)).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
-  const [first] = alarms;
-  const words = all.length === 1 && first ? describeOne(first) : describeMany(all);
-  return { id, ...words, alarms, more: all.length - alarms.length };
+  const parts = [...groupBy(all, ({ cause }) => cause)].map(([cause, same]) => {
+    if (cause) return describeCause(cause, same);
+    return same.length === 1 ? describeOne(fieldsOf(same[0]!)) : describeMany(same);
+  });
+  const title = parts.length === 1 ? parts[0]!.title : describeMany(all).title;
+  return {
+    id,
+    title,
+    text: parts.map(({ text }) => text).join('\n\n'),
+    alarms,
+    more: all.length - alarms.length,
+  };
 }
 
 type MessageText = Pick<AlertMessage, 'title' | 'text'>;
+
+/** Returns the cause as a notification stores it, with only the jobs that the message names. */
+export function announcedCause({ object, failing, atRisk }: SharedCause): Notification['cause'] {
+  return { object, jobs: [failing, atRisk].flatMap((names) => names.slice(0, maxNamed)) };
+}
+
+function describeCause(
+  { summary, detail, failing, atRisk }: SharedCause,
+  all: readonly ObjectNotification[],
+): MessageText {
+  const { namespace = '', name } = all[0]!.object.metadata;
+  const listed = (label: string, names: string[]): string[] =>
+    names.length > 0 ? [`${label} in ${namespace}: ${someNames(names, maxNamed)}`] : [];
+  const lines = [
+    `Likely cause: ${summary}${detail && `: ${detail}`}`,
+    ...listed('Failing jobs', failing),
+    ...listed('Jobs at risk', atRisk),
+    ...detailsOf(all.filter(({ notification }) => notification.message !== detail)),
+    `Next: gantry why job/${failing[0] ?? name}${namespaceFlag(namespace)}`,
+  ];
+  const count = counted(failing.length + atRisk.length, 'job');
+  return { title: `${summary}, which affects ${count} in ${namespace}`, text: lines.join('\n') };
+}
 
 function describeOne({
   kind,
@@ -99,8 +139,20 @@ function describeMany(all: readonly ObjectNotification[]): MessageText {
   const next = `Next: gantry get ${kinds}${namespaceFlag(namespace)}`;
   return {
     title: `${summaries.map(({ count }) => count).join(', ')} in ${namespace}`,
-    text: [`In ${namespace}:`, ...summaries.map(({ line }) => line), next].join('\n'),
+    text: [`In ${namespace}:`, ...summaries.map(({ line }) => line), ...detailsOf(all), next].join('\n'),
   };
+}
+
+/** Says what happened, once for all objects with the same message. */
+function detailsOf(all: readonly ObjectNotification[]): string[] {
+  const groups = groupBy(
+    all,
+    ({ notification }) => (notification.message || notification.reason).split('\n', 1)[0],
+  );
+  return [...groups].slice(0, maxDetails).map(([message, same]) => {
+    const names = new Set(same.map(({ object }) => object.metadata.name));
+    return `- ${someNames([...names])}: ${message}`;
+  });
 }
 
 const verbs: Record<string, string> = {
@@ -116,7 +168,7 @@ function humanizeKind(kind: string): string {
   return kind.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
 }
 
-function fieldsOf({ object, notification, expiryMs }: ObjectNotification): AlertPayload {
+function fieldsOf({ object, notification, cause, expiryMs }: ObjectNotification): AlertPayload {
   const { namespace = '', name } = object.metadata;
   const { id, on, reason, message, since, receiver } = notification;
   const summaries = (object.status.notifications ?? []).filter((each) => each.receiver === receiver);
@@ -124,6 +176,7 @@ function fieldsOf({ object, notification, expiryMs }: ObjectNotification): Alert
     .filter(({ endTime, time }) => endTime === undefined && time < since)
     .map((each) => each.on);
   const over = summaries.filter(({ endTime }) => endTime === since).map((each) => each.on);
+  const shared = cause ?? notification.cause;
   const after =
     on === 'Recovered' ? { after: [...new Set(over)].filter((each) => !open.includes(each)) } : {};
   return {
@@ -136,6 +189,7 @@ function fieldsOf({ object, notification, expiryMs }: ObjectNotification): Alert
     message,
     since,
     ...after,
+    ...(shared ? { cause: shared.object } : {}),
     command: commandFor(object, notification),
     ...(expiryMs === undefined ? {} : { expiryMs }),
   };
@@ -144,6 +198,7 @@ function fieldsOf({ object, notification, expiryMs }: ObjectNotification): Alert
 function commandFor({ kind, metadata, spec }: AlertingObject, { on, job }: Notification): string {
   const { namespace = '', name } = metadata;
   const place = namespaceFlag(namespace);
+  if (on !== 'Recovered' && kind === 'Application') return `gantry why application/${name}${place}`;
   if (on === 'Failed' && kind === 'CronWorkflow') return `gantry why workflow/${job}${place}`;
   // A service can be down without having written a log.
   if (on === 'Failed' && 'type' in spec && spec.type !== 'Batch') return `gantry why job/${name}${place}`;

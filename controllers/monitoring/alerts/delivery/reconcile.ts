@@ -3,6 +3,7 @@
  * receivers. It then records the result in that status. If the controller crashes after sending but before
  * recording, it resends the notifications with the same IDs. It also resends firing alerts to Alertmanager.
  */
+
 import type { Notification } from '../../../../api/kinds/alerts/notify.ts';
 import {
   hasUnsent,
@@ -11,12 +12,17 @@ import {
   receiversOf,
 } from '../../../../api/kinds/alerts/receiver.ts';
 import {
+  Application,
+  ConfigMap,
   CronJob,
   CronWorkflow,
   Job,
   Node,
   Probe,
   type Resource,
+  Secret,
+  Service,
+  Task,
   VolumeBackupSchedule,
 } from '../../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
@@ -30,12 +36,15 @@ import {
 } from '../../../../client/controller.ts';
 import type { AddressGuardOptions } from '../../../../lib/address-guard.ts';
 import { messageOf } from '../../../../lib/errors.ts';
+import { groupBy } from '../../../../lib/group-by.ts';
+import { RecentMap } from '../../../../lib/recent-map.ts';
 import { sanitizeOutput } from '../../../autoscaling/node-pool/provider/request.ts';
 import { isWritten } from '../../../toolkit/ignoring-changes.ts';
 import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../../../toolkit/outgoing/outgoing.ts';
 import type { AlertingObject } from '../decide.ts';
 import { afterAttempt, type DeliveryResult, decideDelivery } from './decide.ts';
-import { buildAlertMessage, type ObjectNotification } from './message.ts';
+import { decideCoverage, decideReview, isCovered, withCauses } from './grouping.ts';
+import { announcedCause, buildAlertMessage, type ObjectNotification } from './message.ts';
 import { decideResend, isFiringInAlertmanager, resendMs } from './resend.ts';
 import { type Send, type SendContext, send as sendToReceiver } from './send.ts';
 
@@ -45,6 +54,7 @@ const kinds = [
   CronWorkflow,
   Probe,
   VolumeBackupSchedule,
+  Application,
 ] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
@@ -64,6 +74,7 @@ export interface DeliveryOptions {
 const concurrency = 256;
 const maxCallsPerNamespace = 16;
 const busyMs = 1_000;
+const reviewMs = 60_000;
 
 export function alertDeliveryController({
   allowed,
@@ -73,8 +84,13 @@ export function alertDeliveryController({
   const busy = new Map<string, number>();
   const unwritten = new Map<string, Attempt>();
   const resent = new Map<string, number>();
+  const reviewed = new RecentMap<string, number>(10_000);
   const definition = controller(Node)
     .when(() => false)
+    .reads(Task)
+    .reads(Service)
+    .reads(ConfigMap)
+    .reads(Secret)
     .options({ name: 'alarm-delivery', concurrency, timeoutMs: 300_000 });
   for (const kind of outgoingCachedKinds) definition.reads(kind);
   for (const kind of kinds)
@@ -84,7 +100,7 @@ export function alertDeliveryController({
       )
       .watches(kind, ({ metadata, status }) =>
         (status.notifications ?? [])
-          .filter((notification) => hasUnsent([notification]) || isFiringInAlertmanager(notification))
+          .filter((each) => hasUnsent([each]) || isFiringInAlertmanager(each) || isCovered(each))
           .map(({ receiver }) => keyFor(metadata.namespace, receiver)),
       );
   return definition.reconcileKey(async (key, context) => {
@@ -96,8 +112,9 @@ export function alertDeliveryController({
       const dependencies = { allowed, useClusterIps, send, unwritten, resent };
       const resendAfterMs = await resendFiring(key, context, dependencies);
       const result = await deliver(key, context, dependencies);
-      if (resendAfterMs === undefined) return result;
-      return { requeueAfterMs: Math.min(resendAfterMs, result?.requeueAfterMs ?? resendAfterMs) };
+      const reviewAfterMs = await reviewCovered(key, context, reviewed);
+      const delays = [resendAfterMs, result?.requeueAfterMs, reviewAfterMs].filter((ms) => ms !== undefined);
+      return delays.length > 0 ? { requeueAfterMs: Math.min(...delays) } : undefined;
     } finally {
       const left = (busy.get(namespace) ?? 1) - 1;
       if (left > 0) busy.set(namespace, left);
@@ -140,14 +157,21 @@ async function deliver(
   const { name: receiver } = splitKey(key);
   const before = unwritten.get(key);
   if (!before) {
-    const { pending, waitMs } = decideDelivery(notificationsOf(key, context), clock.now());
+    const all = notificationsOf(key, context);
+    const { pending, waitMs } = decideDelivery(all, clock.now());
     // The receiver's address comes from `spec.notify` of the object that the alert is about, such as a Job.
     // Skip a notification if its object no longer has this receiver there, which can happen during deletion.
     // With no address to send to, it would block the notifications of other objects.
-    const notifications = pending.filter(({ object }) => receiverIn(object, receiver));
-    const known = notifications[0] && receiverIn(notifications[0].object, receiver);
+    const due = pending.filter(({ object }) => receiverIn(object, receiver));
+    const known = due[0] && receiverIn(due[0].object, receiver);
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
+    const explained = await withCauses(due, context);
+    const sent = all.filter(({ notification }) => notification.state === 'Sent');
+    // An Alertmanager tracks each alert, and has its own rules for grouping.
+    const { covered, notifications } = decideCoverage(explained, known.alertmanager ? [] : sent, clock.now());
+    await store(covered, 'Pending', client);
+    if (notifications.length === 0) return undefined;
     const outcome: DeliveryResult = await send(
       known,
       buildAlertMessage(notifications, known),
@@ -166,6 +190,22 @@ async function deliver(
   // If this reconcile only saved the result of an earlier delivery attempt, it has sent nothing. Requeue in
   // that case, because newer notifications may be waiting.
   return before && { requeueAfterMs: busyMs };
+}
+
+/** Checks once a minute whether covered alerts have outlasted their cause. Returns the time until the next check. */
+async function reviewCovered(
+  key: string,
+  context: ReconcileContext,
+  reviewed: RecentMap<string, number>,
+): Promise<number | undefined> {
+  const { client, clock } = context;
+  const covered = notificationsOf(key, context).filter(({ notification }) => isCovered(notification));
+  if (covered.length === 0) return undefined;
+  const waitMs = (reviewed.get(key) ?? -reviewMs) + reviewMs - clock.monotonicMs();
+  if (waitMs > 0) return waitMs;
+  reviewed.set(key, clock.monotonicMs());
+  await store(decideReview(await withCauses(covered, context), clock.now()), 'Sent', client);
+  return reviewMs;
 }
 
 /** Resends the receiver's firing alerts if that is due. Returns the time until the next resend, if any. */
@@ -231,32 +271,48 @@ function receiverIn({ spec }: AlertingObject, key: string): Receiver | undefined
 
 const writesAtOnce = 16;
 
-async function recordAttempt(attempt: Attempt, client: Client): Promise<void> {
-  const objects = new Set(attempt.notifications.map(({ object }) => object)).values();
+function recordAttempt({ notifications, outcome, atMs }: Attempt, client: Client): Promise<void> {
+  const results = notifications.map(({ object, notification, cause }) => ({
+    object,
+    notification: {
+      ...afterAttempt(notification, outcome, atMs),
+      ...(cause && outcome.isSent ? { cause: announcedCause(cause) } : {}),
+    },
+  }));
+  return store(results, 'Pending', client);
+}
+
+/** Replaces the stored versions of these notifications, if they are still in the state `from`. */
+async function store(
+  changed: readonly ObjectNotification[],
+  from: Notification['state'],
+  client: Client,
+): Promise<void> {
+  const groups = groupBy(changed, ({ object }) => object).entries();
   const write = async (): Promise<void> => {
-    for (const object of objects) await recordAttemptIn(object, attempt, client);
+    for (const [object, own] of groups)
+      await updateNotifications(object, client, (stored) => {
+        const { id, receiver, state, endTime } = stored;
+        const next = own.find(({ notification: each }) => each.id === id && each.receiver === receiver);
+        // The alert may have ended in the meantime.
+        return next && state === from ? { ...next.notification, ...(endTime ? { endTime } : {}) } : stored;
+      });
   };
   await Promise.all(Array.from({ length: writesAtOnce }, write));
 }
 
 /**
- * Records a notification delivery attempt in the status of the object that the notification is about. Other
- * controllers also write that status. After a conflict, the write is therefore retried on the object's latest
- * version until it succeeds.
+ * Other controllers also write the object's status. After a conflict, the write is therefore retried on the
+ * object's latest version until it succeeds.
  */
-async function recordAttemptIn(
+async function updateNotifications(
   object: AlertingObject,
-  { notifications: told, outcome, atMs }: Attempt,
   client: Client,
+  change: (stored: Notification) => Notification,
 ): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;
-  const own = told.filter((each) => each.object === object).map(({ notification }) => notification);
-  const isMeant = (each: Notification): boolean =>
-    each.state === 'Pending' && own.some(({ id, receiver }) => id === each.id && receiver === each.receiver);
   for (let live: AlertingObject | undefined = object; live && live.metadata.uid === object.metadata.uid; ) {
-    const notifications: Notification[] = (live.status.notifications ?? []).map((each) =>
-      isMeant(each) ? afterAttempt(each, outcome, atMs) : each,
-    );
+    const notifications: Notification[] = (live.status.notifications ?? []).map(change);
     const next: AlertingObject = { ...live, status: { ...live.status, notifications } };
     if (await isWritten(() => client.updateStatus(resource, next))) return;
     live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);

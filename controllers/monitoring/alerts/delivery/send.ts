@@ -81,7 +81,7 @@ function escapeForSlack(text: string): string {
 }
 
 function alertsOf(
-  { id, on, kind, namespace, name, reason, message, since, after, command, expiryMs }: AlertPayload,
+  { id, on, kind, namespace, name, reason, message, since, after, cause, command, expiryMs }: AlertPayload,
   nowMs: number,
 ) {
   // A `Recovered` notification lists the types of alert that have stopped firing. For each type, tell
@@ -89,7 +89,7 @@ function alertsOf(
   const types = on === 'Recovered' ? (after ?? []) : [on];
   return types.map((type) => ({
     labels: { alertname: `${kind}${type}`, namespace, [kind.toLowerCase()]: name, severity: 'warning' },
-    annotations: { summary: message || reason, reason, command, id },
+    annotations: { summary: message || reason, reason, command, id, ...(cause ? { cause } : {}) },
     ...(on === 'Recovered'
       ? { endsAt: timestamp(nowMs) }
       : { startsAt: since, endsAt: timestamp(expiryMs ?? nowMs + alertLifetimeMs) }),

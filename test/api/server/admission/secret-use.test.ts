@@ -1,6 +1,7 @@
 /** A user who may not read a Secret cannot have a controller or a proxy read it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import {
+  Application,
   ClusterRole,
   ClusterRoleBinding,
   CronJob,
@@ -69,6 +70,7 @@ it('the auth-secret of an Ingress requires permission to read the Secret', async
 });
 
 const cases: [string, unknown, (secret: string) => object][] = [
+  ['webhook', Application, (secret) => ({ notify: notify(secret) })],
   ['webhook', Probe, (secret) => ({ http: { url }, notify: notify(secret) })],
   ['alertmanager', Probe, (secret) => ({ http: { url }, notify: [{ alertmanager: { url, secret } }] })],
   ['job', Job, (secret) => ({ ...job, notify: notify(secret) })],

@@ -183,7 +183,7 @@ it('requires permission to read the measured objects', async () => {
 it.each([
   ['of=pods', 'of: Invalid value: "pods": must be one of cluster, node'],
   ['of=task&name=a', 'name: Invalid value: "a": requires the namespace parameter'],
-  ['of=node&namespace=a', 'can only be used when the query parameter "of" is "job" or "task"'],
+  ['of=node&namespace=a', 'cannot be used when the query parameter "of" is "node"'],
   ['from=yesterday', 'from: Invalid value'],
   ['step=soon', 'step: Invalid value'],
 ])('refuses %s', async (query, message) => {

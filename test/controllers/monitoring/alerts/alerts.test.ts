@@ -42,6 +42,7 @@ test('a burst of failures sends one message that names the jobs, and the next me
   await world.passes(10);
   expect(world.titles).toEqual(['12 jobs failed in default']);
   expect(world.messages[0]?.text).toContain('12 jobs failed: job-0, job-1, job-2');
+  expect(world.messages[0]?.text).toContain('job-4 and 7 more: too many failures');
   await world.createJob('late-comer');
   await world.fail('late-comer');
   await world.passes(30);

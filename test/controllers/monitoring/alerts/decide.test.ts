@@ -107,11 +107,11 @@ test('a recovery message lists the resolved and the active alerts, even after ma
   // Alertmanager has a single alert for both risks, so it is resolved only when both have cleared.
   expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({
     after: [],
-    message: 'recovered from: AtRisk; alerts still active: its certificate ends',
+    message: `the problem has ended (${budget.message}); still active: its certificate ends`,
   });
   expect(tell(story.pass([], 'Sent'))).toMatchObject({
     after: ['AtRisk'],
-    message: 'recovered from: AtRisk',
+    message: 'the problem has ended (its certificate ends)',
   });
 });
 

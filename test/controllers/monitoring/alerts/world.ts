@@ -7,6 +7,7 @@ import type { Receiver } from '../../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Task } from '../../../../api/kinds/resources.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
+import type { ControllerDefinition } from '../../../../client/controller.ts';
 import { ControllerRuntime } from '../../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
 import type { AlertMessage } from '../../../../controllers/monitoring/alerts/delivery/message.ts';
@@ -30,13 +31,16 @@ export class AlertWorld {
   receive: (receiver: Receiver, message: AlertMessage) => Promise<void> | void = () => {};
   #runtime: ControllerRuntime | undefined;
   readonly cluster: TestCluster;
+  readonly #others: () => ControllerDefinition[];
 
-  private constructor(cluster: TestCluster) {
+  private constructor(cluster: TestCluster, others: () => ControllerDefinition[]) {
+    this.#others = others;
     this.cluster = cluster;
   }
 
-  static async start(): Promise<AlertWorld> {
-    const world = new AlertWorld(await testCluster());
+  /** `others` returns further controllers to run. */
+  static async start(others: () => ControllerDefinition[] = () => []): Promise<AlertWorld> {
+    const world = new AlertWorld(await testCluster(), others);
     await world.startControllers();
     return world;
   }
@@ -52,6 +56,7 @@ export class AlertWorld {
       .add(cronJobAlertController)
       .add(cronJobController)
       .add(alertDeliveryController({ send }));
+    for (const other of this.#others()) runtime.add(other);
     this.#runtime = runtime;
     const started = runtime.start();
     await this.cluster.until(() => runtime.hasSynced);

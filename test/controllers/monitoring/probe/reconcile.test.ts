@@ -81,7 +81,7 @@ test('a probe is Down after two failures and Up after one success, and both chan
   expect((await probe()).status.message).toBeUndefined();
   expect(told).toEqual([
     'probe default/shop failed: answered with 500',
-    'probe default/shop recovered: recovered from: Failed',
+    'probe default/shop recovered: the problem has ended (answered with 500)',
   ]);
 });
 

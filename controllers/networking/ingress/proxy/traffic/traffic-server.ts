@@ -42,7 +42,7 @@ export class TrafficServer {
     });
     this.#options = options;
     this.#counter = counter;
-    this.#servers = new Map([
+    this.#servers = new Map<string, Server>([
       [paths.records, createServer((socket) => this.#receive(socket))],
       [paths.traffic, reports],
     ]);
