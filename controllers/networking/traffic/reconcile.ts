@@ -12,7 +12,7 @@ import {
   type TrafficSeries,
   trafficReportPath,
 } from '../../../api/kinds/networking/traffic-report.ts';
-import { Job, type Resource, Secret, Service, Task } from '../../../api/kinds/resources.ts';
+import { HTTPRoute, Job, type Resource, Secret, Service, Task } from '../../../api/kinds/resources.ts';
 import {
   type RequestFailure,
   requestFailureOf,
@@ -43,7 +43,6 @@ type StaleSince = ReadonlyMap<string | undefined, number>;
 export function trafficController(read: ReadTraffic = readReports): ControllerDefinition {
   let staleSince: StaleSince = new Map();
   let dueMs = Number.NEGATIVE_INFINITY;
-  const keysIfFailing = (object: KubeObject): string[] => (requestFailureOf(object) ? [onlyKey] : []);
   const definition = controller(Service)
     .when(() => false)
     .reads(Secret)
@@ -61,6 +60,12 @@ export function trafficController(read: ReadTraffic = readReports): ControllerDe
     }
     return { requeueAfterMs: Math.max(1, dueMs - clock.monotonicMs()) };
   });
+}
+
+function keysIfFailing(object: KubeObject): string[] {
+  // A job with a placement has the conditions of its copy, whose requests only the member cluster sees.
+  const isRemote = isKind(object, Job) && object.spec.placement !== undefined;
+  return !isRemote && requestFailureOf(object) ? [onlyKey] : [];
 }
 
 async function readReports(context: ReconcileContext): Promise<TrafficSeries[]> {
@@ -118,8 +123,9 @@ async function record(
 ): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;
   const patch = { type: 'merge', body: patchFor(object, failure) } as const;
-  if (!(await isWritten(() => client.patch(resource, object.metadata, patch, { subresource: 'status' }))))
-    return;
+  // As with custom resources, a status update does not change the annotations of a route.
+  const options = resource.group === HTTPRoute.group ? {} : ({ subresource: 'status' } as const);
+  if (!(await isWritten(() => client.patch(resource, object.metadata, patch, options)))) return;
   if (failure && !requestFailureOf(object))
     events.record(object, { type: 'Warning', reason: failure.reason, message: failure.message });
 }

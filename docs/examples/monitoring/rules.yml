@@ -9,6 +9,12 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.job_name }} has had too few ready tasks for ten minutes"
           command: "gantry why job/{{ $labels.job_name }} -n {{ $labels.namespace }}"
+      - alert: RequestsFailing
+        expr: gantry_job_condition{condition="RequestsFailing", status="true"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "requests to {{ $labels.namespace }}/{{ $labels.job_name }} are failing"
+          command: "gantry why job/{{ $labels.job_name }} -n {{ $labels.namespace }}"
       - alert: UpdateStuck
         expr: gantry_job_condition{condition="Progressing", status="false"} == 1
         labels: {severity: critical}

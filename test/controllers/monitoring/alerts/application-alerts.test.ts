@@ -27,7 +27,7 @@ async function report(status: object, seconds: number): Promise<void> {
 }
 
 test('a failed release raises one alert, which lasts until a release succeeds', async () => {
-  const failed = { number: 1, phase: 'RolledBack', startTime: now(), message: 'job/migrate failed' };
+  const failed = { number: 1, phase: 'RolledBack', time: now(), message: 'job/migrate failed' };
   await report({ releases: [failed] }, 100);
   await world.stopControllers();
   await world.startControllers();

@@ -83,7 +83,8 @@ test('a database and the jobs that fail after it give one message, and one for t
     'Next: gantry why job/db',
   ]);
   expect((await world.job('worker')).status.notifications).toMatchObject([
-    { state: 'Sent', cause: { object: 'job/db' } },
+    { on: 'Failed', state: 'Sent', cause: { object: 'job/db' } },
+    { on: 'Stuck', state: 'Sent', cause: { object: 'job/db' } },
   ]);
   for (const job of ['db', 'web', 'worker']) await setReady(job, true);
   await world.passes(1000);
@@ -113,7 +114,11 @@ test('a job that still fails long after the cause has ended gets its own message
   await failOneByOne('db', 'worker');
   await setReady('db', true);
   await world.passes(1000);
-  expect(world.titles.slice(1)).toEqual(['job default/db recovered', 'job default/worker failed']);
+  expect(world.titles.slice(1)).toEqual([
+    'job default/db recovered',
+    'job default/worker stuck',
+    'job default/worker failed',
+  ]);
 });
 
 test('an unrelated job, another receiver and an Alertmanager still get their messages', async () => {
