@@ -30,4 +30,4 @@ if (asJson) console.log(JSON.stringify({ machine, tables }, null, 2));
 else
   for (const table of tables)
     console.log(`\n${formatTable({ ...table, notes: [...(table.notes ?? []), machine] })}`);
-process.exit(0);
+process.exit();

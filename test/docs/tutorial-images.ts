@@ -33,7 +33,7 @@ cp -r "/packages/$2" "node_modules/\${2%@*}"
 `;
 
 /** Each function fills a root file system, and returns the image's configuration. */
-const images: Record<string, (files: string) => Promise<string[]>> = {
+export const tutorialImages: Record<string, (files: string) => Promise<string[]>> = {
   'node:22-slim': async (files) => {
     await createRoot(files, [process.execPath]);
     await cp(join(root, 'node_modules/postgres'), join(files, 'packages/postgres@4'), { recursive: true });
@@ -67,7 +67,7 @@ const images: Record<string, (files: string) => Promise<string[]>> = {
 
 /** Pushes the images, and returns the path of a registries.conf that redirects Docker Hub to the registry. */
 export async function publishTutorialImages(registry: TestRegistry, directory: string): Promise<string> {
-  for (const [index, [name, fill]] of Object.entries(images).entries()) {
+  for (const [index, [name, fill]] of Object.entries(tutorialImages).entries()) {
     const files = join(directory, `image-${index}`);
     const archive = `${files}.tar`;
     await buildImage(files, { archive, name, config: await fill(files) });

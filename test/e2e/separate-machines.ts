@@ -18,6 +18,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { localShellWord } from '../../lib/platform.ts';
 import { builtCommand } from './built-command.ts';
 import type { CommandResult } from './local-cluster.ts';
 
@@ -82,8 +83,21 @@ export class SeparateMachine {
     return { exitCode, stdout, stderr };
   }
 
-  async tryGantry(...args: string[]): Promise<CommandResult> {
-    const words = this.#inside(...this.#withBootId, ...(this.command ?? builtCommand()), ...args);
+  tryGantry(...args: string[]): Promise<CommandResult> {
+    return this.#try(
+      [...(this.command ?? builtCommand()), ...args],
+      args[0] === 'upgrade' ? 900_000 : 120_000,
+    );
+  }
+
+  /** Runs a line of shell that calls `gantry`, such as a command that `gantry why` suggests. */
+  tryShell(line: string): Promise<CommandResult> {
+    const gantry = (this.command ?? builtCommand()).map(localShellWord).join(' ');
+    return this.#try(['sh', '-c', `gantry() { ${gantry} "$@" </dev/null; }; ${line}`], 120_000);
+  }
+
+  async #try(command: string[], timeoutMs: number): Promise<CommandResult> {
+    const words = this.#inside(...this.#withBootId, ...command);
     const env = {
       HOME: this.directory,
       KUBECONFIG: join(this.directory, 'kubeconfig'),
@@ -96,7 +110,7 @@ export class SeparateMachine {
       stderr,
     } = await execa('nsenter', words, {
       reject: false,
-      timeout: args[0] === 'upgrade' ? 900_000 : 120_000,
+      timeout: timeoutMs,
       env,
     });
     return { exitCode, stdout, stderr };
@@ -152,11 +166,16 @@ export class SeparateMachine {
   /** Disconnects the machine without notice, and kills everything on it, including its containers. */
   async cutPower(): Promise<void> {
     await this.plug('down');
+    await this.signalAll('KILL');
+  }
+
+  /** Sends a signal to every process on the machine, including those in containers. */
+  async signalAll(signal: 'KILL' | 'STOP' | 'CONT'): Promise<void> {
     const { stdout } = await execa('ip', ['netns', 'pids', this.#namespace]);
     const inContainers = readdirSync('/proc').filter((pid) =>
       readIfThere(`/proc/${pid}/cgroup`).includes(`/gantry/${this.name}/`),
     );
-    await execa('kill', ['-KILL', ...stdout.split('\n'), ...inContainers], { reject: false });
+    await execa('kill', [`-${signal}`, ...stdout.split('\n'), ...inContainers], { reject: false });
   }
 
   /** Cuts the power and reconnects the machine. Components that start afterwards see a new boot ID. */

@@ -1,0 +1,28 @@
+/** How a breakage of the shop (bench/kit/shop/shop.yaml) is declared. */
+import type { Shop } from '../shop/shop.ts';
+
+export interface Breakage {
+  /** Breaks the shop. If the repair needs something from this step, such as a machine, it returns the repair. */
+  inject(shop: Shop): Promise<unknown>;
+  /** Runs if no advised fix has helped. That customers are served afterwards proves that the breakage was the cause. */
+  repair?(shop: Shop): Promise<unknown>;
+  /** The cause that `gantry why` states must match all of these. A match in the evidence below it does not count. */
+  cause: RegExp[];
+  /** For a fault inside a program, which only its log can show: the cause, or the `Log:` line below it, must match. */
+  log?: RegExp;
+  /** The object that a user would ask about. Defaults to `ingress/web`. */
+  ask?: string;
+  /** Set if the breakage reaches beyond its namespace, so that no other may run at the same time. */
+  runsAlone?: boolean;
+}
+
+/** The JSON pointer of the container of each of the shop's jobs, for `shop.set()`. */
+export const container = '/spec/template/spec/containers/0';
+
+export const undo = (reference: string) => (shop: Shop) => shop.gantry('undo', reference);
+
+/** Returns a step that makes a change, and then restarts the web service so that the change takes effect. */
+export const withRestart = (change: (shop: Shop) => Promise<unknown>) => async (shop: Shop) => {
+  await change(shop);
+  await shop.gantry('rollout', 'restart', 'job/web');
+};

@@ -1,0 +1,30 @@
+/** Scores what `gantry why` says about a breakage. Pure functions. */
+import { isWorking } from '../../../api/meta/health.ts';
+import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
+import type { Diagnosis, Problem } from '../../../operations/why/diagnosis.ts';
+import type { Breakage } from './breakage.ts';
+
+export interface Answer {
+  diagnosis: Diagnosis;
+  problems: Problem[];
+}
+
+const readOnlyCommand =
+  /^gantry (get|describe|logs|why|top|events|history|timeline|diff|status|doctor|image list|rollout (status|history))\b/;
+
+export function namesCause({ cause, log }: Pick<Breakage, 'cause' | 'log'>, { diagnosis }: Answer): boolean {
+  const stated = diagnosis.cause;
+  if (stated === undefined) return false;
+  const logLine = /^Log: .*/m.exec(diagnosisText(diagnosis, [], 0))?.[0] ?? '';
+  return cause.every((pattern) => pattern.test(stated)) && (log?.test(`${stated}\n${logLine}`) ?? true);
+}
+
+export function reportsHealthy({ diagnosis: { health }, problems }: Answer): boolean {
+  return !health || isWorking(health) || problems.length === 0;
+}
+
+/** Returns the advised commands that change something, best first. */
+export function fixesIn({ diagnosis, problems }: Answer): string[] {
+  const commands = [diagnosis, ...problems].flatMap(({ remedies }) => remedies.map(({ command }) => command));
+  return [...new Set(commands)].filter((command) => !readOnlyCommand.test(command));
+}

@@ -1,0 +1,36 @@
+/**
+ * The shop's web service. `POST /orders/ID` stores an order and queues it for the worker, and `GET /orders/ID`
+ * returns its state. Like many services, it checks its stores at startup, but not in its health check.
+ */
+import { createServer } from 'node:http';
+import { query, redis } from './stores.mjs';
+
+const { HOST = '0.0.0.0', PORT = '8080', CACHE_MB = '1' } = process.env;
+let catalogue;
+
+async function respond({ method, url }) {
+  if (url === '/healthz') return [200, 'ok'];
+  const id = /^\/orders\/(\d+)$/.exec(url)?.[1];
+  if (!id) return [404, 'not found'];
+  if (method === 'GET') {
+    const [order] = await query('select state from orders where id = $1', id);
+    return order ? [200, order.state] : [404, 'no such order'];
+  }
+  catalogue ??= Buffer.alloc(CACHE_MB * 2 ** 20, 'item ');
+  const items = catalogue.toString('utf8', 0, 1500);
+  await query('insert into orders (id, items) values ($1, $2) on conflict do nothing', id, items);
+  await redis(`LPUSH orders ${id}`);
+  return [200, 'placed'];
+}
+
+await query('select 1');
+await redis('PING');
+process.on('SIGTERM', () => process.exit());
+createServer(async (request, response) => {
+  const [status, body] = await respond(request).catch((error) => {
+    console.error(error);
+    return [500, 'internal error'];
+  });
+  console.log(request.method, request.url, status);
+  response.writeHead(status).end(body);
+}).listen(PORT, HOST);

@@ -1,0 +1,41 @@
+/** Builds the shop's images from this machine's Node.js, PostgreSQL and Redis. */
+import { dirname, join } from 'node:path';
+import { buildImage } from '../../../nodeagent/images/archives/image-build.ts';
+import { tutorialImages } from '../../../test/docs/tutorial-images.ts';
+import { writeImage } from '../../../test/e2e/programs/image.ts';
+import { pathOf } from '../../../test/kit/program-root.ts';
+import { root } from '../../../test/structure/source-tree.ts';
+import { UsageError } from '../usage-error.ts';
+
+function required(program: string): Promise<string> {
+  return pathOf(program).catch(() => {
+    throw new UsageError(`cannot find ${program}; install it and add it to the PATH`);
+  });
+}
+
+/** Returns the paths of the archives, for `gantry image load`. */
+export async function buildShopImages(directory: string): Promise<string[]> {
+  const [server, cli] = await Promise.all([
+    required('redis-server'),
+    required('redis-cli'),
+    required('initdb'),
+  ]);
+  const archiveOf = (name: string): string => join(directory, `${name}.tar`);
+  await writeImage(archiveOf('shop'), 'shop:1', {
+    paths: [process.execPath],
+    moved: {
+      '/app': join(import.meta.dirname, 'app'),
+      '/app/node_modules/postgres': join(root, 'node_modules/postgres'),
+    },
+    config: { Env: [`PATH=/bin:${dirname(process.execPath)}`], WorkingDir: '/app' },
+  });
+  await writeImage(archiveOf('redis'), 'redis:local', {
+    // In Debian, redis-server is a link to a program that acts on the name by which it is called.
+    paths: [join(dirname(server), 'redis-server'), cli],
+    config: { Env: [`PATH=/bin:${dirname(server)}`] },
+  });
+  const files = join(directory, 'postgres');
+  const config = await tutorialImages['postgres:16']!(files);
+  await buildImage(files, { archive: archiveOf('postgres'), name: 'postgres:local', config });
+  return ['shop', 'redis', 'postgres'].map(archiveOf);
+}

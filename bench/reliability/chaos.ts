@@ -1,0 +1,202 @@
+/**
+ * A soak test with real faults: the shop and a scheduled pipeline on three servers and a node. It exits with 1 if an
+ * acknowledged row is lost, the cluster does not recover by itself, a pipeline run fails, or a component's memory grows.
+ */
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import type { Workflow } from '../../api/kinds/resources.ts';
+import { systemClock as clock, sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { poll, repeat } from '../../lib/poll.ts';
+import { type Random, seededRandom, shuffled } from '../../lib/random.ts';
+import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
+import { residentBytes } from '../kit/process-usage.ts';
+import { faults } from '../kit/shop/faults.ts';
+import { memoryTrend } from '../kit/shop/memory-trend.ts';
+import { Shop } from '../kit/shop/shop.ts';
+import { logProgress, onShopCluster } from '../kit/shop/shop-cluster.ts';
+import type { Table } from '../kit/table.ts';
+import { UsageError } from '../kit/usage-error.ts';
+
+/** Shorter than a node's lease, longer than the lease, and long enough for its tasks to be replaced. */
+const faultSeconds = [5, 30, 90];
+const recovery = { clock, intervalMs: 3000, timeoutMs: 420_000 };
+const sampleIntervalMs = 5000;
+/** A process that lived for a shorter time is still warming up. */
+const judgedMinutes = 8;
+
+/** Runs the benchmark. Flags: `--minutes 120` and `--seed 1`. Arguments limit it to the faults with these names. */
+export async function run(args: string[]): Promise<Table[]> {
+  const { values, positionals } = parseArgs({
+    args,
+    allowPositionals: true,
+    options: { minutes: { type: 'string', default: '120' }, seed: { type: 'string', default: '1' } },
+  });
+  const [minutes, seed] = [Number(values.minutes), Number(values.seed)];
+  if (!(minutes > 0 && Number.isInteger(seed)))
+    throw new UsageError('--minutes must be a positive number, and --seed an integer');
+  const known = Object.keys(faults);
+  const unknown = positionals.find((name) => !known.includes(name));
+  if (unknown) throw new UsageError(`unknown fault "${unknown}"; choose from ${known.join(', ')}`);
+
+  return onShopCluster({ servers: 3, nodes: 1, serversHaveAgents: true }, async (cluster) => {
+    const shop = new Shop(cluster);
+    await shop.deploy();
+    await shop.set('pvc/db-data', '/spec/resources/requests/storage', `${256 + Math.ceil(minutes)}Mi`);
+    await shop.gantry('apply', '-f', join(import.meta.dirname, '../kit/shop/pipeline.yaml'));
+    const soak = new Soak(shop, seededRandom(seed));
+    await soak.run(positionals.length > 0 ? positionals : known, minutes);
+    if (soak.failures.length > 0) process.exitCode = 1;
+    return soak.tables();
+  });
+}
+
+class Soak {
+  readonly failures: string[] = [];
+  readonly #shop: Shop;
+  readonly #random: Random;
+  readonly #startMs = clock.monotonicMs();
+  readonly #faultRows: Table['rows'] = [];
+  readonly #memoryRows: Table['rows'] = [];
+  /** Resident memory in MiB, by component and PID. */
+  readonly #memory: Record<string, Record<number, number[]>> = {};
+  /** The scheduled times of the pipeline runs that Gantry has reported as complete. */
+  readonly #completeRuns = new Set<string>();
+  #verifiedOrders = 0;
+
+  constructor(shop: Shop, random: Random) {
+    this.#shop = shop;
+    this.#random = random;
+  }
+
+  get #minute(): number {
+    return (clock.monotonicMs() - this.#startMs) / 60_000;
+  }
+
+  /** Stops at the first failure. Every fault occurs once before any occurs again. */
+  async run(names: string[], minutes: number): Promise<void> {
+    // Restarts would hide a leak, so the components of one server live for the whole run.
+    const { servers, machines } = this.#shop.cluster;
+    const database = await this.#shop.machineOf('db');
+    const spared = servers.find((server) => server !== database);
+    const killable = machines.filter((machine) => machine !== spared);
+    const done = new AbortController();
+    void repeat(() => this.#sampleMemory(), { clock, intervalMs: sampleIntervalMs, signal: done.signal });
+    try {
+      while (this.#minute < minutes)
+        for (const name of shuffled(names, this.#random))
+          if (this.#minute < minutes) await this.#inject(name, killable);
+      const before = this.#completeRuns.size;
+      if (!(await poll(() => this.#readRuns().then(() => this.#completeRuns.size > before), recovery)))
+        throw new Error(
+          `the pipeline has stopped:\n${await this.#shop.gantry('why', 'cronworkflow/report')}`,
+        );
+      await this.#verifyRows();
+    } catch (error) {
+      this.failures.push(messageOf(error));
+    }
+    done.abort();
+    this.#judgeMemory();
+  }
+
+  async #inject(name: string, killable: SeparateMachine[]): Promise<void> {
+    const shop = this.#shop;
+    const pick = <T>(choices: readonly T[]): T => shuffled(choices, this.#random)[0]!;
+    const [minute, firstVisit] = [this.#minute, shop.visits.length];
+    let title = name;
+    await faults[name]!({
+      shop,
+      killable,
+      pick,
+      announce: (target) => logProgress((title = `${name}: ${target}`)),
+      hold: () => sleep(clock, pick(faultSeconds) * 1000),
+    });
+    const end = this.#minute;
+    await this.#awaitRecovery(title);
+    const recoverySeconds = Math.round((this.#minute - end) * 60);
+    const failed = shop.visits.slice(firstVisit).filter(({ error }) => error).length;
+    this.#faultRows.push([title, minute, Math.round((end - minute) * 60), recoverySeconds, failed]);
+    await this.#verifyRows();
+    logProgress(`recovered in ${recoverySeconds} s; ${failed} visits failed`);
+  }
+
+  /** Waits until customers are served through every node, every component works and no problem is listed. */
+  async #awaitRecovery(fault: string): Promise<void> {
+    await this.#shop.requireService(fault);
+    const { visitor } = this.#shop.cluster;
+    await poll(async (isLast) => {
+      const [status, why] = [await visitor.tryGantry('status'), await visitor.tryGantry('why')];
+      if (status.exitCode === 0 && why.stdout.startsWith('No problems')) return true;
+      if (isLast)
+        throw new Error(`no recovery after ${fault}:\n${status.stdout}\n${why.stdout}${why.stderr}`);
+      return false;
+    }, recovery);
+  }
+
+  async #readRuns(): Promise<void> {
+    const { items }: { items: Workflow[] } = JSON.parse(
+      await this.#shop.gantry('get', 'workflows', '-o', 'json'),
+    );
+    for (const { metadata, status } of items) {
+      if (status?.phase === 'Failed')
+        throw new Error(await this.#shop.gantry('why', `workflow/${metadata.name}`));
+      if (status?.phase === 'Complete') this.#completeRuns.add(String(status.outputs?.['time']));
+    }
+  }
+
+  async #verifyRows(): Promise<void> {
+    await this.#readRuns();
+    const orders = this.#shop.visits.filter((visit) => visit.isAcknowledged).map(({ id }) => String(id));
+    const rows = await this.#shop.sql('select id::text from orders union all select run from reports');
+    const stored = new Set(rows.split('\n'));
+    const lost = [...orders, ...this.#completeRuns].filter((key) => !stored.has(key));
+    if (lost.length > 0) throw new Error(`acknowledged rows are lost: ${lost.join(', ')}`);
+    this.#verifiedOrders = orders.length;
+  }
+
+  #sampleMemory(): void {
+    for (const machine of this.#shop.cluster.machines) {
+      try {
+        for (const [name, pid] of Object.entries({ supervisor: machine.supervisor, ...machine.parts })) {
+          const bytes = residentBytes(pid);
+          if (bytes > 0) ((this.#memory[`${machine.name} ${name}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
+        }
+      } catch {
+        // The machine is down, or a fault has just killed the process.
+      }
+    }
+  }
+
+  #judgeMemory(): void {
+    for (const [name, byPid] of Object.entries(this.#memory)) {
+      const lives = Object.values(byPid).sort((left, right) => right.length - left.length);
+      const minutes = (lives[0]!.length * sampleIntervalMs) / 60_000;
+      const { quarters, isFlat } = memoryTrend(lives[0]!);
+      const verdict = minutes < judgedMinutes ? 'too short' : isFlat ? 'flat' : 'grows';
+      if (verdict === 'grows') this.failures.push(`the memory of ${name} grows`);
+      this.#memoryRows.push([name, lives.length - 1, minutes, ...quarters.map(Math.round), verdict]);
+    }
+  }
+
+  tables(): Table[] {
+    return [
+      {
+        title: 'Median resident memory in MiB, by quarter of the longest life of each component',
+        columns: ['component', 'restarts', 'minutes', 'second', 'third', 'last', 'trend'],
+        rows: this.#memoryRows,
+      },
+      {
+        title: `Faults during ${Math.round(this.#minute)} minutes on three servers and a node`,
+        columns: ['fault', 'minute', 'duration, s', 'recovery, s', 'failed visits'],
+        rows: this.#faultRows,
+        notes: [
+          `Acknowledged orders found in the database: ${this.#verifiedOrders}.`,
+          `Complete pipeline runs: ${this.#completeRuns.size}.`,
+          ...(this.failures.length > 0
+            ? this.failures.map((text) => `FAILED: ${text}`)
+            : ['All checks passed.']),
+        ],
+      },
+    ];
+  }
+}
