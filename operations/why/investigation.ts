@@ -4,7 +4,9 @@
  */
 
 import type { ControllersStatus } from '../../api/kinds/health/evidence.ts';
+import { isKind } from '../../api/kinds/health/related.ts';
 import type { Task } from '../../api/kinds/resources.ts';
+import { Service } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -79,8 +81,12 @@ export class Investigation {
     );
   }
 
+  /** Skips the names of Services. They must stay readable, and a gap in their place would reveal the value. */
   hide(values: readonly string[]): void {
-    this.#secrets = [...new Set([...this.#secrets, ...values])].sort(
+    const names = new Set(
+      this.#own.objects.flatMap((each) => (isKind(each, Service) ? each.metadata.name : [])),
+    );
+    this.#secrets = [...new Set([...this.#secrets, ...values.filter((value) => !names.has(value))])].sort(
       (left, right) => right.length - left.length,
     );
   }

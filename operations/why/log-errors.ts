@@ -44,7 +44,7 @@ export function tellingLine(log: readonly string[]): string | undefined {
 
 /** Returns the end of the log, or an earlier part if that has the telling line. Repeated lines appear once. */
 export function excerptOf(log: readonly string[]): string[] {
-  const lines = log.filter((line, at) => line !== log[at - 1]);
+  const lines = log.filter((line, at) => !isHead(line) || !log.includes(line, at + 1));
   const telling = lines.lastIndexOf(tellingLine(log) ?? '');
   const start = Math.max(0, Math.min(telling - 2, lines.length - excerptLines));
   return lines.slice(start, start + excerptLines);

@@ -15,7 +15,7 @@ import { idKey, type Problem } from '../../../operations/why/diagnosis.ts';
 import { examinedProblems, mergedByOrigin, readOrigins } from '../../../operations/why/problem-origins.ts';
 import type { ViewContext } from './sources.ts';
 
-const pauseMs = 30_000;
+const pauseMs = 15_000;
 
 const stateOf = ({ object, health, causeReason }: Problem): string =>
   `${idKey(object)} ${health.since} ${causeReason}`;

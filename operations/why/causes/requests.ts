@@ -17,13 +17,13 @@ const maxLogs = 3;
 
 /** Returns whether failing requests are what the object's health reports. */
 export function failsRequests(object: KubeObject, graph: ObjectGraph): boolean {
-  const failure = requestFailureOf(object as never);
+  const failure = requestFailureOf(object);
   return failure !== undefined && failure.reason === graph.health(object)?.reason;
 }
 
-/** Examines a job, Service or route that `failsRequests`, and whose backends are `tasks`. */
+/** Examines a job, Service or route that has a request failure, and whose backends are `tasks`. */
 export function examineRequests(object: KubeObject, tasks: readonly Task[], graph: ObjectGraph): Finding {
-  const { reason, message } = graph.health(object)!;
+  const { reason, message } = requestFailureOf(object)!;
   const ready = tasks.filter(isServing).sort(newestFirst).slice(0, maxLogs);
   const program = ready.find((task) => errorsIn(graph.logOf(task)).length > 0) ?? ready[0];
   if (!program) return {};

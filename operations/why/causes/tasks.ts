@@ -1,8 +1,11 @@
 /** Finds why a task does not work: its node, its volumes, or one of its containers. Pure functions. */
-import { Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
+
+import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
+import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
@@ -62,6 +65,18 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
 export function blockingClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | undefined {
   const claim = faultyClaim(task, graph);
   return claim && claimCause(claim, graph)?.reason !== 'VolumeAlmostFull' ? claim : undefined;
+}
+
+export function isSameVersion(one: Task, other: Task): boolean {
+  return one.metadata.labels?.[templateHashLabel] === other.metadata.labels?.[templateHashLabel];
+}
+
+/** Returns whether the task's job has a ready task with another template, as in a rollout that is stuck. */
+export function otherVersionServes(task: Task, graph: ObjectGraph): boolean {
+  const job = graph.ownerOf(task, [Job]);
+  return (
+    job !== undefined && graph.tasksOf(job).some((each) => isServing(each) && !isSameVersion(each, task))
+  );
 }
 
 function faultyClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | undefined {

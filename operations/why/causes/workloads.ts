@@ -19,6 +19,7 @@ import {
   Workflow,
 } from '../../../api/kinds/resources.ts';
 import { runKindOf } from '../../../api/kinds/resources-by-trait.ts';
+import { requestFailureOf } from '../../../api/kinds/services/request-failure.ts';
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { isProblem } from '../../../api/meta/health.ts';
@@ -30,7 +31,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 import { type Cause, type Finding, leastHealthy, newestFirst } from './finding.ts';
 import { brokenReference, missingObject } from './references.ts';
 import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
-import { examineRequests, failsRequests } from './requests.ts';
+import { examineRequests } from './requests.ts';
 
 export function examineJob(job: Job, graph: ObjectGraph): Finding {
   const { dispatch, problem } = job.status;
@@ -42,9 +43,11 @@ export function examineJob(job: Job, graph: ObjectGraph): Finding {
   if (waiting) return waiting;
   const cause = jobCause(job, graph);
   if (cause) return { cause };
-  if (failsRequests(job, graph)) return examineRequests(job, graph.tasksOf(job), graph);
+
   const task = taskToExamine(job, graph);
   if (!task) return {};
+  if (requestFailureOf(job) && !isProblem(graph.health(task)) && graph.tasksOf(job).some(isServing))
+    return examineRequests(job, graph.tasksOf(job), graph);
   return examineAsClient(task, graph) ?? { next: task, context: contextOf(job, task, graph) };
 }
 

@@ -1,6 +1,7 @@
 /** What is known about a failure before its history is read, and the objects whose changes can reach it. Pure functions. */
 import { isKind } from '../../../api/kinds/health/related.ts';
 import { ConfigMap, Ingress, Job, NetworkPolicy, Node, Secret, Task } from '../../../api/kinds/resources.ts';
+import { requestFailureOf } from '../../../api/kinds/services/request-failure.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -38,7 +39,11 @@ export function failureOf(trace: Trace & { cause: Cause }, graph: ObjectGraph): 
     );
   const errors = task ? errorsIn(graph.logOf(task)) : [];
   const dependencies = program ? dependenciesOf(program, errors, graph) : [];
-  const onsetMs = times.length > 0 ? Math.min(...times) : Number.NaN;
+  const requests = requestFailureOf(root);
+  const onsetMs =
+    requests?.reason === cause.reason || times.length === 0
+      ? Date.parse(requests?.since ?? '')
+      : Math.min(...times);
   return {
     ...trace,
     root,

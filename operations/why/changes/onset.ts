@@ -3,17 +3,19 @@
  * has not worked since the change reached its tasks. Pure functions.
  */
 import { healthOf } from '../../../api/kinds/health/health.ts';
-import { restartedAtAnnotation, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { restartedAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, type Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import { type Setting, settingsOf } from '../../../api/kinds/tasks/task-settings.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { wholeUnits } from '../../../api/meta/quantity.ts';
 import { isJsonObject, sameJson } from '../../../lib/json.ts';
 import type { Change } from '../../objects/object-changes.ts';
 import { newestFirst } from '../causes/finding.ts';
 import { workloadOf } from '../causes/remedies.ts';
+import { failingContainer, isSameVersion, otherVersionServes } from '../causes/tasks.ts';
 import { connectionsOf, decodedData, jobOf, serversOf } from '../dependencies/connections.ts';
 import { idKey, idOf } from '../diagnosis.ts';
 import { mentions } from '../log-errors.ts';
@@ -29,9 +31,10 @@ const rolloutMs = 600_000;
 const clockSkewMs = 2000;
 const maxRuns = 20;
 
-/** The fields that decide a failure of each reason directly, however much later it occurs. */
+/** The fields that decide a failure of each reason directly. */
 const decidingFields: [reason: RegExp, fields: RegExp][] = [
-  [/OOMKilled|Evicted/, /\.resources|sizeLimit/],
+  [/Evicted/, /ephemeral-storage|sizeLimit/],
+  [/FailedMount/, /\.volume/],
   [/Image/, /\.image/],
   [/LivenessProbe/, /\.livenessProbe/],
   [/StartupProbe/, /\.startupProbe/],
@@ -43,8 +46,8 @@ const decidingFields: [reason: RegExp, fields: RegExp][] = [
   [/ScaledToZero|Suspended/, /^spec\.(replicas|suspend)/],
   [/DnsNotUsed/, /\.dns/],
 ];
-/** Only the deciding fields can cause these failures. A rollout merely exposes them, and so would its undo. */
-const placementFailures = /Image|Unschedulable|NotScheduled|NodeLost/;
+/** Any part of a release can cause these failures. It merely exposes others, such as a lack of nodes. */
+const templateFailures = /OOMKilled|ContainerCannotRun|CreateContainer|NotFound|PortInUse/;
 
 export interface Inquiry {
   failure: Failure;
@@ -60,10 +63,11 @@ export function changesAtOnset(inquiry: Inquiry): RecentChange[] {
     histories.get(idKey(idOf(workloadOf(task ?? root, graph)))) ?? [],
     cause.reason,
   );
-  const [, deciding] = decidingFields.find(([reason]) => reason.test(cause.reason)) ?? [];
-  const decisive = edits.findLast(({ fields }) => fields.some(({ path }) => deciding?.test(path)));
+  // A task that is only starting or stopping has not failed.
+  if (task && !isProblem(graph.health(task)) && !isProblem(graph.health(root))) return [];
+  const decisive = edits.findLast((edit) => isDecisive(edit, inquiry));
   if (decisive) return [decisive];
-  if (!task || placementFailures.test(cause.reason)) return [];
+  if (!task || !(program || templateFailures.test(cause.reason))) return [];
   const release = edits.findLast((edit) => isRelease(edit) && !isRevert(edit, histories));
   const own = [
     ...(release && !workedForAWhile(release, histories) && failedOnArrival(release, task, inquiry)
@@ -83,6 +87,36 @@ export function changesAtOnset(inquiry: Inquiry): RecentChange[] {
   return own.some(({ edit }) => edit.revision === latest)
     ? own
     : all.filter(({ edit }) => edit.revision === latest);
+}
+
+function isDecisive({ before, fields, timeMs }: RecentChange, { failure, graph }: Inquiry): boolean {
+  const { cause, task, onsetMs } = failure;
+  // A lower limit can go unnoticed until the load rises.
+  if (task && cause.reason === 'OOMKilled') {
+    const container = failingContainer(task, graph)?.spec;
+    const former = (before as Job | undefined)?.spec.template?.spec.containers.find(
+      ({ name }) => name === container?.name,
+    );
+    const [old, now] = [former, container].map((each) => each?.resources?.limits?.['memory']);
+    return (
+      fields.some(({ path }) => path.includes('.resources')) &&
+      now !== undefined &&
+      (old === undefined || wholeUnits(old) > wholeUnits(now))
+    );
+  }
+  const [, deciding] = decidingFields.find(([reason]) => reason.test(cause.reason)) ?? [];
+  const isScaleDown = ({ path, before, after }: Change): boolean =>
+    path === 'spec.replicas' && after !== 0 && Number(after) < Number(before);
+  if (!fields.some((field) => deciding?.test(field.path) && !isScaleDown(field))) return false;
+  if (!task) return !(onsetMs > timeMs + indirectMs);
+  // The task must be one that the edit created, and not a later replacement of one that worked.
+
+  const replacedMs = timeMs + (task.spec.terminationGracePeriodSeconds ?? 0) * 1000 + promptMs;
+  return (
+    createdMs(task) >= timeMs &&
+    (otherVersionServes(task, graph) ||
+      (createdMs(task) <= replacedMs && !(onsetMs > replacedMs + indirectMs)))
+  );
 }
 
 /** Returns the edits since the workload last worked, newest first, or none if it is not known to have worked. */
@@ -146,8 +180,8 @@ function workedForAWhile(release: RecentChange, histories: Histories): boolean {
 function failedOnArrival({ timeMs, object }: RecentChange, task: Task, { failure, graph }: Inquiry): boolean {
   const job = jobOf(task, graph);
   const siblings = job ? graph.tasksOf(job) : [task];
-  const hashOf = ({ metadata }: Task): string | undefined => metadata.labels?.[templateHashLabel];
-  const reached = siblings.filter((each) => createdMs(each) >= timeMs && hashOf(each) === hashOf(task));
+
+  const reached = siblings.filter((each) => createdMs(each) >= timeMs && isSameVersion(each, task));
   if (!reached.includes(task) || failure.onsetMs < timeMs - clockSkewMs) return false;
   const isSettled = (each: Task): boolean =>
     graph.health(each)?.state === 'Healthy' && lastStartMs(each) + promptMs < graph.nowMs;

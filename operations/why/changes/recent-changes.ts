@@ -61,14 +61,16 @@ async function readHistory(object: ObjectId, investigation: Investigation): Prom
       );
   return versions.flatMap(({ object: after, edit }, at): RecentChange[] => {
     if (!edit || clock.now() - Date.parse(edit.time) > recentMs) return [];
-    const { object: before, revision } = versions[at + 1]!;
+    const { object: before, revision, edit: previous } = versions[at + 1]!;
     const lasting = fieldsBetween(before, versions[0]?.object).map(({ path }) => path);
     const fields = fieldsBetween(before, after).filter(({ path }) =>
       lasting.some((each) => each.startsWith(path) || path.startsWith(each)),
     );
     const generation = before?.metadata.generation;
     const undoTo = at === 0 ? undefined : generation ? `v${generation}` : `${revision}`;
-    return [{ object, edit, timeMs: Date.parse(edit.time), before, after, fields, undoTo }];
+    // A controller completes a deletion that has finalizers, but the user who asked for it is its author.
+    const own = (!after && before?.metadata.deletionTimestamp && previous) || edit;
+    return [{ object, edit: own, timeMs: Date.parse(own.time), before, after, fields, undoTo }];
   });
 }
 

@@ -19,6 +19,7 @@ import { type Cause, newestFirst } from '../causes/finding.ts';
 import { Remedies, workloadOf } from '../causes/remedies.ts';
 import { blockingClaim } from '../causes/tasks.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
+import { isLookupError } from '../log-errors.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { backendsOf, basisText, type Connection, serversOf, targetText } from './connections.ts';
 
@@ -114,7 +115,8 @@ function dnsCause(connection: Connection, graph: ObjectGraph): Cause | undefined
       reason: 'DnsNotUsed',
       message: `${start} with dnsPolicy ${dnsPolicy} it cannot resolve that name`,
     };
-  const node = graph.health(from)?.state === 'Healthy' ? undefined : graph.get(Node, from, nodeName);
+  const failsLookups = isProblem(graph.health(from)) && graph.logOf(from).some(isLookupError);
+  const node = failsLookups ? graph.get(Node, from, nodeName) : undefined;
   const dns = conditionOf(node?.status.conditions, 'ServiceNames');
   if (!node || dns?.status !== 'False') return undefined;
   return {

@@ -76,6 +76,8 @@ export function connectionsOf(from: Task | Job, errors: readonly string[], graph
   return [...distinct, ...declared];
 }
 
+const firstEphemeralPort = 32_768;
+
 /** The host follows these words in the messages of common resolvers. */
 const unresolvedHost =
   /(?:ENOTFOUND|EAI_AGAIN|lookup|bad address|host name|resolve host:|HostException:) ["']?([\w.-]+)/;
@@ -83,8 +85,10 @@ const unresolvedHost =
 function addressesInError(error: string): (Address & { isExplicit: boolean })[] {
   const host = isLookupError(error) ? unresolvedHost.exec(error)?.[1]?.toLowerCase() : undefined;
   return [
-    // A failed lookup also names the DNS server, which is no dependency.
-    ...addressesIn(error).flatMap((each) => (each.port === 53 ? [] : { ...each, isExplicit: false })),
+    // Errors also name the DNS server and the program's own clients, which are no dependencies.
+    ...addressesIn(error).flatMap((each) =>
+      each.port === 53 || (each.port ?? 0) >= firstEphemeralPort ? [] : { ...each, isExplicit: false },
+    ),
     ...(host && !/^(failed|for|of)$/.test(host) ? [{ host, isExplicit: true }] : []),
   ];
 }

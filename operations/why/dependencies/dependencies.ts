@@ -3,13 +3,12 @@
  * addresses that the program never uses, so only its log makes that certain. Pure functions.
  */
 import { isKind } from '../../../api/kinds/health/related.ts';
-import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { ownAddresses } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import { type Job, Service, type Task } from '../../../api/kinds/resources.ts';
-import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
+import { requestFailureOf } from '../../../api/kinds/services/request-failure.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { Finding } from '../causes/finding.ts';
-import { examineTask, programFailures } from '../causes/tasks.ts';
+import { examineTask, otherVersionServes, programFailures } from '../causes/tasks.ts';
 import { errorsIn, isLookupError, isNetworkError, mentions, sharePhrase } from '../log-errors.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import { clientText, type Fault, faultOf } from './connection-checks.ts';
@@ -99,7 +98,12 @@ export function examineAsClient(task: Task, graph: ObjectGraph): Finding | undef
 export function examineDependencies(task: Task, graph: ObjectGraph): Finding | undefined {
   const errors = errorsIn(graph.logOf(task));
   const all = dependenciesOf(task, errors, graph);
-  const broken = all.filter(({ fault }) => fault);
+  // A server that still has ready tasks does not explain an error such as a wrong password.
+  const broken = all.filter(
+    ({ fault }) =>
+      fault &&
+      (fault.type !== 'Impaired' || isNetworkError(errors[0] ?? '') || requestFailureOf(fault.next!)),
+  );
   if (broken.length === 0) return undefined;
   const implicated = implicatedBy(errors, all, graph);
   const isImplicated = ({ target, host }: Connection): boolean =>
@@ -146,12 +150,9 @@ function isPlausible(
   const [error = ''] = errors;
   if (missing ? isLookupError(error) : isNetworkError(error)) return true;
   if (fault?.type === 'Down' && via.some((each) => isNamedIn(error, each, graph))) return true;
-  const hashOf = ({ metadata }: Task): string | undefined => metadata.labels?.[templateHashLabel];
-  const otherVersionWorks =
-    job && graph.tasksOf(job).some((each) => isServing(each) && hashOf(each) !== hashOf(task));
   const sinceMs = (object: Job | Service | Task | undefined): number =>
     Date.parse((object && graph.health(object)?.since) ?? '');
-  if (otherVersionWorks || sinceMs(job ?? task) + detectionMs < sinceMs(target)) return false;
+  if (otherVersionServes(task, graph) || sinceMs(job ?? task) + detectionMs < sinceMs(target)) return false;
   if (fault?.type === 'Down') return errors.length === 0 || isDeclared || basis === 'observed';
   const hasFailed = isProblem(graph.health(job ?? task));
   return (

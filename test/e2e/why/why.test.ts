@@ -91,7 +91,7 @@ test.each(outages)('why leads from a client to $outage, and names the fix', asyn
     expect(output).toMatch(cause);
     return output;
   });
-  console.log(text);
+
   expect(text).not.toContain(password);
   await followAdvice(`job/${name}-web`, fix);
 });

@@ -25,6 +25,9 @@ async function scaleToZero(name: string): Promise<void> {
 const policy = (name: string, rules = ''): string =>
   `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: ${name}},
     spec: {podSelector: {matchLabels: {gantry.dev/job: db}}, ingress: [${rules}]}}`;
+const inState = (state: object): object => ({
+  containerStatuses: [{ name: 'main', ready: false, restartCount: 0, state }],
+});
 const bug = 'TypeError: cart is undefined';
 const wrongPassword = `error: password authentication failed for user "app"\n${Array.from({ length: 40 }, (_, at) => `  field${at}: 0,\n`).join('')}}\nNode.js v20`;
 
@@ -53,6 +56,31 @@ describe('a release', () => {
     await restart('web');
     await shop.crash('web', bug);
     expect((await shop.why('web')).fix).toBeUndefined();
+  });
+
+  test.each(['ContainerCreating', 'FailedMount', 'ImagePullBackOff'])(
+    'of a variable is not blamed for %s',
+    async (reason) => {
+      await shop.gantry('set env job/web COLOR=blue');
+      await shop.start('web', inState({ waiting: { reason, message: 'not yet' } }));
+      await shop.pass(15);
+      expect(await shop.why('web')).toMatchObject({
+        cause: expect.stringMatching(/not yet$/),
+        fix: undefined,
+      });
+    },
+  );
+
+  test.each([
+    ['64Mi', 'gantry undo job/web'],
+    ['256Mi', 'memory=512Mi'],
+  ])('of the limit %s leads to "%s" when memory runs out later', async (limit, fix) => {
+    await shop.gantry('set resources job/web --requests memory=32Mi --limits memory=128Mi');
+    await shop.start('web');
+    await shop.gantry(`set resources job/web --limits memory=${limit}`);
+    await shop.pass(700);
+    await shop.start('web', inState({ terminated: { exitCode: 137, reason: 'OOMKilled' } }));
+    expect((await shop.why('web')).fix).toContain(fix);
   });
 
   test('that followed the failure is not reverted', async () => {

@@ -76,7 +76,7 @@ export class ScriptedShop {
     await this.#line.cluster.clock.advance(seconds * 1000);
   }
 
-  /** Replaces the job's task with a ready one. */
+  /** Replaces the job's task with a new one, which is ready unless `status` describes its containers. */
   async start(name: string, status: object = {}): Promise<void> {
     const { client } = this.#line.cluster;
     await this.stop(name);
@@ -97,7 +97,13 @@ export class ScriptedShop {
       phase: 'Running',
       startTime: this.#now,
       addresses: [`10.64.0.${this.#starts}`],
-      conditions: [{ type: 'Ready', status: 'True', lastTransitionTime: this.#now }],
+      conditions: [
+        {
+          type: 'Ready',
+          status: 'containerStatuses' in status ? 'False' : 'True',
+          lastTransitionTime: this.#now,
+        },
+      ],
       containerStatuses: [
         { name: 'main', ready: true, restartCount: 0, state: { running: { startedAt: this.#now } } },
       ],
