@@ -1,3 +1,7 @@
+/**
+ * Finds the TCP ports on which a task listens, by reading /proc. `gantry why` compares them with the ports of
+ * Services and probes. The result is complete or absent, because a partial list would blame a correct port.
+ */
 import { readdir, readlink } from 'node:fs/promises';
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { groupBy } from '../../lib/group-by.ts';

@@ -1,3 +1,7 @@
+/**
+ * Examines the first problems of a list in full, and merges those that have one origin. The objects' status alone
+ * cannot show that two crashing jobs share a wrong Secret.
+ */
 import { builtinResources } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -263,3 +263,8 @@ describe('a network policy', () => {
     expect((await shop.why('web')).fix).toBe('gantry undo networkpolicy/allow');
   });
 });
+
+test('why connection uses the listening ports of a server that declares none', async () => {
+  await shop.start('db', { listeningPorts: [{ port: 5432 }] });
+  expect(await shop.gantry('why connection web job/db')).toContain('port 5432/TCP: allowed');
+});

@@ -68,7 +68,9 @@ export class ScriptedShop {
   async why(name: string, options?: RunOptions): Promise<Diagnosis & { fix: string | undefined }> {
     const diagnosis: Diagnosis = JSON.parse(await this.gantry(`why job/${name} -o json`, options));
 
-    const fix = diagnosis.remedies.find(({ command }) => !/^gantry (logs|get|describe|why)/.test(command));
+    const fix = diagnosis.remedies.find(
+      ({ command }) => !/^gantry (logs|get|describe|why|image list)/.test(command),
+    );
     return { ...diagnosis, fix: fix?.command };
   }
 

@@ -13,7 +13,7 @@ import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { diagnoseInDetail } from '../../../operations/why/diagnose.ts';
-import { listProblems } from '../../../operations/why/problems.ts';
+import { findProblems, listProblems } from '../../../operations/why/problems.ts';
 import { eventuallyPasses } from '../../kit/eventually.ts';
 
 const namespace = 'default';
@@ -137,4 +137,15 @@ test('the problem list has an unhealthy custom resource once, for those who may 
   const restricted = await listProblems({ client, clock, namespace });
   expect(JSON.stringify(restricted.problems)).not.toContain('pages');
   expect(restricted.warnings.join()).toContain('caches');
+});
+
+test('a failed one-off run leaves the problem list after ten minutes', async () => {
+  const run = await cluster.client.create(Job, {
+    metadata: { namespace, generateName: 'run-' },
+    spec: { type: 'Batch', ttlSecondsAfterFinished: 86_400, template: { spec } },
+  });
+  const failed = { ...run, status: { conditions: [{ type: 'Failed', status: 'True', lastTransitionTime }] } };
+  const countAfter = (minutes: number) =>
+    findProblems([failed], Date.parse(lastTransitionTime) + minutes * 60_000).length;
+  expect([9, 11].map(countAfter)).toEqual([1, 0]);
 });
