@@ -70,9 +70,13 @@ async function sessionWith(
     import('../client/http-client.ts'),
     import('../operations/objects/discovery.ts'),
   ]);
+  const printed = new Set<string>();
   const client = connect(config, {
     userAgent: `gantry/${clientVersion}`,
-    onWarning: (text) => printServerWarning(context.io, text),
+    onWarning: (text) => {
+      if (!printed.has(text)) printServerWarning(context.io, text);
+      printed.add(text);
+    },
   });
   const discovery = new Discovery(client, context.clock, discoveryFile);
   return {

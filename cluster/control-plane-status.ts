@@ -74,7 +74,9 @@ async function generalRows(client: Client, nowMs: number): Promise<Row[]> {
     const quarantined = (await quarantineMessages(client, leases, nowMs)).map(
       (message): Row => ({ part: quarantinePart, isHealthy: true, isAtRisk: true, message }),
     );
-    return [server, ...leaders(leases, nowMs), await nodes(client), ...quarantined];
+    const components = leaders(leases, nowMs);
+    const hasControllers = components.some(({ part, isHealthy }) => part === 'controllers' && isHealthy);
+    return [server, ...components, await nodes(client, hasControllers), ...quarantined];
   } catch (error) {
     return [{ part: 'API server', isHealthy: false, message: messageOf(error) }];
   }
@@ -166,12 +168,15 @@ function leaders(items: readonly Lease[], nowMs: number): Row[] {
   });
 }
 
-async function nodes(client: Client): Promise<Row> {
+async function nodes(client: Client, hasControllers: boolean): Promise<Row> {
   const { items } = await client.list(Node);
   const ready = items.filter(({ status }) => isConditionTrue(status.conditions, 'Ready')).length;
   const versions = new Set(items.flatMap(({ status }) => status.nodeInfo?.kubeletVersion ?? []));
   const message = `${ready} of ${items.length} ready${versions.size > 0 ? `, ${[...versions].join(', ')}` : ''}`;
-  return { part: 'nodes', isHealthy: ready === items.length, message };
+  const row = { part: 'nodes', isHealthy: ready === items.length, message };
+  return hasControllers
+    ? row
+    : { ...row, isAtRisk: true, message: `${message}; may be out of date without the controllers` };
 }
 
 /** Returns the API server's warnings, which are the lines of /readyz that begin with `[!]`. */

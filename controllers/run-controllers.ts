@@ -81,12 +81,18 @@ import { backupController } from './storage/backups/reconcile.ts';
 import { restoreController } from './storage/backups/restore/reconcile.ts';
 import { backupAlertController } from './storage/backups/schedule/alerts.ts';
 import { backupScheduleController } from './storage/backups/schedule/reconcile.ts';
+import { targetUseController } from './storage/backups/target/last-use.ts';
 import { backupTargetController } from './storage/backups/target/reconcile.ts';
 import { sharedStorageController } from './storage/shared-storage/reconcile.ts';
 import { attachController, detachController } from './storage/volume-attachment/reconcile.ts';
 import { claimAccessController } from './storage/volumes/claim-access.ts';
 import { ephemeralVolumeController } from './storage/volumes/ephemeral.ts';
 import { volumeMoveController } from './storage/volumes/move/reconcile.ts';
+import {
+  claimObservationController,
+  snapshotObservationController,
+  volumeObservationController,
+} from './storage/volumes/observation.ts';
 import { fillTaskController } from './storage/volumes/populate/fill.ts';
 import { populateController } from './storage/volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './storage/volumes/reconcile.ts';
@@ -184,6 +190,9 @@ const controllers = (
   claimController,
   claimSizeController,
   volumeController,
+  volumeObservationController,
+  claimObservationController,
+  snapshotObservationController,
   populateController(),
   fillTaskController,
   claimAccessController,
@@ -193,6 +202,7 @@ const controllers = (
   attachController,
   detachController,
   backupTargetController,
+  targetUseController,
   backupController(openStream),
   backupConfirmationController,
   backupScheduleController,

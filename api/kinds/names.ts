@@ -170,7 +170,7 @@ export const names = {
     { ...gantryCluster, shortNames: ['member', 'members'] },
     { ...basic, health: 'controllerConditions' },
   ),
-  BackupTarget: declareKind('BackupTarget', gantryCluster, { ...basic, ...data }),
+  BackupTarget: declareKind('BackupTarget', gantryCluster, { ...basic, ...data, health: 'backupTarget' }),
   VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, ...data, health: 'operation' }),
   VolumeBackupSchedule: declareKind('VolumeBackupSchedule', gantryOnly, {
     ...managed,

@@ -1,6 +1,8 @@
 /** `gantry get --watch`: prints the current objects, then one more row (or object) for each change. */
+
 import { skip } from 'rxjs';
 import { TableWriter } from '../../lib/terminal/table.ts';
+import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { Query, RowEvent, TableColumn } from '../../operations/objects/table-source.ts';
 import { volumeColumns, volumeRow } from '../../operations/volumes/volume-table.ts';
 import { forEachInOrder } from '../../operations/watch/streams.ts';
@@ -30,7 +32,7 @@ export async function watchObjects(
   call: WatchCall,
 ): Promise<number> {
   const query = { ...call.query, wholeObjects: call.showsVolumes || call.format.type !== 'table' };
-  const show = presenter(context, call);
+  const show = presenter(context, session, call);
   const changes = tableChanges({ ...context, client: session.client }, query);
   await forEachInOrder(changes.pipe(skip(call.options.watchOnly ? 1 : 0)), async (change) => {
     if (change.type === 'rows') await show(change.events);
@@ -42,15 +44,22 @@ export async function watchObjects(
 
 type Show = (events: readonly RowEvent[]) => Promise<void>;
 
-function presenter(context: CommandContext, { query, format, options, showsVolumes }: WatchCall): Show {
+function presenter(
+  context: CommandContext,
+  { client }: Session,
+  { query, format, options, showsVolumes }: WatchCall,
+): Show {
   if (format.type === 'table') {
     const show = tablePresenter(context, options, format.wide);
-    const asVolume = ({ type, row }: RowEvent): RowEvent => ({
-      type,
-      columns: volumeColumns,
-      row: volumeRow(row, context.clock.now()),
-    });
-    return showsVolumes ? (events) => show(events.map(asVolume)) : show;
+    if (!showsVolumes) return show;
+    return async (events) => {
+      const nowMs = context.clock.now();
+      const readHealth = healthReader(client, nowMs);
+      const volumes: RowEvent[] = [];
+      for (const { type, row } of events)
+        volumes.push({ type, columns: volumeColumns, row: await volumeRow(row, readHealth, nowMs) });
+      await show(volumes);
+    };
   }
   const { resource } = query;
   return async (events) => {

@@ -124,11 +124,17 @@ async function getTables(call: GetCall & { wide: boolean; showsVolumes: boolean 
   for (const [index, { target, table }] of tables.entries()) {
     if (index > 0) context.io.out('\n');
     const isOfClaims = target.resource.kind === names.PersistentVolumeClaim.kind;
-    const shown = showsVolumes && isOfClaims ? volumeTable(table, context.clock.now()) : table;
+    const shown = showsVolumes && isOfClaims ? await asVolumes(table, call) : table;
     printTable(call, shown, targets.length > 1 ? `${shownType(target.resource)}/` : '');
   }
   if (tables.length === 0 && failures.length === 0) await printNoResourcesFound(call);
   return reported(failures, call);
+}
+
+async function asVolumes(claims: Table, { session, context }: GetCall): Promise<Table> {
+  const { healthReader } = await import('../../operations/objects/health-reader.ts');
+  const nowMs = context.clock.now();
+  return volumeTable(claims, healthReader(session.client, nowMs), nowMs);
 }
 
 /** Disables pagination when sorting, which needs all objects at once. */

@@ -51,7 +51,10 @@ interface TreeNode {
 
 function cellsOf({ object, status }: TreeNode, health: Health | undefined, nowMs: number): string[] {
   const reason = health?.reason ?? '';
-  const hidesProblem = isProblem(health) && status !== health?.state && !status.endsWith(reason);
+  const hidesProblem =
+    (isProblem(health) || health?.state === 'Unknown') &&
+    status !== health?.state &&
+    !status.endsWith(reason);
   return [
     hidesProblem ? reason : status || reason,
     age(object.metadata.creationTimestamp, nowMs),

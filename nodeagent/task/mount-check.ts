@@ -1,25 +1,30 @@
 /**
- * Watches the network and CSI volumes of a task's running containers. A container is not ready while one of its
- * volumes fails. If the mount is broken for good, the agent also stops the container, and the next start mounts
+ * Watches the persistent and network volumes of a task's running containers. A container is not ready while one of
+ * them fails. If the mount is broken for good, the agent also stops the container, and the next start mounts
  * the volume again.
  *
- * The check probes the container's own bind mounts, because they stay broken when the node mounts the volume again
- * for another task. Probes run in the background, and the task's sync loop applies their results.
+ * For a network volume, the check probes the container's own bind mount, which stays broken when the node mounts the
+ * volume again for another task. Probes run in the background, and the task's sync loop applies their results.
  */
+
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { dataMissing } from '../volumes/claim-directories.ts';
 import type { MountProblem } from '../volumes/mount-probes.ts';
 import { bindMountPlace, taskDirectory } from '../volumes/task-directory.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
 export interface MountCheckOptions {
-  node: Pick<NodeFacts, 'mounts' | 'volumeDirectory'>;
+  node: Pick<NodeFacts, 'claims' | 'mounts' | 'volumeDirectory'>;
   save: () => Promise<void>;
   wake: () => void;
   onEvent: (type: Happening['type'], reason: string, message: string) => void;
   clock: Clock;
 }
+
+type Probe = (place: string) => Promise<MountProblem | undefined>;
 
 /** One check of a container's volumes. */
 interface Check {
@@ -43,10 +48,10 @@ export class MountCheck {
   }
 
   async sync(): Promise<void> {
-    const { node, clock } = this.#options;
-    const { uid, containers, stop } = this.#record;
-    const volumes = (node.mounts?.uses ?? []).flatMap(({ task, name }) => (task.uid === uid ? name : []));
-    if (volumes.length === 0 || stop) return;
+    const { clock } = this.#options;
+    const { containers, stop } = this.#record;
+    const volumes = this.#probesByVolume();
+    if (volumes.size === 0 || stop) return;
     for (const container of containers) {
       const { life } = container;
       if (life.state !== 'running' || life.stop) continue;
@@ -59,15 +64,31 @@ export class MountCheck {
     }
   }
 
-  #begin(container: ContainerRecord, cid: string, volumes: readonly string[]): Check {
+  #probesByVolume(): Map<string, Probe> {
+    const { mounts, claims } = this.#options.node;
+    const { uid, task } = this.#record;
+    const probes = new Map<string, Probe>();
+    const inChildProcess: Probe = async (place) => mounts?.probes.problemAt(place);
+    for (const use of mounts?.uses ?? []) if (use.task.uid === uid) probes.set(use.name, inChildProcess);
+    for (const volume of task.spec.volumes ?? []) {
+      const path = task.spec.claimPaths?.[claimSourceOf(task, volume)?.claimName ?? ''];
+      // An administrator may have mounted a network file system at any path that the node has not provisioned.
+      if (typeof path === 'string')
+        probes.set(volume.name, claims?.isOwn(path) ? () => claims.problemAt(path) : inChildProcess);
+    }
+    return probes;
+  }
+
+  #begin(container: ContainerRecord, cid: string, volumes: ReadonlyMap<string, Probe>): Check {
     const { node, clock, wake } = this.#options;
     const { volumeMounts = [] } = containerSpec(this.#record, container);
     const directory = taskDirectory(node, this.#record.uid);
     const check: Check = { startedMs: clock.monotonicMs() };
     const probes = volumeMounts.map(async ({ name: volume }, index) => {
-      if (!volumes.includes(volume)) return [];
       const place = bindMountPlace(directory, cid, index);
-      const problem = await node.mounts?.probes.problemAt(place).catch(() => undefined);
+      const problem = await volumes
+        .get(volume)?.(place)
+        .catch(() => undefined);
       return problem ? [{ ...problem, volume }] : [];
     });
     void Promise.all(probes).then((found) => {
@@ -80,18 +101,26 @@ export class MountCheck {
 
   async #apply({ name, life }: ContainerRecord, problems: NonNullable<Check['problems']>): Promise<void> {
     const { onEvent, save, clock } = this.#options;
+    if (life.state !== 'running') return;
     const problem = problems.find(({ isBroken }) => isBroken) ?? problems[0];
     const state = problem?.isBroken ? 'has a broken mount' : 'is unavailable';
     const message = problem && `volume ${problem.volume} of container ${name} ${state}: ${problem.message}`;
-    if (life.state !== 'running' || life.volumeProblem === message) return;
+    if (life.volumeProblem === message) return;
+    const restart = (message: string): void => {
+      const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;
+      life.stop = { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
+      onEvent('Warning', 'VolumeMountBroken', message);
+    };
+    // Data that returns may be in a new directory, while the container still has the old one.
+    if (!problem && life.volumeProblem?.endsWith(dataMissing.message)) {
+      restart(`the missing data of container ${name} is back, and must be mounted again`);
+      return save();
+    }
     life.volumeProblem = message;
     if (message === undefined)
       onEvent('Normal', 'VolumeRecovered', `the volumes of container ${name} work again`);
-    else onEvent('Warning', problem?.isBroken ? 'VolumeMountBroken' : 'VolumeUnavailable', message);
-    if (message !== undefined && problem?.isBroken) {
-      const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;
-      life.stop = { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
-    }
+    else if (problem?.isBroken) restart(message);
+    else onEvent('Warning', 'VolumeUnavailable', message);
     await save();
   }
 }

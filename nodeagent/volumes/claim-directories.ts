@@ -34,9 +34,18 @@ import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { succeeds } from '../../lib/succeeds.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { checkImageSurplus } from './image-surplus.ts';
+import type { MountProblem } from './mount-probes.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
 import { removeTaskDirectory } from './task-directory.ts';
-import { createImage, dataOfImage, growImage, hasImage, mountImage, removeImage } from './volume-image.ts';
+import {
+  createImage,
+  dataOfImage,
+  growImage,
+  hasImage,
+  hasShutDown,
+  mountImage,
+  removeImage,
+} from './volume-image.ts';
 
 export interface ClaimDirectoriesOptions {
   rootDirectory: string;
@@ -46,6 +55,9 @@ export interface ClaimDirectoriesOptions {
   /** Whether the agent may mount file systems, which new volumes need for a hard size limit. */
   mountsImages?: boolean;
 }
+
+/** Missing data does not count as a broken mount, because the container's open files may be its last copy. */
+export const dataMissing: MountProblem = { isBroken: false, message: 'its data is missing from the node' };
 
 export class ClaimDirectories {
   /** The parent directory of all local PersistentVolumes on this node. */
@@ -73,7 +85,7 @@ export class ClaimDirectories {
    * read fails.
    */
   async open(path: string): Promise<string | undefined> {
-    if (!this.#isOwn(path)) return undefined;
+    if (!this.isOwn(path)) return undefined;
     const existing = await this.#operations.run(path, () => findData(path));
     if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
@@ -127,7 +139,7 @@ export class ClaimDirectories {
   /** Returns how the volume's size is enforced, or undefined if its data is not on this node. */
   async limitOf({ spec }: PersistentVolume): Promise<SizeLimit | undefined> {
     const { path = '' } = spec.local ?? {};
-    if (!this.#isOwn(path) || !(await isThere(path))) return undefined;
+    if (!this.isOwn(path) || !(await isThere(path))) return undefined;
     return (await hasImage(path)) ? 'hard' : 'soft';
   }
 
@@ -186,7 +198,7 @@ export class ClaimDirectories {
   async note(volume: PersistentVolume): Promise<void> {
     const { metadata, spec } = volume;
     const { path = '' } = spec.local ?? {};
-    const isOwn = this.#isOwn(path);
+    const isOwn = this.isOwn(path);
     if (!isOwn && !isProvisioned(volume)) return;
     const { rootDirectory, client } = this.#options;
     const [found] = await Promise.allSettled([
@@ -216,6 +228,15 @@ export class ClaimDirectories {
     if (found.status === 'rejected') throw found.reason;
   }
 
+  /** Returns what is wrong with a volume of this node that a container has mounted. */
+  problemAt(path: string): Promise<MountProblem | undefined> {
+    return this.#operations.run(path, async () => {
+      if (await hasShutDown(path))
+        return { isBroken: true, message: 'its file system has shut down after an I/O error' };
+      return (await findData(path).catch(() => undefined)) === undefined ? dataMissing : undefined;
+    });
+  }
+
   /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
     const path = join(this.directory, name);
@@ -226,7 +247,8 @@ export class ClaimDirectories {
     await forgetVolume(this.#options.rootDirectory, name);
   }
 
-  #isOwn(path: string): boolean {
+  /** Returns whether the path is in this node's volume directory. */
+  isOwn(path: string): boolean {
     return dirname(path) === this.directory;
   }
 }

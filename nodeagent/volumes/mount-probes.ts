@@ -38,6 +38,8 @@ export function problemOfProbe(mountType: string, stderr: string): MountProblem 
   const message = stderr.trim().split(': ').at(-1) ?? '';
   if (permanentError.test(message) || (mountType.includes('ceph') && cephEvictionError.test(stderr)))
     return { isBroken: true, message };
+  // XFS shuts down after a failed write to its log, and then refuses even to report attributes.
+  if (mountType === 'xfs' && /^stat: .*Input\/output error/.test(stderr)) return { isBroken: true, message };
   // Some FUSE drivers for object stores can never list their root, although the files in it can be opened.
   if (mountType.startsWith('fuse') && stderr.startsWith('ls: ')) return undefined;
   return outageError.test(message) ? { isBroken: false, message } : undefined;

@@ -18,7 +18,7 @@
  *
  * Every function takes the volume's path. The caller runs one function at a time for each volume.
  */
-import { lstat, mkdir, open, rename, stat, statfs, symlink, writeFile } from 'node:fs/promises';
+import { lstat, mkdir, open, rename, rmdir, stat, statfs, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { hasCode } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../command.ts';
@@ -70,15 +70,32 @@ export async function createImage(path: string, capacityBytes: number): Promise<
 
 /** Mounts the image and links the volume's path to its data, unless that is already so. */
 export async function mountImage(path: string): Promise<void> {
+  if (await hasShutDown(path)) {
+    await unmountBelow(imageDirectoryOf(path));
+    // Other mount namespaces can hold copies of the mount. Linux detaches them when the mount point is removed.
+    await rmdir(mountOfImage(path));
+  }
   if (!(await entryAt(dataOfImage(path))) && !(await isMounted(mountOfImage(path)))) {
     await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
     // Allocate the image's blocks again, because a sparse copy or fstrim may have released some.
     await allocate(imageFileOf(path), (await stat(imageFileOf(path))).size).catch(() => {});
     await mountFile(imageFileOf(path), mountOfImage(path));
+    if (await hasShutDown(path))
+      throw new Error(
+        'its file system has shut down after an I/O error; the agent mounts it again once its containers have stopped',
+      );
   }
   if (await entryAt(path)) return;
   await symlink(dataOfImage(basename(path)), path);
   await flush(dirname(path));
+}
+
+/** XFS shuts down after an I/O error. A new mount recovers it from its log, once every old mount is gone. */
+export function hasShutDown(path: string): Promise<boolean> {
+  return lstat(dataOfImage(path)).then(
+    () => false,
+    (error: unknown) => hasCode(error, 'EIO'),
+  );
 }
 
 /** Grows a mounted image until it holds `capacityBytes` of files. It never shrinks one, and is safe to repeat. */

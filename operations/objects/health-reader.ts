@@ -11,11 +11,10 @@ import { hasReason, undefinedIf } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 
+export type HealthReader = (object: KubeObject) => Promise<Health | undefined>;
+
 /** Returns a function that derives an object's health. It lists related objects once for each kind and namespace. */
-export function healthReader(
-  client: Client,
-  nowMs: number,
-): (object: KubeObject) => Promise<Health | undefined> {
+export function healthReader(client: Client, nowMs: number): HealthReader {
   const known = new Map<string, Related>();
   let controllers: ControllersStatus | undefined;
   return async (object) => {

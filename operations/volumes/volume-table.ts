@@ -1,14 +1,15 @@
 /**
  * Builds the table of `gantry get volumes`: the size, usage, place, health and last backup of each
- * PersistentVolumeClaim. It uses only the claims, because tenants cannot read PersistentVolumes.
+ * PersistentVolumeClaim. It does not use PersistentVolumes, because tenants cannot read them.
  */
 
-import { claimHealth } from '../../api/kinds/health/storage.ts';
 import { names } from '../../api/kinds/names.ts';
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { sizeLimitAnnotation, usageText, volumeNodeAnnotation } from '../../api/kinds/storage/volume-size.ts';
+import type { Health } from '../../api/meta/health.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import type { Discovery } from '../objects/discovery.ts';
+import type { HealthReader } from '../objects/health-reader.ts';
 import type { Table, TableColumn, TableRow } from '../objects/table-source.ts';
 
 /**
@@ -35,18 +36,23 @@ const healthWords = new Map([
   ['CopiesMissing', 'Degraded'],
 ]);
 
-function healthCell(claim: PersistentVolumeClaim, nowMs: number): string {
+interface RowFacts {
+  nowMs: number;
+  health: Health | undefined;
+}
+
+function healthCell(claim: PersistentVolumeClaim, { health }: RowFacts): string {
   if (claim.metadata.deletionTimestamp !== undefined) return 'Terminating';
-  const { reason } = claimHealth(claim, { nowMs });
+  const { reason = '' } = health ?? {};
   return healthWords.get(reason) ?? reason;
 }
 
-function lastBackupOf({ metadata }: PersistentVolumeClaim, nowMs: number): string | undefined {
+function lastBackupOf({ metadata }: PersistentVolumeClaim, { nowMs }: RowFacts): string | undefined {
   const timeMs = Date.parse(metadata.annotations?.['gantry.dev/last-backup'] ?? '');
   return Number.isNaN(timeMs) ? undefined : `${humanDuration(Math.max(0, nowMs - timeMs))} ago`;
 }
 
-const columns: Record<string, (claim: PersistentVolumeClaim, nowMs: number) => string | undefined> = {
+const columns: Record<string, (claim: PersistentVolumeClaim, facts: RowFacts) => string | undefined> = {
   Name: ({ metadata }) => metadata.name,
   Class: ({ spec }) => spec.storageClassName,
   Size: ({ spec, status }) => (status.capacity ?? spec.resources.requests)['storage'],
@@ -65,13 +71,20 @@ export const volumeColumns: TableColumn[] = Object.keys(columns).map((name) => (
 }));
 
 /** Converts the row of a claim, which must contain the whole object. */
-export function volumeRow({ object }: TableRow, nowMs: number): TableRow {
+export async function volumeRow(
+  { object }: TableRow,
+  readHealth: HealthReader,
+  nowMs: number,
+): Promise<TableRow> {
+  const facts = { nowMs, health: await readHealth(object) };
   const cells = Object.values(columns).map(
-    (cell) => cell(object as PersistentVolumeClaim, nowMs) || '<none>',
+    (cell) => cell(object as PersistentVolumeClaim, facts) || '<none>',
   );
   return { object, cells };
 }
 
-export function volumeTable(claims: Table, nowMs: number): Table {
-  return { ...claims, columns: volumeColumns, rows: claims.rows.map((row) => volumeRow(row, nowMs)) };
+export async function volumeTable(claims: Table, readHealth: HealthReader, nowMs: number): Promise<Table> {
+  const rows: TableRow[] = [];
+  for (const row of claims.rows) rows.push(await volumeRow(row, readHealth, nowMs));
+  return { ...claims, columns: volumeColumns, rows };
 }

@@ -8,13 +8,14 @@ import {
   Deployment,
   Ingress,
   Job,
+  Lease,
   Role,
   RoleBinding,
   Service,
   StatefulSet,
   Task,
 } from '../../api/kinds/resources.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { microTimestamp, timestamp } from '../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
 import { alertDeliveryController } from '../../controllers/monitoring/alerts/delivery/reconcile.ts';
@@ -263,4 +264,27 @@ test('describe task names the sources of variables and mounts', async () => {
   expect(await output('describe task web-0-0')).toMatch(
     /PW=<key password of Secret db>\n +Mounts: +\/scratch from scratch \(emptyDir, rw\)/,
   );
+});
+
+test('a user of one namespace learns since when the controllers are down, and nothing else about them', async () => {
+  const { client, clock, clientAs } = line.cluster;
+  const user = { name: 'ann', groups: ['system:authenticated'] };
+  await client.create(RoleBinding, {
+    metadata,
+    subjects: [{ kind: 'User', name: 'ann' }],
+    roleRef: { kind: 'ClusterRole', name: 'view' },
+  });
+  const renewedMs = clock.now() - 60_000;
+  await client.create(Lease, {
+    metadata: { namespace: 'kube-system', name: 'gantry-controllers' },
+    spec: { holderIdentity: 'server-1', renewTime: microTimestamp(renewedMs) },
+  });
+  await client.create(Job, { metadata, spec: { type: 'Service', template } });
+  expect((await line.gantry('describe job/web', { user })).out).toMatch(
+    /Unknown since .*\nCause: +ControllersDown/,
+  );
+  expect((await line.gantry('tree job/web', { user })).out).toMatch(/job\/web +ControllersDown/);
+  expect(await clientAs(user).raw('/controllers-status')).toEqual({
+    controllersDownSince: timestamp(renewedMs),
+  });
 });

@@ -352,7 +352,7 @@ describe('a restored NFS volume', () => {
     await converge();
     expect([await isConfirmed(), await succeed('get volumes')]).toEqual([
       true,
-      expect.stringContaining('Healthy'),
+      expect.stringContaining(phase === 'Running' ? 'Healthy' : 'NotMounted'),
     ]);
   });
 

@@ -1,6 +1,6 @@
 /** Tests `gantry timeline` for objects and nodes. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { ConfigMap, Event, Node, RoleBinding, Secret } from '../../api/kinds/resources.ts';
+import { Application, ConfigMap, Event, Node, RoleBinding, Secret } from '../../api/kinds/resources.ts';
 import { queryTimeline } from '../../operations/history/timeline.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
 import { eventually } from '../kit/eventually.ts';
@@ -93,4 +93,22 @@ test('the timeline reads versions only of changed objects, and works without acc
     'by',
   ]);
   expect(raw.mock.calls.filter(([path]) => path.includes('versions'))).toHaveLength(1);
+});
+
+test('the timeline of an application shows its releases, without the logs of a failure', async () => {
+  const { client } = line.cluster;
+  const metadata = { namespace: 'default', name: 'shop' };
+  await client.create(Application, { metadata, spec: {} });
+  const release = { number: 1, time: '2030-01-01T00:00:00Z', commit: '1a2b3c4d5e', subject: 'Add a cart' };
+  for (const status of [
+    { releases: [{ ...release, phase: 'Underway' }] },
+    { progress: 'waiting for job/web' },
+    { releases: [{ ...release, phase: 'Failed', message: 'job/web crashes\n  a log line' }] },
+  ])
+    await client.patch(Application, metadata, { type: 'merge', body: { status } }, { subresource: 'status' });
+  const lines = await linesOf('timeline application/shop', 'ReleaseFailed');
+  expect(lines.slice(1).map((one) => one.split(/ {2,}/).slice(2))).toEqual([
+    ['ReleaseStarted', 'release 1 (commit 1a2b3c4): Add a cart'],
+    ['ReleaseFailed', 'release 1 (commit 1a2b3c4): job/web crashes'],
+  ]);
 });

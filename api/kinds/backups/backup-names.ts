@@ -98,3 +98,6 @@ export function hasWorkingPassword({
   const ready = conditionOf(status.conditions, 'Ready');
   return ready?.status === 'True' || (!!status.repositoryId && ready?.reason !== 'WrongPassword');
 }
+
+/** The condition of a BackupTarget that says whether the last backup reached it. Its heartbeat is that backup's end. */
+export const targetUseCondition = 'ReachedByLastBackup';

@@ -1,5 +1,5 @@
 /** The health of an Application: that of its workloads, its last release and its deployer. Pure functions. */
-import { type Health, health, isProblem, worstFirst } from '../../meta/health.ts';
+import { type Health, health, isProblem, withSince, worstFirst } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
@@ -47,6 +47,7 @@ export function applicationHealth(application: Application, related: Related, he
   const { object: _object, ...worst }: MemberHealth = members[0] ?? health('Healthy', 'Running');
   if (current && worst.state === 'Unavailable') return worst;
   const own = spec.source && deliveryHealth(application, related, healthOf);
+  if (own?.state === 'Unknown' && isProblem(worst)) return worst;
   if (own) return isProblem(own) && !current ? { ...own, state: 'Unavailable' } : own;
   if (isProblem(worst) || worst.state === 'Progressing' || worst.state === 'Unknown') return worst;
   const last = status.releases?.at(-1);
@@ -70,6 +71,13 @@ function deliveryHealth(application: Application, related: Related, healthOf: He
     [`${conditionTypes.released}=False`]: 'Degraded',
     [`${conditionTypes.previews}=False`]: 'Degraded',
   });
+  const isStopped = ofDeployer
+    ? ofDeployer.state === 'Suspended'
+    : related.objects && status.observedGeneration;
+  if (isStopped && !isProblem(reported)) {
+    const message = `job/${name} is not running, so the repository is not checked`;
+    return withSince(health('Unknown', 'DeployerStopped', message), ofDeployer?.since);
+  }
   if (reported || status.observedGeneration === metadata.generation) return reported;
   return health('Progressing', 'Pending', `waiting for job/${name} to check the repository`);
 }

@@ -1,9 +1,11 @@
 /** The health of nodes, node pools, queues, reservations, autoscalers and certificate requests. Pure functions. */
+
 import { type Health, health } from '../../meta/health.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { cordonOwnerOf } from '../nodes/cordon-owner.ts';
-import type { Node } from '../resources.ts';
+import { Node, type NodePool } from '../resources.ts';
 import { byConditions } from './conditions.ts';
+import type { Related } from './related.ts';
 
 export function nodeHealth({ metadata, spec, status }: Node): Health {
   const problem = byConditions(status, {
@@ -27,15 +29,34 @@ export function nodeHealth({ metadata, spec, status }: Node): Health {
     : health('Unknown', 'NotReported', 'the agent has not reported yet');
 }
 
-export function nodePoolHealth({ status }: AnyObject): Health {
-  return (
-    byConditions(status, {
+export function nodePoolHealth(pool: NodePool, related: Related): Health {
+  const reported =
+    byConditions(pool.status, {
       'Released=False/NotReturned': 'Degraded',
       'Provisioned=False/Arriving': 'Progressing',
       'Provisioned=False': 'Degraded',
       'Provisioned=True': 'Healthy',
-    }) ?? health('Progressing', 'Pending')
-  );
+    }) ?? health('Progressing', 'Pending');
+  return (reported.state === 'Healthy' && poolNodesHealth(pool, related)) || reported;
+}
+
+/** The count of ready nodes also leaves out cordoned ones, so only the nodes show whether any is down. */
+function poolNodesHealth(pool: NodePool, { objects }: Related): Health | undefined {
+  const { nodes = 0, ready = 0, machines = [] } = pool.status;
+  if (ready >= nodes) return undefined;
+  if (!objects) return health('Unknown', 'NodesNotReady', `${ready} of ${nodes} nodes accept tasks`);
+  for (const { phase, node: nodeName = '' } of machines) {
+    const node = phase === 'Joined' ? objects.named(Node, pool, nodeName) : undefined;
+    const found = node && nodeHealth(node);
+    if (found?.state === 'Unavailable')
+      return {
+        ...found,
+        state: 'Degraded',
+        reason: 'NodesNotReady',
+        message: `node ${nodeName} is not ready`,
+      };
+  }
+  return undefined;
 }
 
 export function queueHealth({ status }: AnyObject): Health {

@@ -11,7 +11,7 @@ import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
 import { type BuiltinNames, type KindReference, traitsOf } from '../names.ts';
-import { type Application, Job, type Resource, Service, Task } from '../resources.ts';
+import { type Application, Job, Node, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { applicationHealth, memberKinds } from './applications.ts';
 import {
@@ -31,6 +31,7 @@ import { probeHealth } from './probes.ts';
 import type { Related } from './related.ts';
 import {
   backupScheduleHealth,
+  backupTargetHealth,
   claimHealth,
   operationHealth,
   snapshotHealth,
@@ -76,7 +77,7 @@ const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
     Task,
   ],
   node: [nodeHealth],
-  nodePool: [nodePoolHealth],
+  nodePool: [nodePoolHealth, Node],
   maintenance: [maintenanceHealth],
   nodeCheck: [nodeCheckHealth],
   queue: [queueHealth],
@@ -88,6 +89,7 @@ const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
   volume: [volumeHealth],
   snapshot: [snapshotHealth],
   operation: [operationHealth],
+  backupTarget: [backupTargetHealth],
   backupSchedule: [backupScheduleHealth],
   service: [serviceHealth, Job, Task],
   ingress: [ingressHealth, Service, Job, Task],

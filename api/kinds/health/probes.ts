@@ -8,9 +8,13 @@ import type { Probe } from '../resources.ts';
 import type { Related } from './related.ts';
 
 export function probeHealth(probe: Probe, { nowMs }: Related): Health {
-  const { since, message } = probe.status;
+  const { since, message, lastProbeTime } = probe.status;
   const state = currentProbeState(probe, nowMs);
-  if (state === 'Unknown') return health('Unknown', 'NotChecked', 'the target has not been checked recently');
+  if (state === 'Unknown')
+    return withSince(
+      health('Unknown', 'NotChecked', 'the target has not been checked recently'),
+      lastProbeTime,
+    );
   if (state === 'Down') return withSince(health('Unavailable', state, message), since);
   return probeRisks(probe, new NextDeadline(nowMs))[0] ?? withSince(health('Healthy', state, message), since);
 }

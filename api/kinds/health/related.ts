@@ -9,6 +9,7 @@ import {
   Deployment,
   Ingress,
   Job,
+  Node,
   type Resource,
   Service,
   StatefulSet,
@@ -23,7 +24,7 @@ export interface Related extends ControllersStatus {
   objects?: RelatedObjects;
 }
 
-/** Indexes the workloads, Tasks, Services and Ingresses among `objects` in linear time. One result serves any object. */
+/** Indexes the objects in linear time. One result serves any object. */
 export function relatedIn(objects: Iterable<KubeObject>, nowMs: number): Related {
   return { nowMs, objects: new RelatedObjects(objects) };
 }
@@ -89,6 +90,7 @@ const kindsFoundByName: readonly Resource<KubeObject>[] = [
   Deployment,
   StatefulSet,
   DaemonSet,
+  Node,
 ];
 
 function termsOf(object: KubeObject): string[] {

@@ -15,6 +15,7 @@ export interface JournalEntry {
    * - For a task that terminated, `Ended`.
    * - For a change of readiness, `NotReady` or `Ready`.
    * - For a change of health, the new state or `Recovered`.
+   * - For an application's release, `ReleaseStarted`, or `Release` and its new phase.
    */
   what: string;
   message?: string;

@@ -80,7 +80,8 @@ export interface SharedStatus {
   warnings: string[];
 }
 
-const statusLifeMs = 45_000;
+/** How long the operator's report counts as current. */
+export const statusLifeMs = 45_000;
 
 export function settingsOf({ data }: { data?: Record<string, string> }): SharedSettings | undefined {
   return data?.['settings'] === undefined ? undefined : JSON.parse(data['settings']);

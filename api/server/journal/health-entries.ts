@@ -61,7 +61,7 @@ export function readinessEntry(old: Task, next: Task, nowMs: number): JournalEnt
   return { ...entryOf(old, change, nowMs), ...(node ? { node } : {}), ...(job ? { job } : {}) };
 }
 
-function entryOf(
+export function entryOf(
   { kind, metadata }: KubeObject,
   { message, ...change }: Change,
   nowMs: number,

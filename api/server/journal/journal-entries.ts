@@ -3,6 +3,7 @@
  * skipped. Pure functions.
  */
 
+import type { Application } from '../../kinds/applications/application-shapes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
@@ -20,10 +21,12 @@ import { storedPhases } from '../objects/stored-phases.ts';
 import type { WriteObserver } from '../writes/object-store.ts';
 import type { Author, ObjectChange } from '../writes/versions.ts';
 import { healthEntry, readinessEntry } from './health-entries.ts';
+import { releaseEntry } from './release-entries.ts';
 
 export type Write = Parameters<WriteObserver['note']>[0];
 
 const eventKind = kindId(names.Event);
+const applicationKind = kindId(names.Application);
 const taskKind = kindId(names.Task);
 /** The kinds whose changes of health are recorded. A job stands for the Kubernetes workload that owns it. */
 const healthKinds = new Set([names.Job, names.Node, names.Probe].map(kindId));
@@ -50,7 +53,10 @@ export function journalEntry(
     return next && !current ? ofEvent(kind.view ? toCoreEvent(next) : (next as Event), nowMs) : undefined;
   if (id === taskKind) return current && ofTask(kind, { current, old, next }, nowMs);
   if (author) return ofChange(kind, { current, old, next }, author);
-  return current && next && healthKinds.has(id) ? healthEntry(old ?? current.read(), next, nowMs) : undefined;
+  if (!current || !next) return undefined;
+  if (id === applicationKind)
+    return releaseEntry((old ?? current.read()) as Application, next as Application, nowMs);
+  return healthKinds.has(id) ? healthEntry(old ?? current.read(), next, nowMs) : undefined;
 }
 
 /** Converts an events.k8s.io Event to the field names of a core/v1 Event. */

@@ -3,6 +3,7 @@
  *
  * Invariant: a viewer receives a collection only while the API server allows that viewer to list it.
  */
+
 import {
   catchError,
   concatWith,
@@ -23,6 +24,7 @@ import { after, request } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import { type Collection, type CollectionQuery, narrowed, watchCollection } from './collection.ts';
+import { ControllersWatch } from './controllers-status.ts';
 import { largestNamespace } from './largest-namespace.ts';
 import { type Limits, mebibyte, Quota, tenantOf } from './limits.ts';
 import { ListPermissions } from './list-permissions.ts';
@@ -49,6 +51,7 @@ interface Watch {
 }
 
 export class Collections {
+  readonly controllers: ControllersWatch;
   readonly #clock: Clock;
   readonly #permissions: ListPermissions;
   readonly #watches = new Map<string, Watch>();
@@ -60,6 +63,7 @@ export class Collections {
   readonly #size: Quota<Watch>;
 
   constructor(clock: Clock, limits: Limits) {
+    this.controllers = new ControllersWatch(clock);
     this.#clock = clock;
     this.#idleMs = limits.idleMs;
     this.#maxUserBytes = limits.objects.user * mebibyte;

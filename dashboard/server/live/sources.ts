@@ -1,7 +1,9 @@
 /** Combines the collections that a view needs, and limits how often the view is computed. */
+
 import {
   catchError,
   combineLatest,
+  combineLatestWith,
   concat,
   defer,
   ignoreElements,
@@ -14,6 +16,7 @@ import {
   switchMap,
   throttle,
 } from 'rxjs';
+import type { ControllersStatus } from '../../../api/kinds/health/evidence.ts';
 import {
   type Health,
   healthOf,
@@ -46,7 +49,7 @@ export interface ViewContext {
 
 type Scope = Omit<CollectionQuery, 'resource'>;
 
-export interface Sources {
+export interface Sources extends ControllersStatus {
   readable: Collection[];
   /** The error for each type that the viewer may not list, or that the cluster does not serve. */
   refused: Map<string, ApiError>;
@@ -98,7 +101,13 @@ export function watchRelated(
         namespace,
       }),
     ),
+    combineLatestWith(watchControllers(context)),
+    map(([sources, controllers]) => ({ ...sources, ...controllers })),
   );
+}
+
+export function watchControllers({ collections, viewer }: ViewContext): Observable<ControllersStatus> {
+  return collections.controllers.watch(viewer.client);
 }
 
 export function objectsOf(collections: readonly Collection[]): AnyObject[] {
@@ -111,19 +120,24 @@ export function omittedNamespaces(collections: readonly Collection[]): string[] 
 }
 
 /** Returns lookups of related objects. Their indexes are built lazily, because an empty list needs none. */
-export function surroundingsOf({ readable, refused }: Sources, nowMs: number): Surroundings {
+export function surroundingsOf(
+  { readable, refused, controllersDownSince }: Sources,
+  nowMs: number,
+): Surroundings {
   let related: Related | undefined;
   let runs: Map<string | undefined, AnyObject[]> | undefined;
   const createdMs = ({ metadata }: AnyObject): number => Date.parse(metadata.creationTimestamp ?? '');
   return {
     healthOf(object) {
-      if (isKind(object, Task)) return cachedTaskHealth(object, nowMs);
-      if (isKind(object, Node)) return cachedNodeHealth(object);
+      if (!controllersDownSince && isKind(object, Task)) return cachedTaskHealth(object, nowMs);
+      if (!controllersDownSince && isKind(object, Node)) return cachedNodeHealth(object);
       // Ignore related objects if the viewer may not list all their kinds. Hidden objects would count as missing.
       const isComplete = !relatedKindsOf(object).some((kind) => refused.has(typeOf(kind)));
       const health = healthOf(
         object,
-        isComplete ? (related ??= relatedIn(objectsOf(readable), nowMs)) : { nowMs },
+        isComplete
+          ? (related ??= { ...relatedIn(objectsOf(readable), nowMs), controllersDownSince })
+          : { nowMs, controllersDownSince },
       );
       return health && redacted(health);
     },

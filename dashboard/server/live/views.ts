@@ -1,5 +1,6 @@
 /** The result of each type of query (protocol/live.ts), as a stream that follows the cluster. */
 import { combineLatest, map, type Observable } from 'rxjs';
+import { controllersDown } from '../../../api/kinds/health/evidence.ts';
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { rackLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
@@ -19,6 +20,7 @@ import {
   omittedNamespaces,
   surroundingsOf,
   type ViewContext,
+  watchControllers,
   watchRelated,
   watchType,
   watchTypes,
@@ -82,15 +84,15 @@ function firstThatFit(all: readonly AnyObject[]): AnyObject[] {
 }
 
 const nodes: View<'nodes'> = (selection, context) =>
-  watchType(context, 'nodes', selection).pipe(
-    computed(context.clock, (collection) =>
+  combineLatest([watchType(context, 'nodes', selection), watchControllers(context)]).pipe(
+    computed(context.clock, ([collection, controllers]) =>
       objectsOf([collection]).map((node) => {
         const { name, labels = {} } = node.metadata;
         return {
           name,
           zone: labels[zoneLabel],
           rack: labels[rackLabel],
-          state: healthOf(node, { nowMs: context.clock.now() })?.state,
+          state: healthOf(node, { nowMs: context.clock.now(), ...controllers })?.state,
         };
       }),
     ),
@@ -100,8 +102,9 @@ const problems: View<'problems'> = ({ namespace }, context) =>
   combineLatest([
     watchTypes(context, problemKinds.map(typeOf), { namespace }),
     watchCustomResources(context, namespace),
+    watchControllers(context),
   ]).pipe(
-    computed(context.clock, ([{ readable, refused }, custom]) => {
+    computed(context.clock, ([{ readable, refused }, custom, { controllersDownSince }]) => {
       if (refused.has('jobs') && refused.has('tasks')) throw refused.get('jobs');
       const unreadable = problemKinds.filter((kind) => refused.has(typeOf(kind)));
       const collections = [...readable, ...custom.flatMap(({ collection }) => collection ?? [])];
@@ -121,7 +124,9 @@ const problems: View<'problems'> = ({ namespace }, context) =>
           .map(typeOf)
           .concat(custom.flatMap(({ forbidden }) => forbidden ?? [])),
         omitted,
-        warnings: custom.flatMap(({ warning }) => warning ?? []),
+        warnings: custom
+          .flatMap(({ warning }) => warning ?? [])
+          .concat(controllersDownSince ? controllersDown(controllersDownSince).message : []),
       };
     }),
     withOrigins(context),

@@ -1,5 +1,6 @@
 // @module-tag ci
 /** Tests the subscriptions at `/live` against an in-process API server. */
+
 import { once } from 'node:events';
 import { firstValueFrom } from 'rxjs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -8,11 +9,13 @@ import {
   ConfigMap,
   CustomResourceDefinition,
   Job,
+  Lease,
   Namespace,
   RoleBinding,
   Task,
 } from '../../../api/kinds/resources.ts';
 import { unprocessedGraceMs } from '../../../api/meta/health.ts';
+import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import type { Kind } from '../../../dashboard/protocol/kinds.ts';
 import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
 import type { AuthenticatedViewer } from '../../../dashboard/server/authenticator.ts';
@@ -414,4 +417,21 @@ test('only the latest message of each subscription waits for a browser that does
   expect(sent).toEqual(['a0']);
   for (const finish of unfinished) finish();
   expect(sent).toEqual(['a0', 'b999', 'a999']);
+});
+
+test('lists and the overview show when the controllers stop', async () => {
+  const { client, clock } = served.cluster;
+  await createJob('team-a', 'web');
+  await client.create(Lease, {
+    metadata: { namespace: 'kube-system', name: 'gantry-controllers' },
+    spec: { renewTime: microTimestamp(clock.now()) },
+  });
+  const jobs = await served.subscribe(jobsIn('team-a'));
+  await jobs.becomes(rows('web'));
+  await clock.advance(45_000);
+  await jobs.becomes({ result: { rows: [{ health: { state: 'Unknown', reason: 'ControllersDown' } }] } });
+  const problems = await served.subscribe({ view: 'problems' });
+  await problems.becomes({
+    result: { warnings: [expect.stringContaining('the controllers have not run since')] },
+  });
 });

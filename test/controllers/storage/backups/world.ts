@@ -2,6 +2,7 @@
  * Runs the backup and volume controllers and the CLI against the real API server, on a virtual clock. A
  * simulated agent ends the data tasks with the messages of the restic scripts, which test/e2e/backups runs.
  */
+
 import { hasEnded } from '../../../../api/kinds/backups/backup-names.ts';
 import {
   Namespace,
@@ -31,6 +32,7 @@ import { purposeOf, purposes } from '../../../../controllers/storage/backups/res
 import { restoreController } from '../../../../controllers/storage/backups/restore/reconcile.ts';
 import { backupAlertController } from '../../../../controllers/storage/backups/schedule/alerts.ts';
 import { backupScheduleController } from '../../../../controllers/storage/backups/schedule/reconcile.ts';
+import { targetUseController } from '../../../../controllers/storage/backups/target/last-use.ts';
 import { backupTargetController } from '../../../../controllers/storage/backups/target/reconcile.ts';
 import { fillTaskController } from '../../../../controllers/storage/volumes/populate/fill.ts';
 import { populateController } from '../../../../controllers/storage/volumes/populate/reconcile.ts';
@@ -94,6 +96,7 @@ export class BackupWorld {
     await this.#runtime?.stop({ graceMs: 0 });
     this.#runtime = await this.#run(wrap(this.line.cluster.clientAs(controllers)), [
       backupTargetController,
+      targetUseController,
       backupController(this.#openStream),
       backupConfirmationController,
       backupScheduleController,

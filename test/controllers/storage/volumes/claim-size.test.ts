@@ -3,6 +3,7 @@
  * Tests the expansion and the usage of claims with the real API server and controllers. The test reports what the
  * node agent would, with the agent's own permissions.
  */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   Event,
@@ -28,6 +29,7 @@ import {
 import { conditionOf } from '../../../../api/meta/conditions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Client } from '../../../../client/client.ts';
+import { healthReader } from '../../../../operations/objects/health-reader.ts';
 import { fetchTable } from '../../../../operations/objects/table-source.ts';
 import { volumeTable } from '../../../../operations/volumes/volume-table.ts';
 import { eventually } from '../../../kit/eventually.ts';
@@ -334,7 +336,7 @@ describe('usage', () => {
     };
     const [owner, stranger] = [await tenantOf(namespace), await tenantOf('other')];
     const query = { resource: PersistentVolumeClaim as never, namespace, wholeObjects: true };
-    const { rows } = volumeTable(await fetchTable({ client: owner }, query), 0);
+    const { rows } = await volumeTable(await fetchTable({ client: owner }, query), healthReader(owner, 0), 0);
     expect(rows[0]?.cells).toEqual([
       'data',
       'local',
