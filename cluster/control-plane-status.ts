@@ -173,10 +173,8 @@ async function nodes(client: Client, hasControllers: boolean): Promise<Row> {
   const ready = items.filter(({ status }) => isConditionTrue(status.conditions, 'Ready')).length;
   const versions = new Set(items.flatMap(({ status }) => status.nodeInfo?.kubeletVersion ?? []));
   const message = `${ready} of ${items.length} ready${versions.size > 0 ? `, ${[...versions].join(', ')}` : ''}`;
-  const row = { part: 'nodes', isHealthy: ready === items.length, message };
-  return hasControllers
-    ? row
-    : { ...row, isAtRisk: true, message: `${message}; may be out of date without the controllers` };
+  const doubt = hasControllers ? '' : '; may be out of date without the controllers';
+  return { part: 'nodes', isHealthy: ready === items.length, message: `${message}${doubt}` };
 }
 
 /** Returns the API server's warnings, which are the lines of /readyz that begin with `[!]`. */
