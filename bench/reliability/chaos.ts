@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import type { Workflow } from '../../api/kinds/resources.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { poll, repeat } from '../../lib/poll.ts';
+import { poll } from '../../lib/poll.ts';
 import { type Random, seededRandom, shuffled } from '../../lib/random.ts';
 import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
 import { residentBytes } from '../kit/process-usage.ts';
@@ -18,12 +18,12 @@ import { logProgress, onShopCluster } from '../kit/shop/shop-cluster.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
 
+const kit = join(import.meta.dirname, '../kit/shop');
 /** Shorter than a node's lease, longer than the lease, and long enough for its tasks to be replaced. */
 const faultSeconds = [5, 30, 90];
 const recovery = { clock, intervalMs: 3000, timeoutMs: 420_000 };
-const sampleIntervalMs = 5000;
-/** A process that lived for a shorter time is still warming up. */
-const judgedMinutes = 8;
+/** A trend needs two samples in each quarter. */
+const minSamples = 8;
 
 /** Runs the benchmark. Flags: `--minutes 120` and `--seed 1`. Arguments limit it to the faults with these names. */
 export async function run(args: string[]): Promise<Table[]> {
@@ -43,10 +43,13 @@ export async function run(args: string[]): Promise<Table[]> {
     const shop = new Shop(cluster);
     await shop.deploy();
     await shop.set('pvc/db-data', '/spec/resources/requests/storage', `${256 + Math.ceil(minutes)}Mi`);
-    await shop.gantry('apply', '-f', join(import.meta.dirname, '../kit/shop/pipeline.yaml'));
+    await shop.gantry('apply', '-f', join(kit, 'pipeline.yaml'));
     const soak = new Soak(shop, seededRandom(seed));
     await soak.run(positionals.length > 0 ? positionals : known, minutes);
-    if (soak.failures.length > 0) process.exitCode = 1;
+    if (soak.failures.length > 0) {
+      process.exitCode = 1;
+      logProgress(`the logs of the components are in ${cluster.saveLogs()}`);
+    }
     return soak.tables();
   });
 }
@@ -58,7 +61,7 @@ class Soak {
   readonly #startMs = clock.monotonicMs();
   readonly #faultRows: Table['rows'] = [];
   readonly #memoryRows: Table['rows'] = [];
-  /** Resident memory in MiB, by component and PID. */
+  /** Samples in MiB, by component and measure, and then by PID. */
   readonly #memory: Record<string, Record<number, number[]>> = {};
   /** The scheduled times of the pipeline runs that Gantry has reported as complete. */
   readonly #completeRuns = new Set<string>();
@@ -78,14 +81,14 @@ class Soak {
     // Restarts would hide a leak, so the components of one server live for the whole run.
     const { servers, machines } = this.#shop.cluster;
     const database = await this.#shop.machineOf('db');
-    const spared = servers.find((server) => server !== database);
+    const spared = servers.find((server) => server !== database)!;
     const killable = machines.filter((machine) => machine !== spared);
-    const done = new AbortController();
-    void repeat(() => this.#sampleMemory(), { clock, intervalMs: sampleIntervalMs, signal: done.signal });
     try {
-      while (this.#minute < minutes)
-        for (const name of shuffled(names, this.#random))
-          if (this.#minute < minutes) await this.#inject(name, killable);
+      for (let round: string[] = []; this.#minute < minutes; ) {
+        if (round.length === 0) round = shuffled(names, this.#random);
+        await this.#inject(round.shift()!, killable);
+        await this.#sampleMemory(spared);
+      }
       const before = this.#completeRuns.size;
       if (!(await poll(() => this.#readRuns().then(() => this.#completeRuns.size > before), recovery)))
         throw new Error(
@@ -95,7 +98,6 @@ class Soak {
     } catch (error) {
       this.failures.push(messageOf(error));
     }
-    done.abort();
     this.#judgeMemory();
   }
 
@@ -154,35 +156,33 @@ class Soak {
     this.#verifiedOrders = orders.length;
   }
 
-  #sampleMemory(): void {
-    for (const machine of this.#shop.cluster.machines) {
-      try {
-        for (const [name, pid] of Object.entries({ supervisor: machine.supervisor, ...machine.parts })) {
-          const bytes = residentBytes(pid);
-          if (bytes > 0) ((this.#memory[`${machine.name} ${name}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
-        }
-      } catch {
-        // The machine is down, or a fault has just killed the process.
-      }
-    }
+  /** Collects the garbage first. An API server otherwise accumulates up to 160 MiB of it, which looks like a leak. */
+  async #sampleMemory(server: SeparateMachine): Promise<void> {
+    const parts = Object.entries({ supervisor: server.supervisor, ...server.parts });
+    const pids = parts.filter(([name]) => name !== 'etcd').map(([, pid]) => String(pid));
+    const { stdout } = await server.start(process.execPath, join(kit, 'live-heap.mjs'), ...pids);
+    const heaps: Record<number, number> = JSON.parse(stdout);
+    for (const [name, pid] of parts)
+      for (const [measure, bytes] of Object.entries({ resident: residentBytes(pid), heap: heaps[pid] }))
+        if (bytes) ((this.#memory[`${name}, ${measure}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
   }
 
   #judgeMemory(): void {
     for (const [name, byPid] of Object.entries(this.#memory)) {
       const lives = Object.values(byPid).sort((left, right) => right.length - left.length);
-      const minutes = (lives[0]!.length * sampleIntervalMs) / 60_000;
-      const { quarters, isFlat } = memoryTrend(lives[0]!);
-      const verdict = minutes < judgedMinutes ? 'too short' : isFlat ? 'flat' : 'grows';
-      if (verdict === 'grows') this.failures.push(`the memory of ${name} grows`);
-      this.#memoryRows.push([name, lives.length - 1, minutes, ...quarters.map(Math.round), verdict]);
+      const samples = lives[0]!;
+      const { quarters, isFlat } = memoryTrend(samples);
+      const verdict = samples.length < minSamples ? 'too short' : isFlat ? 'flat' : 'grows';
+      if (verdict === 'grows') this.failures.push(`memory grows: ${name}`);
+      this.#memoryRows.push([name, lives.length - 1, samples.length, ...quarters, verdict]);
     }
   }
 
   tables(): Table[] {
     return [
       {
-        title: 'Median resident memory in MiB, by quarter of the longest life of each component',
-        columns: ['component', 'restarts', 'minutes', 'second', 'third', 'last', 'trend'],
+        title: 'Median memory on one server in MiB, by quarter of the longest life of each component',
+        columns: ['component', 'restarts', 'samples', 'second', 'third', 'last', 'trend'],
         rows: this.#memoryRows,
       },
       {
@@ -194,7 +194,7 @@ class Soak {
           `Complete pipeline runs: ${this.#completeRuns.size}.`,
           ...(this.failures.length > 0
             ? this.failures.map((text) => `FAILED: ${text}`)
-            : ['All checks passed.']),
+            : ['No check failed.']),
         ],
       },
     ];

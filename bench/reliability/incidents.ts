@@ -4,7 +4,7 @@ import { groupBy } from '../../lib/group-by.ts';
 import { developmentBreakages } from '../kit/incidents/development.ts';
 import { heldOutBreakages } from '../kit/incidents/held-out.ts';
 import { Incident } from '../kit/incidents/incident.ts';
-import { namesCause, reportsHealthy } from '../kit/incidents/score.ts';
+import { causeNamed, reportsHealthy } from '../kit/incidents/score.ts';
 import { logProgress, onShopCluster, type ShopCluster } from '../kit/shop/shop-cluster.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
@@ -75,7 +75,7 @@ async function runQueue(queue: Case[], cluster: ShopCluster): Promise<void> {
 }
 
 function scoreOf({ breakage, answer, fixes, isComplete }: Incident) {
-  const isNamed = answer !== undefined && namesCause(breakage, answer);
+  const isNamed = answer !== undefined && causeNamed(breakage, answer) !== 'no';
   const isHealthy = answer !== undefined && reportsHealthy(answer);
   const isOneProblem = answer?.problems.length === 1;
   const hasUselessFix = fixes.includes(false);
@@ -85,12 +85,12 @@ function scoreOf({ breakage, answer, fixes, isComplete }: Incident) {
 
 function rowOf({ name, incident }: Case): (string | number)[] {
   const { symptom, answer, fixes, isComplete } = incident;
-  const { isNamed, passes } = scoreOf(incident);
+  const { passes } = scoreOf(incident);
   return [
     name,
     symptom ?? '',
     answer?.diagnosis.health?.state ?? '',
-    isNamed ? 'yes' : 'no',
+    answer ? causeNamed(incident.breakage, answer) : '',
     answer?.problems.length ?? '',
     `${fixes.filter(Boolean).length} of ${fixes.length}`,
     passes ? 'pass' : isComplete ? 'MISS' : 'INCOMPLETE',

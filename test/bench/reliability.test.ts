@@ -1,7 +1,7 @@
 /** The checks of the benchmarks `incidents` and `chaos` must be able to fail. */
 import { expect, it } from 'vitest';
 import { health } from '../../api/meta/health.ts';
-import { type Answer, fixesIn, namesCause, reportsHealthy } from '../../bench/kit/incidents/score.ts';
+import { type Answer, causeNamed, fixesIn, reportsHealthy } from '../../bench/kit/incidents/score.ts';
 import { memoryTrend } from '../../bench/kit/shop/memory-trend.ts';
 import type { Diagnosis, Problem } from '../../operations/why/diagnosis.ts';
 
@@ -14,16 +14,25 @@ function answer(fields: Partial<Diagnosis>, problem: Partial<Problem> = {}): Ans
     remedies: [],
   };
   return {
-    diagnosis: { ...shared, chain: [], evidence: [], warnings: [], ...fields } as Diagnosis,
-    problems: [{ ...shared, affected: [], ...problem } as Problem],
+    diagnosis: { ...shared, suspects: [], chain: [], evidence: [], warnings: [], ...fields },
+    problems: [{ ...shared, origin: shared.object, affected: [], ...problem }],
   };
 }
 
 it('a cause that appears only in the log counts only for a fault inside the program', () => {
   const logged = answer({ evidence: [{ type: 'Log', title: 'Log', lines: ['Error: redis is full'] }] });
-  expect(namesCause({ cause: [/redis/] }, logged)).toBe(false);
-  expect(namesCause({ cause: [/web/], log: /is full/ }, logged)).toBe(true);
-  expect(namesCause({ cause: [/web/], log: /password/ }, logged)).toBe(false);
+  expect(causeNamed({ cause: [/redis/] }, logged)).toBe('no');
+  expect(causeNamed({ cause: [/web/], log: /is full/ }, logged)).toBe('stated');
+  expect(causeNamed({ cause: [/web/], log: /password/ }, logged)).toBe('no');
+});
+
+it('only the first suspect counts', () => {
+  const suspects = ['login', 'token'].map((name) => ({
+    object: { apiVersion: 'v1', kind: 'Secret', name },
+    message: `Secret ${name} changed`,
+  }));
+  expect(causeNamed({ cause: [/login/] }, answer({ suspects }))).toBe('suspected');
+  expect(causeNamed({ cause: [/token/] }, answer({ suspects }))).toBe('no');
 });
 
 it('a healthy object and an empty list of problems each count as reported healthy', () => {

@@ -6,7 +6,7 @@ export interface Breakage {
   inject(shop: Shop): Promise<unknown>;
   /** Runs if no advised fix has helped. That customers are served afterwards proves that the breakage was the cause. */
   repair?(shop: Shop): Promise<unknown>;
-  /** The cause that `gantry why` states must match all of these. A match in the evidence below it does not count. */
+  /** The stated cause, or the first suspect, must match all of these. A match in the evidence does not count. */
   cause: RegExp[];
   /** For a fault inside a program, which only its log can show: the cause, or the `Log:` line below it, must match. */
   log?: RegExp;

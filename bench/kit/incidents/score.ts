@@ -12,11 +12,16 @@ export interface Answer {
 const readOnlyCommand =
   /^gantry (get|describe|logs|why|top|events|history|timeline|diff|status|doctor|image list|rollout (status|history))\b/;
 
-export function namesCause({ cause, log }: Pick<Breakage, 'cause' | 'log'>, { diagnosis }: Answer): boolean {
-  const stated = diagnosis.cause;
-  if (stated === undefined) return false;
+/** Only the first suspect counts, so that listing every recent change earns nothing. */
+export function causeNamed(
+  { cause, log }: Pick<Breakage, 'cause' | 'log'>,
+  { diagnosis }: Answer,
+): 'stated' | 'suspected' | 'no' {
   const logLine = /^Log: .*/m.exec(diagnosisText(diagnosis, [], 0))?.[0] ?? '';
-  return cause.every((pattern) => pattern.test(stated)) && (log?.test(`${stated}\n${logLine}`) ?? true);
+  const matches = (text = ''): boolean =>
+    cause.every((pattern) => pattern.test(text)) && (log?.test(`${text}\n${logLine}`) ?? true);
+  if (matches(diagnosis.cause)) return 'stated';
+  return matches(diagnosis.suspects[0]?.message) ? 'suspected' : 'no';
 }
 
 export function reportsHealthy({ diagnosis: { health }, problems }: Answer): boolean {

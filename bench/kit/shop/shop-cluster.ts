@@ -3,7 +3,8 @@
  * namespaces, and their link has no route out. Requires root on Linux.
  */
 import { once } from 'node:events';
-import { copyFileSync, rmSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type SeparateMachine, separateMachines } from '../../../test/e2e/separate-machines.ts';
 import { UsageError } from '../usage-error.ts';
@@ -62,6 +63,14 @@ export class ShopCluster {
   /** Returns the output of a command. Rejects with the output if it fails. */
   async gantry(...args: string[]): Promise<string> {
     return (await this.visitor.gantry(...args)).stdout;
+  }
+
+  /** Copies the components' logs to a directory that outlives the cluster, and returns its path. */
+  saveLogs(): string {
+    const saved = mkdtempSync(join(tmpdir(), 'gantry-logs-'));
+    for (const { name, directory } of this.machines)
+      cpSync(join(directory, 'data/logs'), join(saved, name), { recursive: true });
+    return saved;
   }
 
   /** Boots a machine after `cutPower()`, and starts Gantry as its service manager would. */
