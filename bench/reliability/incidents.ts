@@ -1,5 +1,6 @@
 /** Breaks a real application in many ways, and scores the answers of `gantry why`. The answers go to standard error. */
 import { parseArgs } from 'node:util';
+import { sleep, systemClock } from '../../lib/clock.ts';
 import { groupBy } from '../../lib/group-by.ts';
 import { developmentBreakages } from '../kit/incidents/development.ts';
 import { heldOutBreakages } from '../kit/incidents/held-out.ts';
@@ -19,6 +20,8 @@ const columns = [
   'fixes that help',
   'result',
 ];
+/** Copies that all start at once overload a small machine. */
+const staggerMs = 15_000;
 
 interface Case {
   group: string;
@@ -27,14 +30,14 @@ interface Case {
 }
 
 /**
- * Runs the benchmark. Arguments select breakages or groups by name. Flags: `--parallel 10` copies of the application,
+ * Runs the benchmark. Arguments select breakages or groups by name. Flags: `--parallel 7` copies of the application,
  * and `--ask-after 60` seconds of failures.
  */
 export async function run(args: string[]): Promise<Table[]> {
   const { values, positionals } = parseArgs({
     args,
     allowPositionals: true,
-    options: { parallel: { type: 'string', default: '10' }, 'ask-after': { type: 'string', default: '60' } },
+    options: { parallel: { type: 'string', default: '7' }, 'ask-after': { type: 'string', default: '60' } },
   });
   const [parallel, askAfterMs] = [Number(values.parallel), Number(values['ask-after']) * 1000];
   if (!(parallel >= 1 && askAfterMs >= 0))
@@ -44,7 +47,11 @@ export async function run(args: string[]): Promise<Table[]> {
   await onShopCluster({ servers: 1, nodes: 3, serversHaveAgents: false }, async (cluster) => {
     const alone = cases.filter(({ incident }) => incident.breakage.runsAlone);
     const together = cases.filter((each) => !alone.includes(each));
-    await Promise.all(Array.from({ length: parallel }, () => runQueue(together, cluster)));
+    await Promise.all(
+      Array.from({ length: Math.min(parallel, together.length) }, (_, lane) =>
+        sleep(systemClock, lane * staggerMs).then(() => runQueue(together, cluster)),
+      ),
+    );
     await runQueue(alone, cluster);
   });
   if (cases.some(({ incident }) => !incident.isComplete)) process.exitCode = 1;

@@ -2,7 +2,7 @@
  * `customer.mjs HOST CA ADDRESS...` places an order every second over HTTPS, at each address in turn, and waits until it
  * is shipped. It prints a `Visit` (shop.ts) for each order as a line of JSON, and exits when its input closes.
  */
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
@@ -10,13 +10,13 @@ import { createSecureContext } from 'node:tls';
 const [host, ca, ...addresses] = process.argv.slice(2);
 const secureContext = createSecureContext({ ca });
 
-async function send(method, id) {
+async function send(method, id, agent) {
   const url = `https://${addresses[id % addresses.length]}/orders/${id}`;
   const options = {
     method,
     headers: { host },
     secureContext,
-    agent: false,
+    agent,
     signal: AbortSignal.timeout(8000),
   };
   const response = await new Promise((resolve, reject) =>
@@ -28,16 +28,19 @@ async function send(method, id) {
 }
 
 async function visit(id) {
+  const agent = new Agent({ keepAlive: true });
   let isAcknowledged = false;
   try {
-    isAcknowledged = (await send('POST', id)) === 'placed';
+    isAcknowledged = (await send('POST', id, agent)) === 'placed';
     for (const pauseMs of [300, 4000]) {
       await sleep(pauseMs);
-      if ((await send('GET', id)) === 'shipped') return { id, isAcknowledged };
+      if ((await send('GET', id, agent)) === 'shipped') return { id, isAcknowledged };
     }
     throw new Error('not shipped');
   } catch ({ name, code, message }) {
     return { id, isAcknowledged, error: name === 'AbortError' ? 'timeout' : (code ?? message) };
+  } finally {
+    agent.destroy();
   }
 }
 

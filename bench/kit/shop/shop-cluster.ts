@@ -2,7 +2,6 @@
  * A cluster of `gantry server` and `gantry join` with the shop's images. Each machine has its own network and mount
  * namespaces, and their link has no route out. Requires root on Linux.
  */
-import { once } from 'node:events';
 import { copyFileSync, cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -95,12 +94,13 @@ export async function onShopCluster<T>(
     names.map((name) => machines[name]!),
     shape,
   );
-  const interruptions = ['SIGINT', 'SIGTERM'].map(async (signal) => {
-    await once(process, signal);
-    throw new Error(`stopped by ${signal}`);
+  // The listeners must stay, because execa ends the process at a signal that has no other listener.
+  const interruption = new Promise<never>((_, reject) => {
+    for (const signal of ['SIGINT', 'SIGTERM'])
+      process.on(signal, () => reject(new Error(`stopped by ${signal}`)));
   });
   try {
-    return await Promise.race([cluster.start().then(() => work(cluster)), ...interruptions]);
+    return await Promise.race([cluster.start().then(() => work(cluster)), interruption]);
   } finally {
     for (const machine of Object.values(machines)) await machine.cutPower();
     await remove();

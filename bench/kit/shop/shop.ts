@@ -39,6 +39,7 @@ export class Shop {
     await this.installCertificate();
     await this.gantry('apply', '-f', join(import.meta.dirname, 'shop.yaml'));
     await this.gantry('expose', 'service/web', '--host', this.host, '--tls', 'web-tls');
+    await this.gantry('rollout', 'status', 'job/web');
     const addresses = this.cluster.nodes.map(({ address }) => address);
     const program = join(import.meta.dirname, 'customer.mjs');
     const customer = this.cluster.visitor.start(

@@ -44,6 +44,7 @@ spec:
           imagePullPolicy: Never
           env: [{name: POSTGRES_PASSWORD, valueFrom: {secretKeyRef: {name: db-login, key: password}}}]
           ports: [{containerPort: 5432}]
+          resources: {requests: {cpu: 50m}}
           readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 3}
           volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
       volumes: [{name: data, persistentVolumeClaim: {claimName: db-data}}]
@@ -63,6 +64,7 @@ spec:
           imagePullPolicy: Never
           command: [redis-server, --protected-mode, "no", --save, ""]
           ports: [{containerPort: 6379}]
+          resources: {requests: {cpu: 50m}}
           readinessProbe: {tcpSocket: {port: 6379}, periodSeconds: 3}
 ---
 apiVersion: gantry.dev/v1
@@ -79,6 +81,7 @@ spec:
           image: shop:1
           imagePullPolicy: Never
           command: [node, migrate.mjs]
+          resources: {requests: {cpu: 50m}}
           envFrom: [{configMapRef: {name: settings}}]
           env: [{name: PGPASSWORD, valueFrom: {secretKeyRef: {name: db-login, key: password}}}]
 ---
@@ -103,7 +106,7 @@ spec:
           envFrom: [{configMapRef: {name: settings}}]
           env: [{name: PGPASSWORD, valueFrom: {secretKeyRef: {name: db-login, key: password}}}]
           ports: [{containerPort: 8080}]
-          resources: {requests: {memory: 64Mi}, limits: {memory: 128Mi}}
+          resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 128Mi}}
           readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 3, timeoutSeconds: 3}
 ---
 apiVersion: gantry.dev/v1
@@ -122,5 +125,6 @@ spec:
           image: shop:1
           imagePullPolicy: Never
           command: [node, worker.mjs]
+          resources: {requests: {cpu: 50m}}
           envFrom: [{configMapRef: {name: settings}}]
           env: [{name: PGPASSWORD, valueFrom: {secretKeyRef: {name: db-login, key: password}}}]

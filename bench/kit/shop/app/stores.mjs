@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import postgres from 'postgres';
 
-const timeoutMs = 3000;
+const timeoutMs = 5000;
 const openPool = () =>
-  postgres(process.env.DATABASE_URL, { max: 2, max_lifetime: 15, connect_timeout: 2, backoff: () => 0 });
+  postgres(process.env.DATABASE_URL, { max: 2, max_lifetime: 15, connect_timeout: 4, backoff: () => 0 });
 let pool = openPool();
 
 export async function query(text, ...values) {
