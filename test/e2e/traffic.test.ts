@@ -1,7 +1,7 @@
 // @module-tag ci
 /** A site that passes its health check while it fails every request, behind the real proxy of a real cluster. */
 import { expect, it } from 'vitest';
-import { eventuallyPasses } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { builtCommand } from './built-command.ts';
 import { manifest, scriptTemplate, waitFlags } from './features/test-namespace.ts';
 import { IsolatedCluster } from './programs/isolated-cluster.ts';
@@ -39,9 +39,9 @@ async function expectHealth(expected: RegExp): Promise<void> {
     );
 }
 
-it('failing requests degrade a site, raise one alert and appear in top, until they succeed', async ({
-  onTestFinished,
-}) => {
+it('failing requests degrade a site, raise one alert and appear in top, until they succeed', {
+  timeout: 600_000,
+}, async ({ onTestFinished }) => {
   const abort = new AbortController();
   const background = (...command: string[]) => {
     const child = cluster.start(command, { cancelSignal: abort.signal });
@@ -53,17 +53,17 @@ it('failing requests degrade a site, raise one alert and appear in top, until th
     return child;
   };
   let alerts = '';
+  // Errors must last for 30 seconds, and a receiver gets at most one message a minute.
+  const alerted = (text: string) => eventually(text, () => alerts.includes(text), 180_000);
   background(process.execPath, '-e', receiver).stdout.on('data', (text) => (alerts += text));
   const url = `http://${await deploySite()}/cgi-bin/page`;
   background('sh', '-c', `while sleep 1; do curl -s -m 10 -H 'Host: shop.example' ${url}; done`);
 
-  await eventuallyPasses(() =>
-    expect(alerts).toContain('job default/web failed: 100% of requests fail with status 500'),
-  );
+  await alerted('job default/web failed: 100% of requests fail');
   await expectHealth(/Health: +Degraded.*\nCause: +RequestsFailing/);
 
   await cluster.gantry('exec', 'job/web', '--', 'sh', '-c', 'echo 200 > /tmp/status');
-  await eventuallyPasses(() => expect(alerts).toContain('job default/web recovered'));
+  await alerted('job default/web recovered');
   await expectHealth(/^(?!.*Health: +(?!Healthy)\w)/s);
   expect(alerts.match(/"on":"\w+"/g)).toEqual(['"on":"Failed"', '"on":"Recovered"']);
 

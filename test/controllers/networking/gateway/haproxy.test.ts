@@ -1,5 +1,6 @@
 // @module-tag ci
 /** Tests a Gateway with listeners of all protocols on a real HAProxy. */
+
 import { type RequestOptions, request } from 'node:http';
 import { request as requestByTls } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -8,6 +9,9 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Gateway, Secret } from '../../../../api/kinds/resources.ts';
 import { decideGateway } from '../../../../controllers/networking/gateway/decide-gateway.ts';
 import { metricsTokenDigest } from '../../../../controllers/networking/ingress/metrics-token.ts';
+import { TrafficServer } from '../../../../controllers/networking/ingress/proxy/traffic/traffic-server.ts';
+import { systemClock as clock } from '../../../../lib/clock.ts';
+import { silentLogger as logger } from '../../../../lib/logger.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
 import { secretFor, slice } from '../ingress/objects.ts';
@@ -230,7 +234,12 @@ it.each([
   },
 );
 
-it('logs and metrics distinguish the rules of a route, even if they share a Service', async () => {
+it('logs and metrics distinguish the rules of a route, even if they share a Service', async ({
+  onTestFinished,
+}) => {
+  const traffic = new TrafficServer({ paths: proxy.paths, backendOf: String, clock, logger });
+  await traffic.start();
+  onTestFinished(() => traffic.stop());
   const asked = [
     'GET /x/200/0',
     'GET /x/404/1',
@@ -255,6 +264,11 @@ it('logs and metrics distinguish the rules of a route, even if they share a Serv
   expect(counts('requests')).toEqual([3, 1, 1, 1, 1]);
   expect(counts('client_errors')).toEqual([1, 0, 0, 0, 0]);
   expect(counts('server_errors')).toEqual([1, 0, 0, 0, 0]);
+  await expect
+    .poll(async () => (await scrape('/metrics/traffic', metricsToken)).text(), patience)
+    .toMatch(
+      /errors_total\{kind="HTTPRoute",route_namespace="default",route="counted",backend_service="\w+"\} 1/,
+    );
 });
 
 it.each(['127.0.0.1', '::1'])(
