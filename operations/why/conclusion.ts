@@ -17,6 +17,7 @@ import {
   isInErrors,
   isSubstantial,
   lastStartMs,
+  removalsAtOnset,
   runAtOnset,
   unreadChange,
 } from './changes/onset.ts';
@@ -64,7 +65,7 @@ export interface Conclusion {
 }
 
 /** The causes that the deletion of a workload or a policy can produce. */
-const deletionReasons = ['NoMatchingTasks', 'ServiceNotFound', policyReason];
+const deletionReasons = ['NoMatchingTasks', policyReason];
 const maxSuspects = 3;
 /** How long before a failure a change is worth mentioning if nothing explains the failure. */
 const suspectMs = 3600_000;
@@ -75,11 +76,13 @@ export async function conclude(
 ): Promise<Conclusion> {
   const { namespace } = trace.cause.subject ?? trace.chain.at(-1)!.metadata;
   const inReach = await investigation.evaluate((graph) => objectsInReach(failureOf(trace, graph), graph));
+  const near = await readHistories(inReach, investigation);
+  const hasDeletion = [...near.values()].some(([last]) => last && !last.after);
   const deleted =
-    namespace !== undefined && deletionReasons.includes(trace.cause.reason)
+    namespace !== undefined && (hasDeletion || deletionReasons.includes(trace.cause.reason))
       ? await investigation.optional('the timeline', readDeleted(namespace, investigation))
       : undefined;
-  const histories = await readHistories([...(deleted ?? []), ...inReach], investigation);
+  const histories = new Map([...near, ...(await readHistories(deleted ?? [], investigation))]);
   return investigation.evaluate((graph) =>
     conclusionOf({ failure: failureOf(trace, graph), histories, graph }),
   );
@@ -149,6 +152,8 @@ function explain(inquiry: Inquiry): Explanation {
     };
   }
   if (timed.some((change) => isInErrors(change, errors))) return byChanges(timed, inquiry);
+  const removals = removalsAtOnset(inquiry);
+  if (revisionOf(removals) > revisionOf(timed)) return byTiming(removals, inquiry);
   const restart = byStaleTask(inquiry);
   if (restart) return restart;
   const run = runAtOnset(inquiry);
@@ -158,8 +163,12 @@ function explain(inquiry: Inquiry): Explanation {
   if (run && (timed.length === 0 || implicated?.echo || (implicated && isAfterChanges)))
     return byRun(run, inquiry);
   if (timed.length === 0) return byServer(inquiry) ?? { certainty: 'Unknown' };
-  const suspicion = `the change to ${timed.map(({ object }) => referenceTo(object)).join(' and ')}, because the failure began when it took effect`;
-  return { ...byChanges(timed, inquiry), certainty: 'Suspected', suspicion };
+  return byTiming(timed, inquiry);
+}
+
+function byTiming(changes: RecentChange[], inquiry: Inquiry): Explanation {
+  const suspicion = `the change to ${changes.map(({ object }) => referenceTo(object)).join(' and ')}, because the failure began when it took effect`;
+  return { ...byChanges(changes, inquiry), certainty: 'Suspected', suspicion };
 }
 
 function byChanges(changes: RecentChange[], { failure: { cause, root }, graph }: Inquiry): Explanation {

@@ -25,7 +25,6 @@ export type Origins = ReadonlyMap<string, Origin>;
 
 /** Each one costs several requests, and the list must stay fast when everything is broken. */
 const maxExamined = 12;
-const budgetMs = 5000;
 
 export function examinedProblems(problems: readonly Problem[]): Problem[] {
   return problems
@@ -33,21 +32,20 @@ export function examinedProblems(problems: readonly Problem[]): Problem[] {
     .slice(0, maxExamined);
 }
 
-/** Leaves out the problems that cannot be examined in time. Never throws. */
+/** Leaves out the problems that cannot be examined. Never throws. */
 export async function readOrigins(
   problems: readonly Problem[],
   source: { client: Client; clock: Clock },
 ): Promise<Origins> {
   const origins = new Map<string, Origin>();
-  const endMs = source.clock.monotonicMs() + budgetMs;
-  for (const [namespace, own] of groupBy(examinedProblems(problems), ({ object }) => object.namespace!)) {
+  const examine = async ([namespace, own]: [string, Problem[]]): Promise<void> => {
     const investigation = new Investigation({ ...source, namespace });
     for (const { object } of own) {
-      if (source.clock.monotonicMs() > endMs) return origins;
       const origin = await investigation.optional('the cause', originOf(object, investigation));
       if (origin) origins.set(idKey(object), origin);
     }
-  }
+  };
+  await Promise.all([...groupBy(examinedProblems(problems), ({ object }) => object.namespace!)].map(examine));
   return origins;
 }
 

@@ -5,7 +5,7 @@ import { Job, NetworkPolicy, Node, PersistentVolumeClaim, Service } from '../../
 import type { AnyObject, KubeObject } from '../../../api/meta/object-meta.ts';
 import { workloadOf } from '../causes/remedies.ts';
 import { tracerOf } from '../causes/trace.ts';
-import { idKey, idOf } from '../diagnosis.ts';
+import { idKey, idOf, type ObjectId } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import type { Failure } from './failure.ts';
 import type { Histories, RecentChange } from './recent-changes.ts';
@@ -17,14 +17,12 @@ const maxTrials = 12;
 export function provenChanges(failure: Failure, histories: Histories, graph: ObjectGraph): RecentChange[] {
   const { cause, root } = failure;
   if (cause.isSymptom) return [];
-  const deletions = [...histories.values()].flatMap(([last]) => (last?.before && !last.after ? last : []));
-  const backendsOf = (service: KubeObject): RecentChange[] =>
-    isKind(service, Service) && graph.related(Job).selectedBy(Job, service).length === 0
-      ? deletions.filter(({ before }) => selects(service, before!))
+  const deleted = cause.subject
+    ? deletionsOf(cause.subject, histories, graph)
+    : cause.reason === 'NoMatchingTasks'
+      ? deletedBackends(root, histories, graph)
       : [];
-  const missing = deletions.find(({ object }) => cause.subject && idKey(object) === idKey(cause.subject));
-  if (missing) return [...backendsOf(missing.before!), missing];
-  if (cause.reason === 'NoMatchingTasks' && backendsOf(root).length > 0) return backendsOf(root);
+  if (deleted.length > 0) return deleted;
   const found = [...histories.values()]
     .flat()
     .filter((change) => canBeTried(change, failure, graph))
@@ -32,6 +30,19 @@ export function provenChanges(failure: Failure, histories: Histories, graph: Obj
     .slice(0, maxTrials)
     .find((change) => removesCause(change, failure, graph));
   return found ? [found] : [];
+}
+
+/** Returns the deletion of an object. For a Service, the deletions of its workloads come first. */
+export function deletionsOf(object: ObjectId, histories: Histories, graph: ObjectGraph): RecentChange[] {
+  const [last] = histories.get(idKey(object)) ?? [];
+  return last?.before && !last.after ? [...deletedBackends(last.before, histories, graph), last] : [];
+}
+
+function deletedBackends(service: KubeObject, histories: Histories, graph: ObjectGraph): RecentChange[] {
+  if (!isKind(service, Service) || graph.related(Job).selectedBy(Job, service).length > 0) return [];
+  return [...histories.values()].flatMap(([last]) =>
+    last?.before && !last.after && selects(service, last.before) ? last : [],
+  );
 }
 
 function selects({ spec: { selector = {} } }: Service, workload: AnyObject): boolean {

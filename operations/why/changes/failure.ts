@@ -9,7 +9,7 @@ import type { Cause } from '../causes/finding.ts';
 import { workloadOf } from '../causes/remedies.ts';
 import type { Trace } from '../causes/trace.ts';
 import { policyReason } from '../dependencies/connection-checks.ts';
-import { backendsOf, jobOf } from '../dependencies/connections.ts';
+import { backendsOf, jobOf, serversOf } from '../dependencies/connections.ts';
 import { type Dependency, dependenciesOf, implicatedBy } from '../dependencies/dependencies.ts';
 import { idOf, type ObjectId } from '../diagnosis.ts';
 import { errorsIn } from '../log-errors.ts';
@@ -94,6 +94,7 @@ export function objectsInReach({ root, task, cause, dependencies }: Failure, gra
     ...(cause.subject ? [cause.subject] : []),
     ...[root, task ?? [], ...serverTasks(dependencies, graph)].flat().flatMap(withConfig),
     ...dependencies.flatMap(({ target, missing }) => (target ? idOf(target) : (missing ?? []))),
+    ...dependencies.flatMap((each) => serversOf(each, graph)).map((job) => idOf(workloadOf(job, graph))),
     ...(cause.reason === policyReason || dependencies.length > 0
       ? graph.list(NetworkPolicy, root).map(idOf)
       : []),

@@ -20,6 +20,7 @@ import { connectionsOf, decodedData, jobOf, serversOf } from '../dependencies/co
 import { idKey, idOf } from '../diagnosis.ts';
 import { mentions } from '../log-errors.ts';
 import type { ObjectGraph } from '../object-graph.ts';
+import { deletionsOf } from './counterfactual.ts';
 import { configOf, type Failure, serverTasks } from './failure.ts';
 import type { Histories, RecentChange } from './recent-changes.ts';
 
@@ -332,4 +333,26 @@ export function runAtOnset({ failure, graph }: Inquiry): Job | undefined {
         serversOf(each, graph).some((server) => shared.includes(server)),
       ),
     );
+}
+
+/** Returns the changes that deleted or stopped a dependency just before the failure, even if no log names it. */
+export function removalsAtOnset({ failure, histories, graph }: Inquiry): RecentChange[] {
+  const { dependencies, implicated, onsetMs } = failure;
+  const stopOf = (job: Job): RecentChange[] =>
+    (histories.get(idKey(idOf(workloadOf(job, graph)))) ?? [])
+      .filter(({ fields }) => fields.some(({ path }) => /^spec\.(replicas|suspend)$/.test(path)))
+      .slice(0, 1);
+  return (implicated ? [] : dependencies)
+    .filter(({ fault }) => fault)
+    .map((each) =>
+      each.missing
+        ? deletionsOf(each.missing, histories, graph)
+        : serversOf(each, graph)
+            .filter((job) => graph.health(job)?.state === 'Suspended')
+            .flatMap(stopOf),
+    )
+    .filter((changes) =>
+      changes.some(({ timeMs }) => timeMs - clockSkewMs <= onsetMs && onsetMs <= timeMs + indirectMs),
+    )
+    .flat();
 }

@@ -190,6 +190,18 @@ describe('a dependency', () => {
     expect(await shop.gantry('why worker')).toMatch(/is Healthy\nWarning: .*job\/db is scaled to 0/);
   });
 
+  test('that is removed as the failure begins is suspected, although no log names it', async () => {
+    await scaleToZero('cache');
+    await shop.crash('web', bug);
+    expect(await shop.why('web')).toMatchObject({
+      certainty: 'Suspected',
+      fix: 'gantry scale job/cache --replicas 1',
+    });
+    await shop.gantry('delete service/db');
+    await shop.crash('worker', '');
+    expect(await shop.why('worker')).toMatchObject({ certainty: 'Suspected', fix: 'gantry undo service/db' });
+  });
+
   test('that has recovered is not reverted', async () => {
     await scaleToZero('db');
     await shop.crash('web', 'Error: connect ECONNREFUSED db:5432');

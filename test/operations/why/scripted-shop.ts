@@ -54,8 +54,9 @@ export class ScriptedShop {
     return shop;
   }
 
+  /** Runs a command while the clock stands still, because the verdicts depend on when things happened. */
   async gantry(words: string, options?: RunOptions): Promise<string> {
-    const { code, out, err } = await this.#line.gantry(words, options);
+    const { code, out, err } = await this.#line.start(words, options);
     expect(code, err).toBe(0);
     return out;
   }
