@@ -1,5 +1,5 @@
 /** Finds why requests fail although their tasks are ready. Pure functions. */
-import { Ingress, type Task } from '../../../api/kinds/resources.ts';
+import { Ingress, Service, Task } from '../../../api/kinds/resources.ts';
 import { requestFailureOf } from '../../../api/kinds/services/request-failure.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -7,7 +7,7 @@ import { denialOf, portsAt } from '../dependencies/connection-checks.ts';
 import { examineDependencies } from '../dependencies/dependencies.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { errorsIn } from '../log-errors.ts';
-import type { ObjectGraph } from '../object-graph.ts';
+import { maxCandidates, type ObjectGraph } from '../object-graph.ts';
 import { type Finding, newestFirst } from './finding.ts';
 import { Remedies, workloadOf } from './remedies.ts';
 import { blockingClaim } from './tasks.ts';
@@ -33,10 +33,25 @@ export function examineRequests(object: KubeObject, tasks: readonly Task[], grap
     isSymptom: true,
     inspect: new Remedies(program, graph).run('Read the whole log', 'logs'),
   };
-  const blocked = /\b50[234]\b/.test(message) ? blockedProxy(program, graph) : undefined;
+  const blocked = /\b50[234]\b/.test(message)
+    ? (wrongPort(program, graph) ?? blockedProxy(program, graph))
+    : undefined;
   return (
     examineDependencies(program, graph) ?? blocked ?? { cause, program, next: blockingClaim(program, graph) }
   );
+}
+
+/** The proxies count an error against a task even if its Service sent them to a closed port. */
+function wrongPort(task: Task, graph: ObjectGraph): Finding | undefined {
+  const next = graph
+    .list(Service, task)
+    .slice(0, maxCandidates)
+    .find(
+      (service) =>
+        ['PortNotListening', 'LoopbackOnly'].includes(graph.health(service)?.reason ?? '') &&
+        graph.related(Task).selectedBy(Task, service).includes(task),
+    );
+  return next && { next };
 }
 
 /** This is only a suspicion, because a proxy can connect from another address than the one that it publishes. */

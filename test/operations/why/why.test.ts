@@ -6,6 +6,7 @@ import {
   Ingress,
   Job,
   RoleBinding,
+  Service,
   Task,
   Workflow,
 } from '../../../api/kinds/resources.ts';
@@ -148,4 +149,25 @@ test('a failed one-off run leaves the problem list after ten minutes', async () 
   const countAfter = (minutes: number) =>
     findProblems([failed], Date.parse(lastTransitionTime) + minutes * 60_000).length;
   expect([9, 11].map(countAfter)).toEqual([1, 0]);
+});
+
+test("a wrong targetPort and the job's failing requests are one problem", async () => {
+  const labels = { 'gantry.dev/job': 'api' };
+  const metadata = { namespace, name: 'api', labels };
+  const job = await cluster.client.create(Job, { metadata, spec: { type: 'Service', template: { spec } } });
+  const task = await cluster.client.create(Task, { metadata, spec });
+  const service = await cluster.client.create(Service, {
+    metadata,
+    spec: { selector: labels, ports: [{ port: 80 }] },
+  });
+  const [type, message] = ['RequestsFailing', '100% of requests fail with status 503'];
+  const conditions = [{ type, status: 'True', reason: type, message, lastTransitionTime }];
+  const objects = [
+    service,
+    { ...job, status: { phase: 'Running', readyReplicas: 1, conditions } },
+    { ...task, status: { phase: 'Running', listeningPorts: [{ port: 8080 }] } },
+  ];
+  expect(findProblems(objects, cluster.clock.now())).toMatchObject([
+    { causeReason: 'PortNotListening', affected: [{ object: { kind: 'Job' } }] },
+  ]);
 });
