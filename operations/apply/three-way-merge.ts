@@ -20,7 +20,23 @@ export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configu
 export function threeWayMergePatch(lastApplied: Json | undefined, wanted: Json, current: Json): Json {
   const changes = additions(current, wanted);
   const removals = deletions(lastApplied ?? {}, wanted, current);
-  return merged(removals, changes);
+  return merged(merged(obsoleteDefaults(wanted, current), removals), changes);
+}
+
+/**
+ * Removes the `rollingUpdate` that the API server added to a workload, when the manifest selects another type of
+ * update strategy. The server would reject the two together, and the user cannot remove a field that they never wrote.
+ */
+function obsoleteDefaults({ apiVersion, spec: wanted }: Json, { spec: current }: Json): Json {
+  if (apiVersion !== 'apps/v1' || !isJsonObject(wanted) || !isJsonObject(current)) return {};
+  for (const field of ['strategy', 'updateStrategy']) {
+    const [next, live] = [wanted[field], current[field]];
+    if (!isJsonObject(next) || !isJsonObject(live) || next['rollingUpdate'] || !live['rollingUpdate'])
+      continue;
+    if (live['type'] === 'RollingUpdate' && next['type'] && next['type'] !== live['type'])
+      return { spec: { [field]: { rollingUpdate: null } } };
+  }
+  return {};
 }
 
 /** Returns the object with a serialized copy of itself in the last-applied annotation. */

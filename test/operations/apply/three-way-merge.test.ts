@@ -112,3 +112,13 @@ describe('the last-applied annotation', () => {
     expect(canonicalJson(undefined)).toBe('');
   });
 });
+
+it.each([
+  ['strategy', 'Recreate'],
+  ['updateStrategy', 'OnDelete'],
+])('changing %s to %s removes the default rollingUpdate', (field, type) => {
+  const workload = (strategy: Json) => ({ apiVersion: 'apps/v1', spec: { [field]: strategy } });
+  const live = workload({ type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1 } });
+  expect(applied(workload({}), workload({ type }), live)).toEqual(workload({ type }));
+  expect(applied(workload({}), workload({ type: 'RollingUpdate' }), live)).toEqual(live);
+});
