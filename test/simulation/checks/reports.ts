@@ -1,0 +1,117 @@
+/** R13: health, phases and exit codes agree with the true state. */
+import { healthOf } from '../../../api/kinds/health/health.ts';
+import { relatedIn } from '../../../api/kinds/health/related.ts';
+import {
+  Application,
+  Job,
+  Lease,
+  Node,
+  PersistentVolumeClaim,
+  VolumeBackup,
+} from '../../../api/kinds/resources.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { type Health, isWorking } from '../../../api/meta/health.ts';
+import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
+import { violate } from '../kernel/trace.ts';
+import type { Command, Users } from '../scenario/users.ts';
+import type { World } from '../world/world.ts';
+import { forbidLasting } from './lasting.ts';
+import { isLost, nameOf, placeOf, snapshotOf, workloads } from './truth.ts';
+
+/** How long a report may lag. It covers a failover of the controllers followed by the expiry of a node's lease. */
+const reportingMs = 120_000;
+
+export function reportedHealth({ objects }: World): (object: KubeObject) => Health | undefined {
+  // The API server passes this on to clients at `controllersStatusPath`.
+  const renewed = objects.get(Lease, 'kube-system/gantry-controllers')?.spec.renewTime;
+  const controllersDownSince = Date.now() - Date.parse(renewed ?? '') > 30_000 ? renewed : undefined;
+  const related = { ...relatedIn(objects.all(), Date.now()), controllersDownSince };
+  return (object) => healthOf(object, related);
+}
+
+function* brokenObjects(world: World): Generator<[KubeObject, string]> {
+  const { objects } = world;
+  for (const { object, serving, replicas } of workloads(world))
+    if (serving.length < (object.kind === 'DaemonSet' ? 1 : replicas))
+      yield [object, 'some of its tasks do not serve'];
+  for (const application of objects.list(Application))
+    if (
+      !workloads(world).some(
+        ({ object, serving }) => keyOf(object) === keyOf(application) && serving.length > 0,
+      )
+    )
+      yield [application, 'its service does not answer'];
+  for (const node of objects.list(Node))
+    if (!world.machine(node.metadata.name)?.isReachable) yield [node, 'it is unreachable'];
+  for (const claim of objects.list(PersistentVolumeClaim)) {
+    if (isLost(world, claim)) yield [claim, 'its data is lost'];
+    else if (placeOf(world, claim)?.machine.isReachable === false) yield [claim, 'its node is unreachable'];
+  }
+  for (const backup of objects.list(VolumeBackup))
+    if (!snapshotOf(world, backup) && !backup.metadata.deletionTimestamp)
+      yield [backup, 'the target does not hold it'];
+}
+
+export function* falseHealth(world: World): Generator<string> {
+  const broken = [...brokenObjects(world)];
+  if (broken.length === 0) return;
+  const healthOfObject = reportedHealth(world);
+  for (const [object, truth] of broken) {
+    const health = healthOfObject(object);
+    if (health && isWorking(health)) yield `${nameOf(object)} is ${health.state} although ${truth}`;
+  }
+}
+
+export function checkReports(world: World, users: Users): void {
+  // Without an API server, users see no health at all.
+  void forbidLasting('R13 health', reportingMs, () =>
+    world.servers.some(({ isReachable }) => isReachable) ? falseHealth(world) : [],
+  );
+  void forbidLasting('R13 waiting', reportingMs, () =>
+    users
+      .ran(/gantry (drain|remove)/)
+      .filter(
+        ({ process, text }) =>
+          process.isAlive &&
+          conditionOf(world.objects.get(Node, text.split(' ')[2]!)?.status.conditions, 'Ready')?.status ===
+            'Unknown',
+      )
+      .map(({ text }) => `"${text}" waits for a node that is known to be unreachable`),
+  );
+  world.objects.onChange(Job, ({ before, after }) => {
+    if (after?.status.phase !== 'Complete' || !before || before.status.phase === 'Complete') return;
+    const succeeded = world.containers.filter(
+      ({ task: { metadata, spec }, state }) =>
+        metadata.namespace === after.metadata.namespace &&
+        spec.job === after.metadata.name &&
+        state.status === 'exited' &&
+        state.exitCode === 0,
+    );
+    if (succeeded.length < (after.spec.completions ?? 1))
+      violate('R13 completion', `${nameOf(after)} is Complete after ${succeeded.length} successful runs`);
+  });
+  users.onCommand.push((command) => () => {
+    const problem = command.exitCode === 0 && unfulfilled(world, users, command);
+    if (problem) violate('R13 exit code', `"${command.text}" exited with 0, but ${problem}`);
+  });
+}
+
+/** Returns what a successful command has not achieved, unless a concurrent command can have undone it. */
+function unfulfilled(world: World, users: Users, command: Command): string | false {
+  const { text } = command;
+  if (users.commands.at(-1) !== command || users.commands.some(({ process }) => process.isAlive))
+    return false;
+  const [, drained] = /^gantry drain (\S+)/.exec(text) ?? [];
+  const left = world.running.find(
+    ({ host, task: { metadata } }) =>
+      host.name === drained && (metadata.labels?.['app'] ?? 'daemon') !== 'daemon',
+  );
+  if (left?.host.isReachable) return `${left.name} still runs`;
+  const [, claim, node, namespace] = /^gantry volume move (\S+) --to (\S+) -n (\S+)/.exec(text) ?? [];
+  const place = placeOf(world, world.objects.get(PersistentVolumeClaim, `${namespace}/${claim}`));
+  if (place && place.machine.name !== node) return `the volume is on ${place.machine.name}`;
+  return (
+    /^apply (?!batch|workflow)\S+ image=(crash|unready|missing) .*--wait/.test(text) &&
+    'that image cannot run'
+  );
+}
