@@ -39,6 +39,7 @@ import { NodeSummaries } from './agents/node-summary.ts';
 import { convertObjects } from './agents/object-conversion.ts';
 import { ApiServices } from './aggregation/api-services.ts';
 import type { Backend } from './call.ts';
+import { LeaderLeases } from './computed/leader-leases.ts';
 import { ApiDocuments } from './discovery/api-documents.ts';
 import { versionInfo } from './discovery/version.ts';
 import { EncryptedStore } from './encryption/encrypted-store.ts';
@@ -345,6 +346,7 @@ function createBackend(options: ApiServerOptions): Backend {
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
     storage,
+    leaders: new LeaderLeases(cache, clock),
     totals: new NamespaceTotals(cache, clock),
     history,
     objects: new ObjectStore({

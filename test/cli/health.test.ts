@@ -288,3 +288,18 @@ test('a user of one namespace learns since when the controllers are down, and no
     controllersDownSince: timestamp(renewedMs),
   });
 });
+
+test.each([-3_600_000, 3_600_000])(
+  "a leader's clock that is off by %i ms does not change its state",
+  async (skewMs) => {
+    const { client, clock } = line.cluster;
+    const lease = await client.create(Lease, {
+      metadata: { namespace: 'kube-system', name: 'gantry-controllers' },
+    });
+    await client.update(Lease, { ...lease, spec: { renewTime: microTimestamp(clock.now() + skewMs) } });
+    await clock.advance(1000);
+    expect(await client.raw('/controllers-status')).toEqual({});
+    await clock.advance(30_000);
+    expect(await client.raw('/controllers-status')).toHaveProperty('controllersDownSince');
+  },
+);

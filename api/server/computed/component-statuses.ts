@@ -6,10 +6,8 @@
  */
 
 import { type ComponentStatus, componentStatusKind } from '../../kinds/control-plane/component-status.ts';
-import type { Lease } from '../../kinds/control-plane/lease.ts';
 import { type ControllersStatus, controllersDown } from '../../kinds/health/evidence.ts';
 import { reliesOnControllers } from '../../kinds/health/health.ts';
-import { names, systemNamespace } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Backend, Call } from '../call.ts';
@@ -18,9 +16,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { listResponse } from '../responses/list-response.ts';
 import { objectResponse } from '../responses/object-response.ts';
-
-/** Maps each Kubernetes component name to the name of its leader election Lease in Gantry. */
-const leases = { 'controller-manager': 'gantry-controllers', scheduler: 'gantry-scheduler' };
+import { leaderLeaseKeys } from './leader-leases.ts';
 
 export function isComponentsPath({ group, resource }: Call['path']): boolean {
   return group === componentStatusKind.group && resource === componentStatusKind.plural;
@@ -33,7 +29,7 @@ export async function handleComponentStatuses(call: Call): Promise<ApiResponse> 
     (error: unknown) => asApiError(error).message,
   );
   const all = [
-    ...Object.entries(leases).map(([name, lease]) => component(name, leaseProblem(backend, lease))),
+    ...Object.entries(leaderLeaseKeys).map(([name, lease]) => component(name, leaseProblem(backend, lease))),
     component('etcd-0', store),
   ].map((status) => new CachedObject(status.metadata.name, 0, Buffer.from(JSON.stringify(status))));
   if (path.name === undefined) return listResponse(call, all, { resourceVersion: '' });
@@ -53,24 +49,21 @@ function component(name: string, problem: string | undefined): ComponentStatus {
   };
 }
 
-function leaseOf({ cache }: Backend, name: string): Lease | undefined {
-  return cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse<Lease>();
-}
-
-function leaseProblem(backend: Backend, name: string): string | undefined {
-  const lease = leaseOf(backend, name);
+function leaseProblem({ leaders }: Backend, key: string): string | undefined {
+  const lease = leaders.get(key);
   if (!lease?.spec.holderIdentity) return 'no leader is elected';
   const { holderIdentity, renewTime = '', leaseDurationSeconds = 0 } = lease.spec;
-  const isFresh = backend.clock.now() - Date.parse(renewTime) <= leaseDurationSeconds * 1000;
+  const isFresh = leaders.ageMs(key) <= leaseDurationSeconds * 1000;
   return isFresh ? undefined : `leader ${holderIdentity} has not renewed its Lease since ${renewTime}`;
 }
 
 /** How long the controllers' Lease may go without a renewal. A standby takes over well within this time. */
 const failoverMs = 30_000;
 
-export function controllersStatus(backend: Backend): ControllersStatus {
-  const renewedMs = Date.parse(leaseOf(backend, leases['controller-manager'])?.spec.renewTime ?? '');
-  return backend.clock.now() - renewedMs > failoverMs ? { controllersDownSince: timestamp(renewedMs) } : {};
+export function controllersStatus({ leaders }: Backend): ControllersStatus {
+  const key = leaderLeaseKeys['controller-manager'];
+  const renewTime = leaders.ageMs(key) > failoverMs && leaders.get(key)?.spec.renewTime;
+  return renewTime ? { controllersDownSince: timestamp(Date.parse(renewTime)) } : {};
 }
 
 /** Adds a warning to a table while the controllers are down. Its cells cannot say so, because they repeat the status. */
