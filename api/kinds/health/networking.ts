@@ -30,7 +30,12 @@ export function serviceHealth(service: Service, related: Related): Health {
 
 function endpointsHealth(service: Service, { objects, nowMs }: Related): Health {
   const selector = Object.entries(service.spec.selector ?? {}).map(([key, value]) => `${key}=${value}`);
-  if (service.spec.type === 'ExternalName' || selector.length === 0) return health('Healthy', 'NoSelector');
+  if (service.spec.type === 'ExternalName' || selector.length === 0)
+    return health(
+      'Unknown',
+      'NoSelector',
+      'the Service selects no tasks, so Gantry cannot check its endpoints',
+    );
   if (!objects) return health('Unknown', 'TasksUnknown', 'the tasks of the Service could not be read');
   const tasks = objects.selectedBy(Task, service).filter(({ status }) => !isTerminal(status.phase));
   const ready = tasks.filter(isServing);
@@ -135,6 +140,8 @@ function backendsHealth(
   const all = [...new Set(backends.map(({ name }) => name))].flatMap((name): Health[] => {
     const service = related.objects?.named(Service, from, name);
     const found = service && endpointsHealth(service, related);
+    // The proxies observe a backend without tasks, and report it if its requests fail.
+    if (found?.reason === 'NoSelector') return [health('Healthy', found.reason)];
     return found ? [{ ...found, message: `Service ${name}: ${found.message}` }] : [];
   });
   const worst = worstOf(all);

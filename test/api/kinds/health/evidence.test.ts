@@ -217,3 +217,8 @@ test('external storage has the health of its mounts', () => {
   );
   expect(healthOf(sampleOf(names.PersistentVolume, { metadata }))).toBeUndefined();
 });
+
+test('a Service without a selector is Unknown, because no task vouches for it', () => {
+  const service = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'legacy' }, spec: {}, status: {} };
+  expect(healthOf(service, relatedIn([], nowMs))).toMatchObject({ state: 'Unknown', reason: 'NoSelector' });
+});
