@@ -97,15 +97,19 @@ function serviceProblem(observed: Observed): { cause?: Explanation | undefined; 
   const outages = outagesAfter(observed, hasLostTask ? current : undefined);
   const repeated = repeatedCause(outages);
   if (repeated && current?.reason === 'Evicted') return { cause: repeated, outages };
-  return { cause: current ?? repeated ?? (isShort ? lastingCause(job, ready) : undefined), outages };
+  return { cause: current ?? repeated ?? (isShort ? lastingCause(observed, ready) : undefined), outages };
 }
 
 /** Returns the stored problem, which lasts until the tasks are ready, or until placement for a scheduling problem. */
-function lastingCause(job: Job, ready: number): Explanation | undefined {
+function lastingCause({ job, facts }: Observed, ready: number): Explanation | undefined {
   const { problem, outages } = job.status;
   if (problem?.reason === notQueuedReason) return undefined;
-  // Report no problem if the missing tasks are only waiting in their queue.
-  if (ready > 0 && ready >= admittedTasks(job) && problem?.reason !== 'Preempted') return undefined;
+  // Report no problem if the missing tasks are only waiting in their queue. The tasks of a job that is older than
+  // its namespace's queue wait behind a scheduling gate.
+  const missing = facts.filter((fact) => fact.live && !fact.ready);
+  const areGated = missing.length > 0 && missing.every(({ task }) => task.spec.schedulingGates?.length);
+  if (ready > 0 && (ready >= admittedTasks(job) || areGated) && problem?.reason !== 'Preempted')
+    return undefined;
   if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
   return outages?.endTime === undefined ? outages : undefined;
 }
