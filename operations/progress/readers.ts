@@ -16,6 +16,7 @@ import { explainStuck, type FollowedJobs } from './job-failure.ts';
 import { jobProgress } from './job-progress.ts';
 import { type Progress, unobservedProgress } from './progress.ts';
 import { batchJobProgress, workflowProgress } from './run-progress.ts';
+import { supersededContainer } from './superseded.ts';
 import { unobservedConfig } from './unobserved-config.ts';
 import { fleetProgress, workloadProgress } from './workload-progress.ts';
 
@@ -42,10 +43,17 @@ const readers: Readonly<Record<string, Reader>> = {
 export async function readProgress(object: AnyObject, context: ReadContext): Promise<Progress> {
   const read = readers[`${object.apiVersion} ${object.kind}`] ?? readHealth;
   const hasOwnTasks = traitsOf(object).workload?.type !== 'Fleet';
-  return {
-    taskSelector: hasOwnTasks ? taskSelectorOf(object) : undefined,
-    ...(await read(object as never, context)),
-  };
+  const progress = await read(object as never, context);
+  const applied =
+    progress.state === 'done' &&
+    context.applied?.find((one) => one.object.metadata.uid === object.metadata.uid);
+  const container = applied && supersededContainer(applied.object, object);
+  if (container)
+    return {
+      state: 'stuck',
+      text: `another change replaced container ${container} before this version had rolled out; see 'gantry history'`,
+    };
+  return { taskSelector: hasOwnTasks ? taskSelectorOf(object) : undefined, ...progress };
 }
 
 /** Returns whether the object is a workload that rolls out automatically: not paused, suspended or set to OnDelete. */
