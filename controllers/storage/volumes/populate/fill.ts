@@ -109,6 +109,11 @@ export async function fillVolume(
     const message = `node ${spec.nodeName} became unreachable during the copy; the copy continues if the node returns; if its machine is gone, run 'gantry remove ${spec.nodeName}'`;
     return { reason: nodeUnreachableReason, message, isWarning: true };
   } else if (waiting?.message && waiting.reason !== 'ContainerCreating') {
+    // Without its source the task cannot start, and it would block every drain of its node.
+    if (isProblem(source) && waiting.reason === 'FailedMount') {
+      await deleteTask(task, context);
+      return { ...source, isWarning: true };
+    }
     const message = `the copy on node ${spec.nodeName} cannot start yet: ${waiting.message}`;
     return { reason: 'CopyWaiting', message, isWarning: true };
   }
