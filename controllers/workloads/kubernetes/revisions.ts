@@ -23,7 +23,9 @@ export function currentRevision(
   revisions: readonly ControllerRevision[],
 ): ControllerRevision | undefined {
   const written = (data: RevisionData): PodTemplate => asGoWrites(data).spec.template;
-  return withTemplate(revisions, written(dataOf(owner)), (revision) => written(dataIn(revision)))[0];
+  const matching = withTemplate(revisions, written(dataOf(owner)), (revision) => written(dataIn(revision)));
+  // As in Kubernetes, the highest number wins among revisions with the same template, whichever is older.
+  return matching.toSorted((left, right) => right.revision - left.revision)[0];
 }
 
 /** Returns the pod template stored in a ControllerRevision. */
