@@ -136,11 +136,12 @@ it.each([
   const metadata = { namespace, name: 'nightly' };
   await world.client.create(VolumeBackupSchedule, {
     metadata,
-    spec: { schedule: '@every 1m', retention: { last: 1 } },
+    // Up to two virtual minutes pass while a command reads or writes a file, which must not start another backup.
+    spec: { schedule: '@every 10m', retention: { last: 1 } },
   });
   await gantry(`backup ${file}`);
   await world.client.patch(VolumeBackupSchedule, metadata, merge({ spec: { retention: { last: 5 } } }));
-  for (let minute = 0; minute < 3; minute++) await world.pass(60_000);
+  for (let run = 0; run < 3; run++) await world.pass(600_000);
   await world.pass(5000);
   const before = await phases();
   expect(Object.values(before)).toEqual(['Completed', 'Completed', 'Completed']);
