@@ -59,14 +59,18 @@ async function checkWatch(world: World, client: Client): Promise<void> {
         resourceVersion = (await client.list(Task)).metadata.resourceVersion;
         expected = expected.filter(({ revision }) => revision > Number(resourceVersion));
       }
+      const resumedAt: string | undefined = resourceVersion;
       for await (const { type, object } of client.watch(Task, { resourceVersion })) {
         resourceVersion = object.metadata.resourceVersion!;
         if (type === 'BOOKMARK') continue;
+        // A watch that resumes at a revision with several events gets them all, because it may have missed some.
+        const isNext = expected[0]?.key === keyOf(object) && expected[0].revision === Number(resourceVersion);
+        if (resourceVersion === resumedAt && !isNext) continue;
         const next = expected.shift();
-        if (next?.key !== keyOf(object) || next.revision !== Number(resourceVersion))
+        if (!isNext)
           violate(
             'R2',
-            `a watch delivered ${keyOf(object)} at ${resourceVersion} instead of ${JSON.stringify(next)}`,
+            `a watch delivered ${type} ${keyOf(object)} at ${resourceVersion} instead of ${JSON.stringify(next)}`,
           );
       }
     } catch (error) {

@@ -133,6 +133,15 @@ function* services(world: World): Findings {
       job.status.stableTemplate?.spec.containers[0]?.image;
     if (fallback && isGoodImage(fallback) && !isGoodImage(image) && replicas > 0)
       yield ['rollback', `${withHealth(world, object)} is not rolled back`];
+    if (healthOf(object)?.reason === 'NodeLost')
+      yield ['stale cause', `${withHealth(world, object)}, but all nodes are up`];
+    // The tasks of a job that is older than its namespace's queue wait one by one, as under a full ResourceQuota.
+    if (
+      objects
+        .list(Task)
+        .some((task) => keyOf(task).startsWith(`${keyOf(object)}-`) && task.spec.schedulingGates)
+    )
+      continue;
     // A full queue limits the number of tasks. It holds back an update only if that needs an extra task.
     if (job && conditionOf(job.status.conditions, 'Admitted')?.status === 'False') {
       if (containers.length < replicas && containers.some(({ env }) => env['IMAGE'] !== image))

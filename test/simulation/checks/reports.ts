@@ -1,17 +1,10 @@
 /** R13: health, phases and exit codes agree with the true state. */
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { relatedIn } from '../../../api/kinds/health/related.ts';
-import {
-  Application,
-  Job,
-  Lease,
-  Node,
-  PersistentVolumeClaim,
-  VolumeBackup,
-} from '../../../api/kinds/resources.ts';
+import { Application, Job, Node, PersistentVolumeClaim, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { type Health, isWorking } from '../../../api/meta/health.ts';
-import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
+import { type KubeObject, keyOf, timestamp } from '../../../api/meta/object-meta.ts';
 import { violate } from '../kernel/trace.ts';
 import type { Command, Users } from '../scenario/users.ts';
 import type { World } from '../world/world.ts';
@@ -21,10 +14,12 @@ import { isLost, nameOf, placeOf, snapshotOf, workloads } from './truth.ts';
 /** How long a report may lag. It covers a failover of the controllers followed by the expiry of a node's lease. */
 const reportingMs = 120_000;
 
-export function reportedHealth({ objects }: World): (object: KubeObject) => Health | undefined {
-  // The API server passes this on to clients at `controllersStatusPath`.
-  const renewed = objects.get(Lease, 'kube-system/gantry-controllers')?.spec.renewTime;
-  const controllersDownSince = Date.now() - Date.parse(renewed ?? '') > 30_000 ? renewed : undefined;
+export function reportedHealth({
+  objects,
+  leaderRenewedMs,
+}: World): (object: KubeObject) => Health | undefined {
+  // The API server tells clients the same at `controllersStatusPath`.
+  const controllersDownSince = Date.now() - leaderRenewedMs > 30_000 ? timestamp(leaderRenewedMs) : undefined;
   const related = { ...relatedIn(objects.all(), Date.now()), controllersDownSince };
   return (object) => healthOf(object, related);
 }
@@ -99,6 +94,8 @@ export function checkReports(world: World, users: Users): void {
 /** Returns what a successful command has not achieved, unless a concurrent command can have undone it. */
 function unfulfilled(world: World, users: Users, command: Command): string | false {
   const { text } = command;
+  const awaitsBadImage = /^apply (?!batch|workflow)\S+ image=(crash|unready|missing) .*--wait/.test(text);
+  if (awaitsBadImage && users.ran(/--replicas 0/).length === 0) return 'that image cannot run';
   if (users.commands.at(-1) !== command || users.commands.some(({ process }) => process.isAlive))
     return false;
   const [, drained] = /^gantry drain (\S+)/.exec(text) ?? [];
@@ -109,9 +106,5 @@ function unfulfilled(world: World, users: Users, command: Command): string | fal
   if (left?.host.isReachable) return `${left.name} still runs`;
   const [, claim, node, namespace] = /^gantry volume move (\S+) --to (\S+) -n (\S+)/.exec(text) ?? [];
   const place = placeOf(world, world.objects.get(PersistentVolumeClaim, `${namespace}/${claim}`));
-  if (place && place.machine.name !== node) return `the volume is on ${place.machine.name}`;
-  return (
-    /^apply (?!batch|workflow)\S+ image=(crash|unready|missing) .*--wait/.test(text) &&
-    'that image cannot run'
-  );
+  return place !== undefined && place.machine.name !== node && `the volume is on ${place.machine.name}`;
 }

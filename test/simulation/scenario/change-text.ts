@@ -13,12 +13,12 @@ function differences(before: unknown, after: unknown, path: string): string[] {
   );
 }
 
-export function describeChange({ before, after }: Change): string {
+export function describeChange({ before, after, revision }: Change): string {
   const object = (after ?? before)!;
   if (object.kind === 'Event') {
     const [reason, message] = ['reason', 'message'].map((field) => Reflect.get(object, field));
     return `Event ${keyOf(object)} ${reason}: ${message}`;
   }
   const what = before && after ? differences(before, after, '').join(' ') : after ? 'created' : 'removed';
-  return `${object.kind} ${keyOf(object)} ${what}`;
+  return `${object.kind} ${keyOf(object)} @${revision} ${what}`;
 }

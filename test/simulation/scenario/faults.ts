@@ -1,4 +1,4 @@
-/** The steps that inject a fault. Durations are in seconds. */
+/** The steps that inject a fault. Durations are in seconds, and the node `busy` is the one on which a task changed last. */
 import { Volume } from 'memfs';
 import { kernel } from '../kernel/kernel.ts';
 import { isNamed } from '../world/network.ts';
@@ -50,7 +50,7 @@ export const faults: Record<string, (world: World, words: string[]) => unknown> 
   },
   destroy(world, [name]) {
     loseVolumes(world, name);
-    world.machine(name)!.isGone = true;
+    Object.assign(world.machine(name)!, { isGone: true, isDestroyed: true });
   },
   /** `clock n1 -300` sets the clock wrong until the faults end. */
   clock(world, [hosts, seconds]) {

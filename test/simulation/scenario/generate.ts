@@ -182,9 +182,9 @@ const faults = [
   'lose-response [controllers|controllers|command|COMPONENT] after-write [1|1|2|2|3|4|5|7|10]',
   'stall [controllers|controllers|COMPONENT] [2|10|30] [all|tasks|tasks|jobs|nodes|persistentvolumeclaims|persistentvolumes]',
   'pause COMPONENT [5|20|40]',
-  'partition [NODE|NODE|NODE|SERVER|n1,n2,n3] [10|30|100|200]',
-  'power-off [NODE|NODE|SERVER] [5|30|100|200]',
-  '[lose-disk NODE|lose-volumes NODE|destroy n[2|3]]',
+  'partition [busy|busy|NODE|SERVER|n1,n2,n3] [10|30|100|200]',
+  'power-off [busy|busy|NODE|SERVER] [5|30|100|200]',
+  '[lose-disk|lose-volumes|destroy] [busy|NODE]',
   'clock [NODE|SERVER] [-|+][30|300|3600]',
   '[outage [backups|git|cloud] [20|100]|compact]',
 ];
@@ -201,7 +201,7 @@ export function generateScenario(seed: number): string[] {
   if (names.some((name) => features[name]!.usesVolumes) && !names.some((name) => claims[name]))
     names.push(pick(Object.keys(claims)));
   const chosen = Object.entries(features).flatMap(([name, feature]) => (names.includes(name) ? feature : []));
-  const chosenFaults = shuffled(faults, random).slice(0, pick([1, 2, 3, 4]));
+  const chosenFaults = shuffled(faults, random).slice(0, pick([2, 3, 4]));
   const variables: Record<string, string> = {
     CLAIM: `[${names.flatMap((name) => claims[name] ?? []).join('|')}]`,
     COMPONENT: '[SERVER/[api|controllers|scheduler]|NODE/agent]',
@@ -228,7 +228,9 @@ export function generateScenario(seed: number): string[] {
     const tenant = pick(active);
     const round = [pick(pick(chosen).actions), ...(random.next() < 0.5 ? [pick(chosenFaults)] : [])];
     for (const pattern of shuffled(round, random))
-      steps.push(...expand(`${pattern}[|; wait [1|3|10|20|40]]`, tenant));
+      steps.push(
+        ...expand(`${pattern}[|; wait [1|1|3|3|10|20|40|${names.includes('backups') ? 130 : 20}]]`, tenant),
+      );
   }
   if (random.next() < 0.1) steps.push(`diagnose ${pick(breakages)}`);
   return steps;

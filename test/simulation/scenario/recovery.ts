@@ -50,7 +50,8 @@ async function duties(world: World, users: Users): Promise<string[]> {
   for (const machine of world.machines) {
     const node = objects.get(Node, machine.name);
     const isOwn = own.includes(machine);
-    if (machine.isGone && node && isOwn) commands.push(`remove ${machine.name} --keep-volumes --force`);
+    if (machine.isGone && node && (isOwn || machine.isDestroyed))
+      commands.push(`remove ${machine.name} --keep-volumes --force`);
     // The agent of a removed node registers again when it restarts.
     else if (!node && isOwn && kernel.nowMs - machine.bootedMs > 30_000) machine.powerOff(1000);
     else if (

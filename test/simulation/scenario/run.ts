@@ -27,7 +27,10 @@ async function runStep(world: World, users: Users, step: string): Promise<unknow
   if (first === 'wait') return delay(Number(words[0]) * 1000);
   if (faults[first]) {
     trace.count(`fault ${first}`);
-    return faults[first](world, words);
+    return faults[first](
+      world,
+      words.map((word) => (word === 'busy' ? world.busyNode : word)),
+    );
   }
   if (!first.endsWith(':')) throw new Error(`unknown step "${step}"`);
   const user = first.slice(0, -1);

@@ -34,6 +34,8 @@ export class Machine extends SupervisedHost {
   readonly address: string;
   readonly labels: Record<string, string>;
   runtime = new ModelRuntime(this);
+  /** Whether a fault has destroyed the machine, as opposed to its pool releasing it. */
+  isDestroyed = false;
   readonly #number: number;
   readonly #addresses = new Map<string, string>();
 

@@ -1,5 +1,5 @@
 /** Everything that exists in one run: the cluster's machines and store, and the services outside the cluster. */
-import { Task } from '../../../api/kinds/resources.ts';
+import { Lease, Task } from '../../../api/kinds/resources.ts';
 import { kernel, self } from '../kernel/kernel.ts';
 import { Machine } from './machine.ts';
 import { Network } from './network.ts';
@@ -35,6 +35,10 @@ export class World {
   readonly outages = new Map<string, number>();
   /** The directories of the volumes that a fault has destroyed. */
   readonly lostPaths = new Set<string>();
+  /** When the controllers last renewed their Lease. */
+  leaderRenewedMs = Date.now();
+  /** The node of the task that changed last. A fault there is likely to interrupt something. */
+  busyNode = 'n1';
 
   readonly onStart: ((container: Container) => void)[] = [runProgramOf];
   /** Called when a node signals or kills a running container. */
@@ -43,7 +47,13 @@ export class World {
   readonly onRow: ((container: Container, found: string, row: string) => void)[] = [];
 
   constructor(size: { servers: number; nodes: number }) {
-    this.objects.onChange(Task, ({ after }) => after && this.tasks.set(after.metadata.uid!, after));
+    this.objects.onChange(Task, ({ after }) => {
+      if (after) this.tasks.set(after.metadata.uid!, after);
+      this.busyNode = after?.spec.nodeName ?? this.busyNode;
+    });
+    this.objects.onChange(Lease, ({ after }) => {
+      if (after?.metadata.name === 'gantry-controllers') this.leaderRenewedMs = Date.now();
+    });
     for (let number = 1; number <= size.servers; number++) this.servers.push(new Server(`s${number}`, this));
     for (const server of this.servers) server.powerOn();
     for (let number = 1; number <= size.nodes; number++) this.addMachine(`n${number}`);
