@@ -16,7 +16,7 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { listResponse } from '../responses/list-response.ts';
 import { objectResponse } from '../responses/object-response.ts';
-import { leaderLeaseKeys } from './leader-leases.ts';
+import { leaderLeaseKeys } from '../watch/leader-leases.ts';
 
 export function isComponentsPath({ group, resource }: Call['path']): boolean {
   return group === componentStatusKind.group && resource === componentStatusKind.plural;

@@ -2,8 +2,8 @@
 import type { Clock } from '../../../lib/clock.ts';
 import type { Lease } from '../../kinds/control-plane/lease.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
-import type { KindCache } from '../watch/kind-cache.ts';
-import type { WatchCache } from '../watch/watch-cache.ts';
+import type { KindCache } from './kind-cache.ts';
+import type { WatchCache } from './watch-cache.ts';
 
 /** The key of each leader's Lease, by the name of the component in Kubernetes. */
 export const leaderLeaseKeys = {
