@@ -108,7 +108,7 @@ export function findProblems(
   const rootOf = (object: KubeObject): KubeObject =>
     trace(object)
       .chain.map((each) => workloadOf(each, graph))
-      // An object that was stopped on purpose is no problem by itself, but it is the cause if others need it.
+      // An object that was stopped on purpose counts as a problem only if other objects need it.
       .findLast(
         (each) =>
           isProblem(graph.health(each)) || (graph.health(each)?.state === 'Suspended' && trace(each).cause),

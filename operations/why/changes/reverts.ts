@@ -36,7 +36,7 @@ export function revertOf(changes: readonly RecentChange[], graph: ObjectGraph): 
   return inSequence([...undos, ...changes.flatMap((change) => restartsAfter(change, graph))]);
 }
 
-/** Restarts each job that has read the wrong value, unless it follows its settings by itself. */
+/** Restarts each job that has read the wrong value, unless it has `update.follow: settings`. */
 function restartsAfter(change: RecentChange, graph: ObjectGraph): Remedy[] {
   const { object, before, after, timeMs } = change;
   if (!before || !after) return [];

@@ -24,7 +24,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 import { backendsOf, basisText, type Connection, serversOf, targetText } from './connections.ts';
 
 export interface Fault {
-  /** Whether the other end serves nobody, serves in part, or cannot be reached by this client. */
+  /** Whether the dependency is down, is degraded, or cannot be reached by this client. */
   type: 'Down' | 'Impaired' | 'Unreachable';
   /** Follows the name of the other end, as in `is down`. */
   summary: string;
