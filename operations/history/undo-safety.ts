@@ -9,6 +9,7 @@
 
 import { hasWorkingPassword, scheduleLabel, targetSecretKeys } from '../../api/kinds/backups/backup-names.ts';
 import { backupsAtRisk } from '../../api/kinds/backups/retention-changes.ts';
+import { splitAnnotations } from '../../api/kinds/health/reported-annotations.ts';
 import { artifactOwnerUids, loweredRunLimit } from '../../api/kinds/jobs/run-retention.ts';
 import {
   autoscalerTargetOf,
@@ -94,10 +95,14 @@ export async function planConsequences(client: Client, rewind: Rewind): Promise<
   };
 }
 
-/** Returns the labels and annotations that an undo writes. Those that describe stored data keep their live values. */
+/** Returns the labels and annotations that an undo writes. Those that describe stored data or health keep their live values. */
 export function undoneMetadata(rewind: Rewind): Pick<ObjectMeta, 'labels' | 'annotations'> {
   const { now, wanted } = rewind;
-  const { labels, annotations } = wanted.metadata;
+  const { labels } = wanted.metadata;
+  const annotations = {
+    ...splitAnnotations(wanted.metadata.annotations).desired,
+    ...splitAnnotations(now?.metadata.annotations).reported,
+  };
   if (!now)
     return isOf(rewind, PersistentVolume)
       ? { labels, annotations: { ...annotations, [unconfirmedAnnotation]: 'true' } }

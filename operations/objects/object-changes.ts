@@ -1,4 +1,5 @@
 /** Computes the field-by-field differences between two versions of an object. Pure functions. */
+import { splitAnnotations } from '../../api/kinds/health/reported-annotations.ts';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject, sameJson, sortedJson } from '../../lib/json.ts';
@@ -24,8 +25,9 @@ export function changesBetween(before: AnyObject, after: AnyObject): Change[] {
 }
 
 function contentOf({ status: _status, metadata, ...rest }: AnyObject): Json {
-  const { labels = {}, annotations: all = {} } = metadata;
-  const { [lastAppliedAnnotation]: _applied, [followedAnnotation]: _followed, ...annotations } = all;
+  const { labels = {} } = metadata;
+  const { desired } = splitAnnotations(metadata.annotations);
+  const { [lastAppliedAnnotation]: _applied, [followedAnnotation]: _followed, ...annotations } = desired;
   return { ...withSettingsApart(rest), metadata: { labels, annotations } } as Json;
 }
 

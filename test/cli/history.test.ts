@@ -1,6 +1,6 @@
 // @module-tag ci
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { ConfigMap, Job, Lease, PersistentVolume, Secret } from '../../api/kinds/resources.ts';
+import { ConfigMap, Ingress, Job, Lease, PersistentVolume, Secret } from '../../api/kinds/resources.ts';
 import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -104,6 +104,24 @@ test('history attributes a change by a controller to the cluster', async () => {
   expect((await line.gantry('history job/web')).out).toMatch(
     /\n\d+ +v2 +\d+s +the cluster +spec\.replicas: 2 → 1/,
   );
+});
+
+test('undo keeps what the controllers report about an Ingress now', async () => {
+  const { client } = line.cluster;
+  const backend = (name) => ({ defaultBackend: { service: { name, port: { number: 80 } } } });
+  const patch = (body) => client.patch(Ingress, key, { type: 'merge', body });
+  const annotations = { team: 'shop', 'gantry.dev/ready-backends': '1/1' };
+  await client.create(Ingress, { metadata: { ...key, annotations }, spec: backend('web') });
+  await patch({ spec: backend('website') });
+  const reported = {
+    'gantry.dev/ready-backends': '0/1',
+    'gantry.dev/problems': 'NoEndpoints: none is ready',
+  };
+  await patch({ metadata: { annotations: reported } });
+  expect((await line.gantry('undo ingress/web --to-revision v1')).out).toMatch(
+    /reverted: spec.defaultBackend.service.name: website → web\n$/,
+  );
+  expect((await client.get(Ingress, key)).metadata.annotations).toMatchObject({ team: 'shop', ...reported });
 });
 
 test('undo recreates a deleted object', async () => {

@@ -2,13 +2,13 @@
 
 import type { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { splitAnnotations } from '../../../api/kinds/health/reported-annotations.ts';
 import { Ingress } from '../../../api/kinds/resources.ts';
 import {
   certificateExpiryAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../../../api/kinds/services/ingress-columns.ts';
-import { requestsFailingAnnotation } from '../../../api/kinds/services/request-failure.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Change } from '../../../client/informer.ts';
 import type { Problem } from './routes.ts';
@@ -62,18 +62,6 @@ export function isStatusOnlyChange(change: Change<KubeObject>): boolean {
   return isDeepStrictEqual(desiredStateOf(change.old as Ingress), desiredStateOf(change.object as Ingress));
 }
 
-const reports = [
-  readyBackendsAnnotation,
-  certificateExpiryAnnotation,
-  problemsAnnotation,
-  requestsFailingAnnotation,
-];
-
-function desiredStateOf({ metadata: { uid, deletionTimestamp, annotations = {} }, spec }: Ingress): unknown {
-  return [
-    uid,
-    deletionTimestamp,
-    spec,
-    Object.entries(annotations).filter(([name]) => !reports.includes(name)),
-  ];
+function desiredStateOf({ metadata: { uid, deletionTimestamp, annotations }, spec }: Ingress): unknown {
+  return [uid, deletionTimestamp, spec, splitAnnotations(annotations).desired];
 }
