@@ -89,12 +89,9 @@ export function lacksInput(world: World, { kind, metadata, spec }: Workload['obj
         );
   const hasSource = ({ spec: { dataSourceRef: source } }: PersistentVolumeClaim) =>
     !source ||
-    (world.lostPaths.size === 0 &&
-      objects
-        .all()
-        .some(
-          (one) => nameOf(one) === `${source.kind} ${metadata.namespace}/${source.name}` && isUsable(one),
-        ));
+    objects
+      .all()
+      .some((one) => nameOf(one) === `${source.kind} ${metadata.namespace}/${source.name}` && isUsable(one));
   return (
     (nodeSelector?.['pool'] !== undefined &&
       objects.list(NodePool).every((pool) => pool.metadata.deletionTimestamp)) ||

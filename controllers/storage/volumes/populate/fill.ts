@@ -14,8 +14,11 @@ import {
 } from '../../../../api/kinds/storage/data-source.ts';
 import { awaitsDirectory } from '../../../../api/kinds/storage/directory-volume.ts';
 import {
+  dataMissingAnnotation,
   dataTaskLabel,
   dataTaskVolumes,
+  hasDataAnnotation,
+  isDataMissing,
   volumeProtection,
 } from '../../../../api/kinds/storage/volume-names.ts';
 import { hasReason, undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
@@ -83,6 +86,10 @@ export async function fillVolume(
   }
   if (!task) return isProblem(source) ? { ...source, isWarning: true } : startTask(volume, source, context);
   const { spec, status } = task;
+  if (isDataMissing(volume)) {
+    await deleteTask(task, context);
+    return startingAgain(spec.nodeName);
+  }
   const { waiting, terminated } = status.containerStatuses?.[0]?.state ?? {};
   if (status.phase === 'Succeeded') {
     if (await areVolumesIntact(task, context))
@@ -133,6 +140,11 @@ const copying = (node = ''): FillState => ({
   message: `copying the data on node ${node}`,
 });
 
+const startingAgain = (node = ''): FillState => ({
+  reason: 'Provisioning',
+  message: `node ${node} has lost the unfinished copy, so the copy starts again`,
+});
+
 async function startTask(
   volume: PersistentVolume,
   source: SourceData,
@@ -153,6 +165,11 @@ async function startTask(
   const name = taskNameOf(volume);
   if (await client.get(Task, { namespace: systemNamespace, name }).catch(undefinedIfNotFound))
     return copying(node);
+  if (isDataMissing(live)) {
+    // The agent creates the volume again. No earlier task is left whose success could mark the empty volume as filled.
+    await annotate(live, { [hasDataAnnotation]: null, [dataMissingAnnotation]: null }, context);
+    return startingAgain(node);
+  }
   const work = await source.work({ name, node, volume: volume.metadata.name }, context);
   const script = `find ${targetPath} -mindepth 1 -delete\n(\n${work.script}\n)\nsync -f ${targetPath}`;
   const mounts = { ...work.mounts, [targetPath]: { persistentVolume: { name: volume.metadata.name } } };

@@ -167,6 +167,11 @@ function sourceOf({ spec }: VolumeSnapshotContent, { cache }: Caches): SourceDat
       reason: 'SourceNotFound',
       message: `the claim's volume ${name} was deleted or replaced; take a new snapshot`,
     };
+  if (isDataMissing(volume))
+    return {
+      reason: 'SourceNotReady',
+      message: `the data of the claim's volume ${name} is missing from node ${nodeOfVolume(volume)}`,
+    };
   return {
     bytes: bytesOf(volume),
     node: nodeOfVolume(volume),
