@@ -51,16 +51,16 @@ export const heldOutBreakages: Record<string, Breakage> = {
       shop.apply({
         apiVersion: 'networking.k8s.io/v1',
         kind: 'NetworkPolicy',
-        metadata: { name: 'stores-only' },
-        // The policy allows both stores, and forgets DNS.
+        metadata: { name: 'database-only' },
+        // The policy forgets Redis.
         spec: {
           podSelector: { matchLabels: { app: 'web' } },
           policyTypes: ['Egress'],
-          egress: [{ ports: [{ port: 5432 }, { port: 6379 }] }],
+          egress: [{ ports: [{ port: 5432 }] }],
         },
       }),
-    repair: (shop) => shop.gantry('delete', 'networkpolicy/stores-only'),
-    cause: [/stores-only/],
+    repair: (shop) => shop.gantry('delete', 'networkpolicy/database-only'),
+    cause: [/database-only/],
   },
   'read-only-database': {
     inject: setReadOnly('on'),
