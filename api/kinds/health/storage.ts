@@ -12,6 +12,7 @@ import type {
   VolumeBackupSchedule,
   VolumeSnapshot,
 } from '../resources.ts';
+import { nodeUnreachableReason } from '../storage/data-source.ts';
 import { isSharedVolume, replicasAnnotation } from '../storage/shared-storage.ts';
 import { unobservedHealth } from '../storage/unobserved-volume.ts';
 import {
@@ -144,15 +145,12 @@ export function operationHealth({ status }: VolumeOperation): Health {
     lastTransitionTime,
   } = conditions.find(({ type }) => ['Ready', 'Complete', 'Completed'].includes(type)) ?? {};
   if (phase === 'Unknown') return withSince(health(phase, reason, message), lastTransitionTime);
-  const isComplete = phase === 'Completed' || phase === 'Succeeded';
-  return withSince(
-    health(
-      phase === 'Failed' || phase === 'Missing' ? 'Failed' : isComplete ? 'Complete' : 'Progressing',
-      reason,
-      message,
-    ),
-    completionTime,
-  );
+  if (phase === 'Failed' || phase === 'Missing')
+    return withSince(health('Failed', reason, message), completionTime);
+  if (phase === 'Completed' || phase === 'Succeeded')
+    return withSince(health('Complete', reason, message), completionTime);
+  // An operation that waits for an unreachable node may never go on without an administrator.
+  return health(reason === nodeUnreachableReason ? 'Unavailable' : 'Progressing', reason, message);
 }
 
 /** How long an access to a backup target counts as evidence. Daily backups renew it in time. */

@@ -58,7 +58,7 @@ function leaseProblem({ leaders }: Backend, key: string): string | undefined {
 }
 
 /** How long the controllers' Lease may go without a renewal. A standby takes over well within this time. */
-const failoverMs = 30_000;
+export const failoverMs = 30_000;
 
 export function controllersStatus({ leaders }: Backend): ControllersStatus {
   const key = leaderLeaseKeys['controller-manager'];

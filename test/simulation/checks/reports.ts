@@ -1,12 +1,24 @@
 /** R13: health, phases and exit codes agree with the true state. */
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { relatedIn } from '../../../api/kinds/health/related.ts';
-import { Application, Job, Node, PersistentVolumeClaim, VolumeBackup } from '../../../api/kinds/resources.ts';
+import {
+  Application,
+  Job,
+  Node,
+  PersistentVolumeClaim,
+  VolumeBackup,
+  VolumeMove,
+  VolumeRestore,
+} from '../../../api/kinds/resources.ts';
+import { selectedNodeAnnotation } from '../../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { type Health, isWorking } from '../../../api/meta/health.ts';
 import { type KubeObject, keyOf, timestamp } from '../../../api/meta/object-meta.ts';
+import { failoverMs } from '../../../api/server/computed/component-statuses.ts';
+import { stagingName } from '../../../controllers/storage/backups/restore/decide.ts';
 import { violate } from '../kernel/trace.ts';
 import type { Command, Users } from '../scenario/users.ts';
+import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { forbidLasting } from './lasting.ts';
 import { isLost, nameOf, placeOf, snapshotOf, workloads } from './truth.ts';
@@ -19,7 +31,8 @@ export function reportedHealth({
   leaderRenewedMs,
 }: World): (object: KubeObject) => Health | undefined {
   // The API server tells clients the same at `controllersStatusPath`.
-  const controllersDownSince = Date.now() - leaderRenewedMs > 30_000 ? timestamp(leaderRenewedMs) : undefined;
+  const controllersDownSince =
+    Date.now() - leaderRenewedMs > failoverMs ? timestamp(leaderRenewedMs) : undefined;
   const related = { ...relatedIn(objects.all(), Date.now()), controllersDownSince };
   return (object) => healthOf(object, related);
 }
@@ -57,11 +70,39 @@ export function* falseHealth(world: World): Generator<string> {
   }
 }
 
+/** Returns the volume operations that have begun, each with the machines without which it cannot go on. */
+function* operationsUnderway(world: World): Generator<[KubeObject, (Machine | undefined)[]]> {
+  const { objects } = world;
+  const machineOf = ({ metadata }: KubeObject, claim: string) =>
+    placeOf(world, objects.get(PersistentVolumeClaim, `${metadata.namespace}/${claim}`))?.machine;
+  for (const backup of objects.list(VolumeBackup))
+    if (backup.status.phase !== 'Pending') yield [backup, [machineOf(backup, backup.spec.claimName)]];
+  for (const restore of objects.list(VolumeRestore)) {
+    const staging = objects.get(
+      PersistentVolumeClaim,
+      `${restore.metadata.namespace}/${stagingName(restore)}`,
+    );
+    yield [restore, [world.machine(staging?.metadata.annotations?.[selectedNodeAnnotation])]];
+    if (restore.status.phase === 'Switching') yield [restore, [machineOf(restore, restore.spec.claimName)]];
+  }
+  for (const move of objects.list(VolumeMove))
+    if (move.status.phase !== 'Pending' && !move.status.switchTime)
+      yield [move, [move.status.sourceNode, move.status.targetNode].map((name) => world.machine(name))];
+}
+
+function* falseProgress(world: World): Generator<string> {
+  for (const [operation, machines] of operationsUnderway(world)) {
+    const lost = machines.find((machine) => machine && !machine.isReachable);
+    if (lost && reportedHealth(world)(operation)?.state === 'Progressing')
+      yield `${nameOf(operation)} is Progressing although it needs node ${lost.name}, which is unreachable`;
+  }
+}
+
 export function checkReports(world: World, users: Users): void {
   // Without an API server, users see no health at all.
-  void forbidLasting('R13 health', reportingMs, () =>
-    world.servers.some(({ isReachable }) => isReachable) ? falseHealth(world) : [],
-  );
+  const hasServer = () => world.servers.some(({ isReachable }) => isReachable);
+  void forbidLasting('R13 health', reportingMs, () => (hasServer() ? falseHealth(world) : []));
+  void forbidLasting('R13 progress', reportingMs, () => (hasServer() ? falseProgress(world) : []));
   void forbidLasting('R13 waiting', reportingMs, () =>
     users
       .ran(/gantry (drain|remove)/)

@@ -37,6 +37,7 @@ const workload = (name: string, reference: string, more: string[] = []): Feature
   actions: [...rollouts(name, reference), ...more],
 });
 const target = 'admin: gantry volume backup-target https://backups.example.com/bucket';
+const queueLabel = 'admin: gantry label namespace amber gantry.dev/queue=small --overwrite';
 
 /** The features that provide claims, with the name of such a claim. */
 const claims: Record<string, string> = { db: 'data-db-[0|0|1]', cache: 'data-cache-[0|1]', files: 'files' };
@@ -53,11 +54,10 @@ const features: Record<string, Feature> = {
   ]),
   canary: workload('canary', 'job/canary', ['TENANT: gantry rollout promote job/canary']),
   'default-queue': {
-    setUp: ['admin: apply queues; admin: apply tenant name=amber; amber: apply [web|api] replicas=2'],
-    actions: [
-      'admin: gantry label namespace amber gantry.dev/queue=small --overwrite',
-      'amber: apply [web|api] image=[1|2|3] replicas=[1|2|5]',
+    setUp: [
+      `admin: apply queues; admin: apply tenant name=amber; [|${queueLabel}; wait 3;] amber: apply [web|api|db] replicas=[2|5]`,
     ],
+    actions: [queueLabel, 'amber: apply [web|api|db] image=[1|2|3] replicas=[1|2|5|5]'],
   },
   daemon: {
     setUp: ['TENANT: apply daemon'],
@@ -155,6 +155,13 @@ const features: Record<string, Feature> = {
       'TENANT: push main image=[1|2|3] [|worker=yes]; TENANT: gantry app sync shop',
       'TENANT: [push fix image=IMAGE|delete-branch fix]',
       'TENANT: gantry [app rollback shop|app rollback shop|app delete shop|delete tasks --all --no-wait]',
+    ],
+  },
+  projects: {
+    setUp: [],
+    actions: [
+      'TENANT: apply blog image=IMAGE replicas=[1|2] [|worker=yes] --project-name=blog [|--prune] [|--wait|--atomic --wait]',
+      'TENANT: gantry [app rollback blog|app delete blog|delete job/blog]',
     ],
   },
   restore: {

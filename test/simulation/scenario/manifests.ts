@@ -84,6 +84,14 @@ function steps(name: string, { image, ...settings }: Settings) {
   ];
 }
 
+/** The objects of an application: a service with its name and, with `worker=yes`, a database. */
+const application =
+  (name: string, database: string) =>
+  ({ worker, ...settings }: Settings) => [
+    serviceJob(name, settings, { update: { progressDeadlineSeconds: 90 } }),
+    ...(worker ? [claim(database), serviceJob(database, { claim: database })] : []),
+  ];
+
 const manifests: Record<string, (settings: Settings) => object[]> = {
   web: (settings) => [serviceJob('web', settings, { disruption: { maxUnavailable: 1 } }), service('web')],
   single: (settings) => [
@@ -142,10 +150,8 @@ const manifests: Record<string, (settings: Settings) => object[]> = {
       spec: { schedule: '* * * * *', retention: { last: Number(keep) } },
     }),
   ],
-  shop: ({ worker, ...settings }) => [
-    serviceJob('shop', settings, { update: { progressDeadlineSeconds: 90 } }),
-    ...(worker ? [claim('orders'), serviceJob('orders', { claim: 'orders' })] : []),
-  ],
+  shop: application('shop', 'orders'),
+  blog: application('blog', 'posts'),
   /** A chain of services for `gantry why`: front calls middle, which calls back. */
   chain: () => {
     const calling = (name: string, upstream: string, main: object = {}) =>
