@@ -7,7 +7,12 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { jobHealth } from '../jobs/job-health.ts';
 import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
-import { backendsCell, certificateExpiryAnnotation, problemsOf } from '../services/ingress-columns.ts';
+import {
+  backendsCell,
+  certificateExpiryAnnotation,
+  certificateExpiryTimeAnnotation,
+  problemsOf,
+} from '../services/ingress-columns.ts';
 import { withRequestFailure } from '../services/request-failure.ts';
 import { closedPortReason } from '../tasks/listening-ports.ts';
 import { targetPortNumber } from '../tasks/target-port.ts';
@@ -158,7 +163,10 @@ function certificateHealth(
   nowMs: number,
 ): Health | undefined {
   const lastDay = annotations[certificateExpiryAnnotation];
-  if (Date.parse(`${lastDay}T23:59:59Z`) < nowMs)
+  const time = annotations[certificateExpiryTimeAnnotation];
+  // The controllers of earlier Gantry releases update only the date.
+  const expiry = time?.startsWith(`${lastDay}T`) ? time : `${lastDay}T23:59:59Z`;
+  if (Date.parse(expiry) < nowMs)
     return health('Degraded', 'CertificateExpired', `a TLS certificate expired on ${lastDay}`);
   const [state, message] = splitAtColon(annotations[certificateStatusAnnotation] ?? '');
   if (state === 'failed') return health('Degraded', 'CertificateFailed', message);

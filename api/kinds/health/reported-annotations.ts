@@ -2,6 +2,7 @@
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import {
   certificateExpiryAnnotation,
+  certificateExpiryTimeAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../services/ingress-columns.ts';
@@ -10,6 +11,7 @@ import { requestsFailingAnnotation } from '../services/request-failure.ts';
 const reported: ReadonlySet<string> = new Set([
   readyBackendsAnnotation,
   certificateExpiryAnnotation,
+  certificateExpiryTimeAnnotation,
   certificateStatusAnnotation,
   problemsAnnotation,
   requestsFailingAnnotation,

@@ -15,6 +15,11 @@ export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
  */
 export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';
 /**
+ * Annotation on Ingress and Gateway, set by their controllers. The time at which the first TLS certificate expires,
+ * such as `2027-03-24T10:00:00Z`.
+ */
+export const certificateExpiryTimeAnnotation = 'gantry.dev/certificate-end-time';
+/**
  * Annotation on Ingress, set by the ingress controller. One problem on each line, such as `HostTaken: host
  * shop.example: …`, because the status of an Ingress has no conditions.
  */

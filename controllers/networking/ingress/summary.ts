@@ -6,10 +6,11 @@ import { splitAnnotations } from '../../../api/kinds/health/reported-annotations
 import { Ingress } from '../../../api/kinds/resources.ts';
 import {
   certificateExpiryAnnotation,
+  certificateExpiryTimeAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../../../api/kinds/services/ingress-columns.ts';
-import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { type KubeObject, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Change } from '../../../client/informer.ts';
 import type { Problem } from './routes.ts';
 
@@ -42,10 +43,15 @@ export function changedAnnotations(
   { metadata: { annotations = {} } }: KubeObject,
   { backends, certificates, problems = [] }: Summary,
 ): Record<string, string | null> {
-  const days = certificates.map(({ validTo }) => new Date(validTo).toJSON()?.slice(0, 10));
+  const [expiry] = certificates
+    .map(({ validTo }) => Date.parse(validTo))
+    .filter(Number.isFinite)
+    .map(timestamp)
+    .sort();
   const wanted = {
     [readyBackendsAnnotation]: `${[...backends.values()].filter(Boolean).length}/${backends.size}`,
-    [certificateExpiryAnnotation]: days.sort()[0] ?? null,
+    [certificateExpiryAnnotation]: expiry?.slice(0, 10) ?? null,
+    [certificateExpiryTimeAnnotation]: expiry ?? null,
     [problemsAnnotation]: problems.slice(0, maxProblems).map(lineOf).join('\n') || null,
   };
   return Object.fromEntries(

@@ -1,5 +1,8 @@
 /** Tests the columns that `gantry get` shows for Ingresses and Gateways. */
+import type { X509Certificate } from 'node:crypto';
 import { expect, it } from 'vitest';
+import { ingressHealth } from '../../../../api/kinds/health/networking.ts';
+import type { Ingress } from '../../../../api/kinds/resources.ts';
 import {
   backendsCell,
   certificateCell,
@@ -54,6 +57,15 @@ it('a Gateway shows the ready Services of its accepted routes and when its certi
   ];
   const { summary } = decideGateway(gateway([https('cert')]), worldOf({ httpRoutes, secrets }));
   expect(cellsOf(summary)).toEqual(['1/2', until]);
+});
+
+it('an Ingress is Degraded from the second at which its certificate expires', () => {
+  const validTo = 'Mar 24 10:00:00 2027 GMT';
+  const certificates = [{ validTo: 'Apr 01 00:00:00 2027 GMT' }, { validTo }] as X509Certificate[];
+  const shown = having(changedAnnotations(having({}), { ...emptySummary(), certificates }));
+  const reasonAfter = (ms: number) =>
+    ingressHealth(shown as Ingress, { nowMs: Date.parse(validTo) + ms }).reason;
+  expect([reasonAfter(-1000), reasonAfter(1000)]).toEqual(['Ready', 'CertificateExpired']);
 });
 
 it('the expiry annotation is removed with the certificate', () => {
