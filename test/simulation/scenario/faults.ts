@@ -10,9 +10,9 @@ const hostsNamed = (world: World, names = '') =>
 const processesNamed = (world: World, pattern = '') =>
   world.hosts.flatMap(({ processes }) => [...processes]).filter((process) => isNamed(process, pattern));
 
-function loseVolumes(world: World, name: string | undefined): void {
+function loseVolumes(world: World, [name, downSeconds = '30']: string[]): void {
   const machine = world.machine(name)!;
-  machine.powerOff(30_000);
+  machine.powerOff(Number(downSeconds) * 1000);
   for (const path of machine.volumePaths()) {
     world.lostPaths.add(path);
     machine.disk.rmSync(path, { recursive: true });
@@ -43,14 +43,15 @@ export const faults: Record<string, (world: World, words: string[]) => unknown> 
   'power-off'(world, [hosts, seconds]) {
     for (const host of hostsNamed(world, hosts)) host.powerOff(Number(seconds) * 1000);
   },
-  'lose-volumes': (world, [name]) => loseVolumes(world, name),
-  'lose-disk'(world, [name]) {
-    loseVolumes(world, name);
-    world.machine(name)!.disk = new Volume();
+  /** `lose-volumes n1 5`: the node is back after 5 seconds, without its volumes. */
+  'lose-volumes': loseVolumes,
+  'lose-disk'(world, words) {
+    loseVolumes(world, words);
+    world.machine(words[0])!.disk = new Volume();
   },
-  destroy(world, [name]) {
-    loseVolumes(world, name);
-    Object.assign(world.machine(name)!, { isGone: true, isDestroyed: true });
+  destroy(world, words) {
+    loseVolumes(world, words);
+    Object.assign(world.machine(words[0])!, { isGone: true, isDestroyed: true });
   },
   /** `clock n1 -300` sets the clock wrong until the faults end. */
   clock(world, [hosts, seconds]) {

@@ -38,6 +38,8 @@ const workload = (name: string, reference: string, more: string[] = []): Feature
 });
 const target = 'admin: gantry volume backup-target https://backups.example.com/bucket';
 const queueLabel = 'admin: gantry label namespace amber gantry.dev/queue=small --overwrite';
+const applyProject =
+  'TENANT: apply blog image=IMAGE replicas=[1|2] [|worker=yes] --project-name=blog [|--prune] [|--wait|--atomic --wait]';
 
 /** The features that provide claims, with the name of such a claim. */
 const claims: Record<string, string> = { db: 'data-db-[0|0|1]', cache: 'data-cache-[0|1]', files: 'files' };
@@ -158,14 +160,15 @@ const features: Record<string, Feature> = {
     ],
   },
   projects: {
-    setUp: [],
+    setUp: [applyProject],
     actions: [
-      'TENANT: apply blog image=IMAGE replicas=[1|2] [|worker=yes] --project-name=blog [|--prune] [|--wait|--atomic --wait]',
+      applyProject,
+      applyProject,
       'TENANT: gantry [app rollback blog|app delete blog|delete job/blog]',
     ],
   },
   restore: {
-    setUp: ['wait 10', 'admin: gantry backup /cluster.backup'],
+    setUp: ['wait 20', 'admin: gantry backup /cluster.backup'],
     actions: [
       'admin: gantry [backup /cluster.backup|restore /cluster.backup --yes|restore /cluster.backup --yes [|--namespace TENANT]]',
     ],
@@ -191,7 +194,7 @@ const faults = [
   'pause COMPONENT [5|20|40]',
   'partition [busy|busy|NODE|SERVER|n1,n2,n3] [10|30|100|200]',
   'power-off [busy|busy|NODE|SERVER] [5|30|100|200]',
-  '[lose-disk|lose-volumes|destroy] [busy|NODE]',
+  '[lose-disk [busy|NODE] [5|30]|lose-volumes [busy|NODE] [5|30]|destroy [busy|NODE]]',
   'clock [NODE|SERVER] [-|+][30|300|3600]',
   '[outage [backups|git|cloud] [20|100]|compact]',
 ];

@@ -24,7 +24,10 @@ export async function recover(world: World, users: Users): Promise<void> {
   endFaults(world);
   trace.add(() => 'the faults have ended');
   const deadlineMs = kernel.nowMs + convergenceMs;
-  for (let settledRounds = 0; settledRounds < 2; ) {
+  // A node pool acts only after a machine has been idle for a minute.
+  const neededRounds = () =>
+    world.machines.some(({ labels, isGone }) => labels['pool'] && !isGone) ? 10 : 2;
+  for (let settledRounds = 0; settledRounds < neededRounds(); ) {
     await delay(10_000);
     const commands = await duties(world, users);
     for (const command of commands) await users.run('admin', `gantry ${command}`);
