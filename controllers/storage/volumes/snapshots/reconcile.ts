@@ -153,7 +153,9 @@ export const snapshotSourceController = controller(PersistentVolumeClaim)
     if (!claim.metadata.finalizers?.includes(claimSourceFinalizer)) return;
     const isTaking = (snapshot: VolumeSnapshot): boolean =>
       claimKeyOf(snapshot) === keyOf(claim) && !snapshot.status?.readyToUse;
-    if (cache(VolumeSnapshot).list(claim.metadata.namespace).some(isTaking)) return;
+    // No snapshot of a lost claim can complete, and deleting the claim is how its workload gets a new one.
+    const isGivenUp = claim.status.phase === 'Lost' && claim.metadata.deletionTimestamp !== undefined;
+    if (!isGivenUp && cache(VolumeSnapshot).list(claim.metadata.namespace).some(isTaking)) return;
     await ignoringChanges(() =>
       client.update(PersistentVolumeClaim, withoutFinalizer(claim, claimSourceFinalizer)),
     );
