@@ -10,6 +10,7 @@ import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { claimAccessLabel, nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { referencedNames } from '../../../api/kinds/tasks/volume-references.ts';
 import { conditionOf, type Explanation } from '../../../api/meta/conditions.ts';
+import { awaitsStart } from '../volumes/data-task.ts';
 import {
   type BackupStatus,
   completed,
@@ -123,7 +124,7 @@ function queued({ backups, writer, nowMs }: ClaimFacts): BackupStep {
   const backup = backups.find(
     (one) => isWanted(one) && conditionOf(one.status.conditions, 'Ready') === undefined,
   );
-  const poll = writer?.status.phase === 'Pending' ? { requeueAfterMs: pendingTaskPollMs } : {};
+  const poll = writer && awaitsStart(writer) ? { requeueAfterMs: pendingTaskPollMs } : {};
   const message = `waiting for an earlier data task of this claim to end on node ${writer?.spec.nodeName}`;
   const waiting = { phase: 'Pending', reason: 'Waiting', message } as const;
   return backup ? { ...poll, ...change(backup, inPhase(backup.status, waiting, nowMs)) } : poll;

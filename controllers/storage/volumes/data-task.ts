@@ -69,6 +69,17 @@ export function dataTask(task: DataTask): Draft<Task> {
   };
 }
 
+/**
+ * Reports whether a data task's container has yet to start. The phase alone does not tell, because it stays Running
+ * when a node that has lost its record of the task starts it again.
+ */
+export function awaitsStart({ status }: Task): boolean {
+  return (
+    status.phase === 'Pending' ||
+    (status.phase === 'Running' && status.containerStatuses?.[0]?.state?.waiting !== undefined)
+  );
+}
+
 /** The purpose of the data tasks that fill new volumes. */
 export const fillPurpose = 'populate';
 

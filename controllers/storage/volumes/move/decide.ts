@@ -29,6 +29,7 @@ import { referencedNames } from '../../../../api/kinds/tasks/volume-references.t
 import { conditionOf, isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../../../api/meta/object-meta.ts';
 import { isReplaced, isReplacement } from '../claim-switch.ts';
+import { awaitsStart } from '../data-task.ts';
 import { finishAnnotation, type Transfer, targetName } from './transfer.ts';
 
 export interface MoveFacts {
@@ -164,7 +165,7 @@ function dataTaskFailure({ status }: VolumeMove, facts: MoveFacts): Failure | un
     if (!task && status.phase === 'Pending') continue;
     if (!task || task.metadata.deletionTimestamp !== undefined) return failed('was deleted');
     if (task.status.phase === 'Failed') return failed(`failed: ${errorOf(task)}`);
-    if (task.status.phase === 'Pending' && isPast(task.metadata.creationTimestamp, facts))
+    if (awaitsStart(task) && isPast(task.metadata.creationTimestamp, facts))
       return failed(`did not start: ${whyNotRunning(task.status) ?? 'its agent reported nothing'}`);
   }
   return undefined;

@@ -10,6 +10,7 @@ import { directoryFinalizer } from '../../../../api/kinds/storage/directory-volu
 import { reachOf, unmetCondition } from '../../../../api/kinds/storage/volume-access.ts';
 import { dataTaskLabel, hasData, volumeProtection } from '../../../../api/kinds/storage/volume-names.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
+import { awaitsStart } from '../data-task.ts';
 import { attemptOf, type DirectoryOperation, failureOf } from './directory-task.ts';
 
 export type DirectoryAction =
@@ -63,7 +64,7 @@ function operate(
   if (!last) return [{ do: 'run', operation, attempt: 0, node: first }];
   const { nodeName = '' } = last.spec;
   const ageMs = nowMs - Date.parse(last.metadata.creationTimestamp ?? '');
-  const isStuck = !usable.includes(nodeName) || (last.status.phase === 'Pending' && ageMs > startMs);
+  const isStuck = !usable.includes(nodeName) || (awaitsStart(last) && ageMs > startMs);
   const failure = failureOf(last) ?? (isStuck ? 'the node or its file system does not respond' : undefined);
   if (failure === undefined) return deletions(earlier);
   const attempt = attemptOf(last) + 1;
