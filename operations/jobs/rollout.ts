@@ -3,6 +3,7 @@ import { promotedTemplateAnnotation, restartedAtAnnotation } from '../../api/kin
 import { dependencyWait } from '../../api/kinds/jobs/job-state.ts';
 import {
   abortedReleaseAnnotation,
+  isHalted,
   isUnderway,
   promotedStepAnnotation,
   promotionToken,
@@ -44,8 +45,8 @@ export interface Promotion {
 
 /**
  * Promotes the job's canary update. The promotion applies only to the current template, not to later changes.
- * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet, or if
- * `spec.after` holds that change back.
+ * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet, if
+ * `spec.after` holds that change back, or if a staged release could not continue.
  */
 async function promoteJob(client: Client, key: ObjectKey, scope: PromotionScope): Promise<Promotion> {
   const job = await client.get(Job, key);
@@ -62,6 +63,11 @@ async function promoteJob(client: Client, key: ObjectKey, scope: PromotionScope)
     throw new ApiError(
       'Conflict',
       `cannot promote job/${key.name} before its update has started. ${wait.message}`,
+    );
+  if (scope === 'step' && status.release && isHalted(status.release))
+    throw new ApiError(
+      'Conflict',
+      `cannot promote job/${key.name}, because its release cannot continue at ${status.release.message}`,
     );
   const annotations = promotionAnnotations(job, scope);
   if (!annotations) return { promoted: false };

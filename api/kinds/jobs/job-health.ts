@@ -74,6 +74,8 @@ function progressOf(job: JobState): Health {
   if (phase === undefined) return health('Progressing', 'Pending');
   const wanted = desiredTaskCount(job);
   const releasing = conditionOf(conditions, releasingCondition);
+  // A release cannot go on without tasks, and users of the job must see that it is stopped.
+  if (releasing && wanted === 0) return health('Suspended', 'ScaledToZero', releasing.message);
   if (releasing) return fromCondition('Progressing', releasing);
   const reconciling = dependencyWait(job) ?? conditionOf(conditions, 'Reconciling');
   if (reconciling && reconciling.reason !== 'TasksUpdating') return fromCondition('Progressing', reconciling);

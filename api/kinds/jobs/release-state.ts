@@ -23,6 +23,14 @@ export function isUnderway({ phase }: ReleaseStatus): boolean {
   return phase === 'Scheduled' || phase === 'Updating' || phase === 'Paused';
 }
 
+/** The reasons for which a release stands still because its new version cannot be tried. */
+export const haltReasons = { suspended: 'Suspended', noRoom: 'NoRoomForNewVersion' } as const;
+
+/** Returns whether the release stays at its step even if a user ends the step's pause. */
+export function isHalted({ phase, reason }: ReleaseStatus): boolean {
+  return phase === 'Paused' && Object.values<string | undefined>(haltReasons).includes(reason);
+}
+
 /** Identifies the current step or the whole release, so that a promotion never applies to a later one. */
 export function promotionToken(release: ReleaseStatus, scope: 'step' | 'full'): string {
   const current = release.phase === 'Scheduled' ? 'start' : release.step;

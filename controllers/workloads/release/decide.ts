@@ -10,6 +10,7 @@ import { desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
 import { queryWindowMs } from '../../../api/kinds/jobs/query-window.ts';
 import {
   abortedReleaseAnnotation,
+  haltReasons,
   isUnderway,
   promotedStepAnnotation,
   promotionToken,
@@ -163,7 +164,7 @@ function isPromoted({ metadata }: Job, release: ReleaseStatus, scope: 'step' | '
 }
 
 function haltOf(job: Job): Pick<ReleaseStatus, 'reason' | 'message'> | undefined {
-  const suspended = (message: string) => ({ reason: 'Suspended', message });
+  const suspended = (message: string) => ({ reason: haltReasons.suspended, message });
   if (job.spec.suspend) return suspended('the job is suspended');
   if (job.spec.update.paused) return suspended('the rollout is paused');
   if (desiredTaskCount(job) === 0) return suspended('the new version cannot be checked with 0 replicas');
@@ -172,7 +173,7 @@ function haltOf(job: Job): Pick<ReleaseStatus, 'reason' | 'message'> | undefined
     desiredTaskCount(job) > 1 || sharedReplicas(job) === 0 || canSurge(job)
       ? `queue ${job.spec.queue} has not admitted enough tasks to run both versions`
       : "a single replica that cannot surge cannot run both versions, so the new one gets no traffic; set maxSurge to 1, add a replica, or run 'gantry rollout promote --full'";
-  return { reason: 'NoRoomForNewVersion', message };
+  return { reason: haltReasons.noRoom, message };
 }
 
 function awaitStart(release: ReleaseStatus, observed: Observation): ReleaseStatus {

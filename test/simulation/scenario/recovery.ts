@@ -1,4 +1,5 @@
 /** The end of a run. The faults stop, users do what the manual leaves to them, and the cluster must converge. */
+import { isHalted } from '../../../api/kinds/jobs/release-state.ts';
 import {
   CronJob,
   CronWorkflow,
@@ -67,7 +68,9 @@ async function duties(world: World, users: Users): Promise<string[]> {
     if (status.phase === 'Failed') commands.push(`delete nodemaintenance/${metadata.name} --no-wait`);
   for (const { metadata, spec, status } of objects.list(Job))
     if (
-      (status.release?.phase === 'Paused' && users.ran(/pause=manual/).length > 0) ||
+      (status.release?.phase === 'Paused' &&
+        !isHalted(status.release) &&
+        users.ran(/pause=manual/).length > 0) ||
       (spec.update.canary &&
         status.phase === 'Updating' &&
         isGoodImage(spec.template.spec.containers[0]?.image))

@@ -165,6 +165,9 @@ describe.each(kinds)('a staged release of a %s', (kind) => {
     await web.setContainer({ image: 'v2' });
     await reaches('NoRoomForNewVersion', 'v1');
     expect((await gantry('why')).out).toContain('set maxSurge to 1');
+    expect((await web.line.gantry(`rollout promote ${kind}/web`)).err).toMatch(
+      /cannot promote .*set maxSurge to 1/,
+    );
     await limitSurge(1);
     await reaches('AwaitingPromotion', 'v1 v2');
     expect((await release())?.message).toContain('DNS answers that list tasks cannot be split that finely');
