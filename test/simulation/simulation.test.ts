@@ -46,6 +46,16 @@ test.each(breakages)('gantry why finds a broken %s two services away', async (br
   expect(counts['why named the cause']).toBe(1);
 });
 
+test('a scenario fails if an earlier fault is brought back', async () => {
+  const faulty = await Simulator.open(
+    revertedFixes.find(({ name }) => name === 'undo-deletes-scaled-claims'),
+  );
+  const { failure } = await faulty
+    .run(scenarioIn('scenarios/undone-scale-up.txt'))
+    .finally(() => faulty.close());
+  expect(failure?.rule).toBe('R11 claim');
+});
+
 test.each(revertedFixes)('the fix $name can still be reverted', ({ edits }) => {
   for (const { file, fixed } of edits) expect(textOf(file).split(fixed).length, `${file}: ${fixed}`).toBe(2);
 });

@@ -1,5 +1,5 @@
 /** R11 and R12 for volumes: a row that a database has written stays, unless a user or a fault destroys it. */
-import { PersistentVolumeClaim, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { PersistentVolumeClaim, StatefulSet, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { delay } from '../kernel/kernel.ts';
 import { violate } from '../kernel/trace.ts';
@@ -16,14 +16,17 @@ interface Ledger {
   path: string;
 }
 
+/** The StatefulSet `cache` has `whenScaled: Delete`. Returns NaN for the claims of other workloads. */
+const ordinalOf = ({ metadata }: PersistentVolumeClaim): number =>
+  Number(/^data-cache-(\d)$/.exec(metadata.name)?.[1]);
+
 /** Returns whether a command asks for the deletion of the claim. */
-function deletes({ user, text }: Command, { metadata: { namespace, name } }: PersistentVolumeClaim): boolean {
+function deletes({ user, text }: Command, claim: PersistentVolumeClaim): boolean {
+  const { namespace, name } = claim.metadata;
   if (text.startsWith(`gantry delete namespace ${namespace}`)) return true;
   if (user !== namespace) return false;
-  // The StatefulSet `cache` has `whenScaled: Delete`.
   const [, replicas] = /cache .*replicas[ =](\d)/.exec(text) ?? [];
-  const [, ordinal] = /^data-cache-(\d)$/.exec(name) ?? [];
-  return Number(ordinal) >= Number(replicas) || new RegExp(`^gantry delete .*pvc/${name}\\b`).test(text);
+  return ordinalOf(claim) >= Number(replicas) || new RegExp(`^gantry delete .*pvc/${name}\\b`).test(text);
 }
 
 export function checkData(world: World, users: Users): void {
@@ -39,6 +42,11 @@ export function checkData(world: World, users: Users): void {
     };
     release();
     return release;
+  });
+  // A controller with a stale cache can still create a claim for a replica that the user has scaled away.
+  objects.onChange(PersistentVolumeClaim, ({ before, after }) => {
+    const set = !before && after && objects.get(StatefulSet, `${after.metadata.namespace}/cache`);
+    if (set && ordinalOf(after) >= set.spec.replicas) released.add(after.metadata.uid);
   });
 
   const backedUp = new Set<string>();
