@@ -109,7 +109,7 @@ test('history attributes a change by a controller to the cluster', async () => {
 test('undo keeps what the controllers report about an Ingress now', async () => {
   const { client } = line.cluster;
   const backend = (name: string) => ({ defaultBackend: { service: { name, port: { number: 80 } } } });
-  const patch = (body: object) => client.patch(Ingress, key, { type: 'merge', body });
+  const patch = (body: Record<string, unknown>) => client.patch(Ingress, key, { type: 'merge', body });
   const annotations = { team: 'shop', 'gantry.dev/ready-backends': '1/1' };
   await client.create(Ingress, { metadata: { ...key, annotations }, spec: backend('web') });
   await patch({ spec: backend('website') });
