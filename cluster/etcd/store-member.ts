@@ -79,6 +79,8 @@ export function memberArgs(member: StoreMember, setting: MemberSetting): string[
     ...(bootstrap ? { 'initial-cluster-token': bootstrap.token } : {}),
     ...tlsFlags(pki),
     'quota-backend-bytes': String(4 * 1024 ** 3),
+    // etcd keeps this many writes in memory. Before version 3.6, the default is ten times as many.
+    'snapshot-count': '10000',
     'max-txn-ops': '10000',
     'log-level': 'warn',
     ...(forceNewCluster ? { 'force-new-cluster': 'true' } : {}),
