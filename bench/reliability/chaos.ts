@@ -7,8 +7,10 @@ import { parseArgs } from 'node:util';
 import type { Workflow } from '../../api/kinds/resources.ts';
 import { systemClock as clock, sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { tryParseJson } from '../../lib/json.ts';
 import { poll } from '../../lib/poll.ts';
 import { type Random, seededRandom, shuffled } from '../../lib/random.ts';
+import type { Problem, ProblemList } from '../../operations/why/problems.ts';
 import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
 import { residentBytes } from '../kit/process-usage.ts';
 import { faults } from '../kit/shop/faults.ts';
@@ -22,6 +24,9 @@ const kit = join(import.meta.dirname, '../kit/shop');
 /** Shorter than a node's lease, longer than the lease, and long enough for its tasks to be replaced. */
 const faultSeconds = [5, 30, 90];
 const recovery = { clock, intervalMs: 3000, timeoutMs: 420_000 };
+/** A job that works again stays Degraded for one of these reasons, for up to ten minutes after its last crash. */
+const recentCrashReasons = ['RepeatedOutages', 'CrashLoopBackOff', 'Restarted'];
+const forgetCrashesMs = 600_000;
 /** A trend needs two samples in each quarter. */
 const minSamples = 8;
 
@@ -89,6 +94,7 @@ class Soak {
         await this.#inject(round.shift()!, killable);
         await this.#sampleMemory(spared);
       }
+      await this.#awaitRecovery('the last fault', { toleratesRecentCrashes: false });
       const before = this.#completeRuns.size;
       if (!(await poll(() => this.#readRuns().then(() => this.#completeRuns.size > before), recovery)))
         throw new Error(
@@ -114,7 +120,7 @@ class Soak {
       hold: () => sleep(clock, pick(faultSeconds) * 1000),
     });
     const end = this.#minute;
-    await this.#awaitRecovery(title);
+    await this.#awaitRecovery(title, { toleratesRecentCrashes: true });
     const recoverySeconds = Math.round((this.#minute - end) * 60);
     const failed = shop.visits.slice(firstVisit).filter(({ error }) => error).length;
     this.#faultRows.push([title, minute, Math.round((end - minute) * 60), recoverySeconds, failed]);
@@ -123,16 +129,29 @@ class Soak {
   }
 
   /** Waits until customers are served through every node, every component works and no problem is listed. */
-  async #awaitRecovery(fault: string): Promise<void> {
+  async #awaitRecovery(
+    fault: string,
+    { toleratesRecentCrashes }: { toleratesRecentCrashes: boolean },
+  ): Promise<void> {
     await this.#shop.requireService(fault);
     const { visitor } = this.#shop.cluster;
-    await poll(async (isLast) => {
-      const [status, why] = [await visitor.tryGantry('status'), await visitor.tryGantry('why')];
-      if (status.exitCode === 0 && why.stdout.startsWith('No problems')) return true;
-      if (isLast)
-        throw new Error(`no recovery after ${fault}:\n${status.stdout}\n${why.stdout}${why.stderr}`);
-      return false;
-    }, recovery);
+    const isTolerated = ({ health: { state, reason } }: Problem): boolean =>
+      toleratesRecentCrashes && state === 'Degraded' && recentCrashReasons.includes(reason);
+    const timeoutMs = recovery.timeoutMs + (toleratesRecentCrashes ? 0 : forgetCrashesMs);
+    await poll(
+      async (isLast) => {
+        const [status, why] = [
+          await visitor.tryGantry('status'),
+          await visitor.tryGantry('why', '-o', 'json'),
+        ];
+        const list = tryParseJson<ProblemList>(why.stdout);
+        if (status.exitCode === 0 && list?.problems.every(isTolerated)) return true;
+        if (isLast)
+          throw new Error(`no recovery after ${fault}:\n${status.stdout}\n${why.stdout}${why.stderr}`);
+        return false;
+      },
+      { ...recovery, timeoutMs },
+    );
   }
 
   async #readRuns(): Promise<void> {
