@@ -110,6 +110,12 @@ function lastingCause({ job, facts }: Observed, ready: number): Explanation | un
   const areGated = missing.length > 0 && missing.every(({ task }) => task.spec.schedulingGates?.length);
   if (ready > 0 && (ready >= admittedTasks(job) || areGated) && problem?.reason !== 'Preempted')
     return undefined;
+  // A service without any ready task is still down, but no longer because of what stopped its tasks.
+  if (problem && areGated && ready === 0)
+    return about(missing[0]!, {
+      reason: 'SchedulingGated',
+      message: 'waits for its queue or another scheduling gate',
+    });
   if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
   return outages?.endTime === undefined ? outages : undefined;
 }
