@@ -136,6 +136,9 @@ interface VolumeOperation {
   status: { phase?: string; message?: string; completionTime?: string; conditions?: Condition[] };
 }
 
+/** An operation that waits for one of these reasons may never go on without an administrator. */
+const blockedReasons = [nodeUnreachableReason, 'NoNode'];
+
 /** Returns the health of a backup, a restore or a move. */
 export function operationHealth({ status }: VolumeOperation): Health {
   const { phase = 'Pending', conditions = [], completionTime } = status;
@@ -149,8 +152,7 @@ export function operationHealth({ status }: VolumeOperation): Health {
     return withSince(health('Failed', reason, message), completionTime);
   if (phase === 'Completed' || phase === 'Succeeded')
     return withSince(health('Complete', reason, message), completionTime);
-  // An operation that waits for an unreachable node may never go on without an administrator.
-  return health(reason === nodeUnreachableReason ? 'Unavailable' : 'Progressing', reason, message);
+  return health(blockedReasons.includes(reason) ? 'Unavailable' : 'Progressing', reason, message);
 }
 
 /** How long an access to a backup target counts as evidence. Daily backups renew it in time. */

@@ -48,9 +48,23 @@ function withHealth(world: World, object: KubeObject): string {
 
 function* operations(world: World): Findings {
   const { objects } = world;
+  // A restore cannot find a node while its claim's workload lacks a node pool, and must say so.
+  const isBlocked = (operation: KubeObject): boolean => {
+    const { state, reason } = reportedHealth(world)(operation) ?? {};
+    return (
+      state === 'Unavailable' &&
+      reason === 'NoNode' &&
+      workloads(world).some(
+        ({ object }) =>
+          object.metadata.namespace === operation.metadata.namespace && lacksInput(world, object),
+      )
+    );
+  };
   const open = [
     ...objects.list(VolumeMove).filter((move) => !isMoveFinished(move)),
-    ...[...objects.list(VolumeBackup), ...objects.list(VolumeRestore)].filter((one) => !hasEnded(one)),
+    ...[...objects.list(VolumeBackup), ...objects.list(VolumeRestore)].filter(
+      (one) => !hasEnded(one) && !isBlocked(one),
+    ),
     ...objects.list(NodeMaintenance).filter(({ status }) => status.phase !== 'Complete'),
   ];
   for (const object of open) yield [object.kind, `${withHealth(world, object)} does not end`];
