@@ -181,9 +181,13 @@ class Soak {
     const pids = parts.filter(([name]) => name !== 'etcd').map(([, pid]) => String(pid));
     const { stdout } = await server.start(process.execPath, join(kit, 'live-heap.mjs'), ...pids);
     const heaps: Record<number, number> = JSON.parse(stdout);
-    for (const [name, pid] of parts)
+    const status = await this.#shop.cluster.visitor.tryGantry('status');
+    for (const [name, pid] of parts) {
+      // A leader needs more memory than a standby, so a change of role would look like growth.
+      const role = status.stdout.includes(`led by ${name}-on-${server.name}`) ? `${name} (leader)` : name;
       for (const [measure, bytes] of Object.entries({ resident: residentBytes(pid), heap: heaps[pid] }))
-        if (bytes) ((this.#memory[`${name}, ${measure}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
+        if (bytes) ((this.#memory[`${role}, ${measure}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
+    }
   }
 
   #judgeMemory(): void {
