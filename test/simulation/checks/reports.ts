@@ -91,11 +91,15 @@ function* operationsUnderway(world: World): Generator<[KubeObject, (Machine | un
 }
 
 function* falseProgress(world: World): Generator<string> {
-  for (const [operation, machines] of operationsUnderway(world)) {
+  const blocked = [...operationsUnderway(world)].flatMap(([operation, machines]) => {
     const lost = machines.find((machine) => machine && !machine.isReachable);
-    if (lost && reportedHealth(world)(operation)?.state === 'Progressing')
-      yield `${nameOf(operation)} is Progressing although it needs node ${lost.name}, which is unreachable`;
-  }
+    return lost ? { operation, node: lost.name } : [];
+  });
+  if (blocked.length === 0) return;
+  const healthOfObject = reportedHealth(world);
+  for (const { operation, node } of blocked)
+    if (healthOfObject(operation)?.state === 'Progressing')
+      yield `${nameOf(operation)} is Progressing although it needs node ${node}, which is unreachable`;
 }
 
 export function checkReports(world: World, users: Users): void {
