@@ -188,6 +188,10 @@ class Soak {
       for (const [measure, bytes] of Object.entries({ resident: residentBytes(pid), heap: heaps[pid] }))
         if (bytes) ((this.#memory[`${role}, ${measure}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
     }
+    const sizes = parts.map(
+      ([name, pid]) => `${name} ${((heaps[pid] ?? residentBytes(pid)) / 2 ** 20).toFixed(1)}`,
+    );
+    logProgress(`MiB on ${server.name} (heap; resident for etcd): ${sizes.join(', ')}`);
   }
 
   #judgeMemory(): void {
