@@ -1,7 +1,7 @@
 /** `gantry label` and `annotate`: sets (`key=value`) and removes (`key-`) labels or annotations. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { retryOnConflict } from '../../operations/objects/conflict-retry.ts';
 import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
@@ -46,21 +46,24 @@ async function changeOne(
   { resource, key }: Located,
   { map, changes, overwrite = false }: LabelOptions & { map: MetadataMap; changes: KeyChanges },
 ): Promise<boolean> {
-  const live: AnyObject = await client.get(resource, key);
-  const there = live.metadata[map] ?? {};
-  const clash = Object.entries(changes).find(
-    ([word, value]) => value !== null && there[word] !== undefined && there[word] !== value,
-  );
-  if (clash && !overwrite) {
-    const [word] = clash;
-    throw new ApiError(
-      'Conflict',
-      `${word} already has the value ${JSON.stringify(there[word])}; use --overwrite to replace it`,
-    );
-  }
-  const hasChanges = Object.entries(changes).some(([word, value]) => (there[word] ?? null) !== value);
-  if (!hasChanges) return false;
-  const body = { metadata: { resourceVersion: live.metadata.resourceVersion, [map]: changes } };
-  await client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
-  return true;
+  const read = async () => {
+    const { metadata } = await client.get(resource, key);
+    if (!overwrite) refuseOverwrite(metadata[map] ?? {}, changes);
+    return metadata;
+  };
+  return retryOnConflict(read, async ({ resourceVersion, [map]: current = {} }) => {
+    if (Object.entries(changes).every(([name, value]) => (current[name] ?? null) === value)) return false;
+    const body = { metadata: { resourceVersion, [map]: changes } };
+    await client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
+    return true;
+  });
+}
+
+function refuseOverwrite(current: Record<string, string>, changes: KeyChanges): void {
+  for (const [name, value] of Object.entries(changes))
+    if (value !== null && current[name] !== undefined && current[name] !== value)
+      throw new ApiError(
+        'Conflict',
+        `${name} already has the value ${JSON.stringify(current[name])}; use --overwrite to replace it`,
+      );
 }

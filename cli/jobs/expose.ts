@@ -10,6 +10,7 @@ import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { retryOnConflict } from '../../operations/objects/conflict-retry.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
@@ -47,22 +48,24 @@ async function exposeOne(
     });
     done.push(`service/${name} created`);
   }
-  const known = await client.get(Ingress, { namespace, name }).catch(undefinedIfNotFound);
   const isOwn = options.tls === automatic && !(await isSecret({ namespace, name: automatic }, client));
   const tls = isOwn ? automaticSecret(options.host) : options.tls;
-  const spec = ingressSpec(
-    known?.spec,
-    { service, workload: object },
-    { ...options, ...(tls ? { tls } : {}) },
-  );
-  const annotations = {
-    ...known?.metadata.annotations,
-    ...(isOwn ? { [certificateAnnotation]: automatic } : {}),
-  };
-  const metadata = { ...(known?.metadata ?? { name, namespace }), annotations };
-  if (known) await client.update(Ingress, { ...known, metadata, spec }, { fieldManager });
-  else await client.create(Ingress, { metadata, spec } as never, { fieldManager });
-  done.push(`ingress/${name} ${known ? 'changed' : 'created'}`);
+  const readIngress = () => client.get(Ingress, { namespace, name }).catch(undefinedIfNotFound);
+  await retryOnConflict(readIngress, async (known) => {
+    const spec = ingressSpec(
+      known?.spec,
+      { service, workload: object },
+      { ...options, ...(tls ? { tls } : {}) },
+    );
+    const annotations = {
+      ...known?.metadata.annotations,
+      ...(isOwn ? { [certificateAnnotation]: automatic } : {}),
+    };
+    const metadata = { ...(known?.metadata ?? { name, namespace }), annotations };
+    if (known) await client.update(Ingress, { ...known, metadata, spec }, { fieldManager });
+    else await client.create(Ingress, { metadata, spec } as never, { fieldManager });
+    done.push(`ingress/${name} ${known ? 'changed' : 'created'}`);
+  });
   return isOwn ? [...done, await certificateIssuerHint(name, client)] : done;
 }
 

@@ -2,9 +2,10 @@
  * `gantry set image|env|resources`: updates containers by name, wherever they appear in the spec: in the
  * template of a Job or CronJob, or in the steps of a Workflow.
  */
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { retryOnConflict } from '../../operations/objects/conflict-retry.ts';
 import { type KeyChanges, splitChanges } from '../../operations/objects/key-changes.ts';
 import {
   type Located,
@@ -28,8 +29,6 @@ interface Container {
   env?: { name: string; value?: string; valueFrom?: unknown }[];
   resources?: Partial<Record<'limits' | 'requests', Record<string, string>>>;
 }
-
-const maxTries = 5;
 
 export const setImage: CommandFunction<SetOptions> = (context, args, options) => {
   const { objectArgs, changes } = splitChanges(args);
@@ -141,8 +140,8 @@ async function changeOne(
   { resource, key }: Located,
   change: ContainerChange,
 ): Promise<boolean> {
-  for (let attempt = 1; ; attempt++) {
-    const live = await client.get(resource, key);
+  const read = () => client.get(resource, key);
+  return retryOnConflict(read, async (live) => {
     const object = structuredClone(live) as AnyObject;
     const containers = containersIn(object['spec']);
     if (containers.length === 0)
@@ -150,13 +149,9 @@ async function changeOne(
     change.change(containers);
     if (JSON.stringify(object) === JSON.stringify(live)) return false;
     if (parseDryRun(change.dryRun) === 'client') return true;
-    try {
-      await client.update(resource, object, writeParameters(change, 'gantry'));
-      return true;
-    } catch (error) {
-      if (attempt === maxTries || !hasReason(error, 'Conflict')) throw error;
-    }
-  }
+    await client.update(resource, object, writeParameters(change, 'gantry'));
+    return true;
+  });
 }
 
 /** Returns all containers and init containers in `value`, at any depth. */

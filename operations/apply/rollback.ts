@@ -1,9 +1,10 @@
 /** Reverts the objects of an atomic apply in one transaction, or none of them. */
-import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import { dependentVolumeNotes, ephemeralVolumeNotes } from '../history/ephemeral-data.ts';
 import { whyDataNeeds } from '../history/undo-safety.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { applyManager } from './apply-objects.ts';
 import { type AppliedObject, decideRollback, whyKept } from './decide-rollback.ts';
@@ -15,9 +16,6 @@ export interface RollbackResult extends Pick<AppliedObject, 'resource' | 'object
   /** Set if the rollback changed the object. */
   write?: Write;
 }
-
-/** The transaction can conflict many times, because controllers keep writing the status of workloads in a rollout. */
-const maxAttempts = 20;
 
 /**
  * Sets `before` to each object as it was just before the apply's transaction, because another client may have
@@ -42,20 +40,15 @@ export function withExactOriginals(
  * change may depend on the other applied objects.
  */
 export async function rollBack(client: Client, applied: readonly AppliedObject[]): Promise<RollbackResult[]> {
-  for (let attempt = 1; ; attempt++) {
-    const steps = (await Promise.all(applied.map((one) => planStep(client, one)))).flatMap(
-      (step) => step ?? [],
-    );
+  const plan = async () =>
+    (await Promise.all(applied.map((one) => planStep(client, one)))).flatMap((step) => step ?? []);
+  return retryOnConflict(plan, async (steps) => {
     const writes = steps.flatMap(({ write }) => write ?? []);
     if (writes.length === 0) return steps;
-    try {
-      // Write as apply's field manager, so that a later server-side apply takes over these fields without a conflict.
-      const written = (await client.transact(writes, { fieldManager: applyManager })) as AnyObject[];
-      return steps.map((step) => (step.write ? { ...step, object: written.shift()! } : step));
-    } catch (error) {
-      if (attempt === maxAttempts || !hasReason(error, 'Conflict')) throw error;
-    }
-  }
+    // Write as apply's field manager, so that a later server-side apply takes over these fields without a conflict.
+    const written = (await client.transact(writes, { fieldManager: applyManager })) as AnyObject[];
+    return steps.map((step) => (step.write ? { ...step, object: written.shift()! } : step));
+  });
 }
 
 async function planStep(client: Client, one: AppliedObject): Promise<RollbackResult | undefined> {

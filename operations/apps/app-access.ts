@@ -2,12 +2,13 @@
 import type { ApplicationStatus } from '../../api/kinds/applications/application-shapes.ts';
 import { releasedCondition } from '../../api/kinds/applications/application-state.ts';
 import { Application } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import type { Write } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { copyJson, sameJson } from '../../lib/json.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 
 export interface AppAccess extends ClusterAccess {
   /** The name of the application, in `namespace`. */
@@ -28,14 +29,12 @@ export type StatusChange = (
   application: Application,
 ) => readonly Write[] | undefined;
 
-const maxAttempts = 20;
-
 /** Returns the changed application. Calls `change` again if another writer was faster. */
 export async function changeStatus(
   access: AppAccess,
   change: StatusChange | ((...given: Parameters<StatusChange>) => void),
 ): Promise<Application> {
-  for (let attempt = 1; ; attempt++) {
+  const plan = async () => {
     const application = await readApplication(access);
     if (application.metadata.deletionTimestamp !== undefined)
       throw new ApiError('Conflict', `application/${access.name} is being deleted`);
@@ -44,14 +43,13 @@ export async function changeStatus(
     const released = application.spec.source && releasedCondition(draft);
     if (released) draft.conditions = withCondition(draft.conditions, released, access.clock.now());
     const status = JSON.parse(JSON.stringify(draft)) as ApplicationStatus;
+    return { application, status, writes };
+  };
+  return retryOnConflict(plan, async ({ application, status, writes }) => {
     if (writes.length === 0 && sameJson(status, application.status)) return application;
     const object = { ...application, status };
-    try {
-      if (writes.length === 0) return await access.client.updateStatus(Application, object);
-      const own: Write = { verb: 'update', resource: Application, object, subresource: 'status' };
-      return (await access.client.transact([own, ...writes]))[0] as Application;
-    } catch (error) {
-      if (attempt === maxAttempts || !hasReason(error, 'Conflict')) throw error;
-    }
-  }
+    if (writes.length === 0) return access.client.updateStatus(Application, object);
+    const own: Write = { verb: 'update', resource: Application, object, subresource: 'status' };
+    return (await access.client.transact([own, ...writes]))[0] as Application;
+  });
 }

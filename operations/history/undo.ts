@@ -5,6 +5,7 @@
 import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
+import { sameJson } from '../../lib/json.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
   awaitsSettings,
@@ -13,6 +14,7 @@ import {
   type SettingsRestore,
 } from '../jobs/job-settings.ts';
 import { isJob } from '../jobs/rollout.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { changeText } from './change-summary.ts';
@@ -38,12 +40,62 @@ export type UndoResult = {
   | { outcome: 'updated'; change: string }
 );
 
-/** Restores an object to an earlier version. Throws ApiError Conflict if that would lose data (undo-safety.ts). */
+/**
+ * Restores an object to an earlier version. Throws ApiError Conflict if that would lose data (undo-safety.ts), or if
+ * another client changes the object's desired state in the meantime.
+ */
 export async function undoChange(
   client: Client,
   located: Located,
-  { toRevision, dryRun }: UndoRequest = {},
+  { toRevision, dryRun = false }: UndoRequest = {},
 ): Promise<UndoResult> {
+  const { now: seen, wanted } = await chooseVersions(client, located, toRevision);
+  const plan = async () => {
+    const now = seen && (await readAgain(client, located, seen));
+    const consequences = await planConsequences(client, { ...located, now, wanted });
+    const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
+    return { now, back, ...consequences };
+  };
+  return retryOnConflict(plan, async ({ now, back, protections, notes }): Promise<UndoResult> => {
+    const own = ownWrite(located, { now, wanted }, back);
+    // Do a dry run before patching claims and backups, so that an undo that the API server refuses changes nothing.
+    if (dryRun || protections.length > 0) await write(client, [own, ...(back?.writes ?? [])], true);
+    if (!dryRun) {
+      for (const { resource, object, patch } of protections)
+        await client
+          .patch(resource, object.metadata, patch, { fieldManager: 'gantry' })
+          .catch(undefinedIfNotFound);
+      await write(client, [own, ...(back?.writes ?? [])], false);
+    }
+    const common = { settings: back?.descriptions ?? [], notes };
+    return now
+      ? { outcome: 'updated', change: changeText(now, wanted), ...common }
+      : { outcome: 'recreated', revision: wanted.metadata.resourceVersion, ...common };
+  });
+}
+
+/** Returns the object with its current status and metadata. Throws ApiError Conflict if a user has changed it. */
+async function readAgain(client: Client, located: Located, seen: AnyObject): Promise<AnyObject> {
+  const now: AnyObject = await client.get(located.resource, located.key);
+  const desiredState = ({ metadata, status: _status, ...content }: AnyObject) => ({
+    ...content,
+    uid: metadata.uid,
+    isDeleted: Boolean(metadata.deletionTimestamp),
+  });
+  const isCompletedByController = isJob(located) && awaitsSettings(seen) && differInSettingsAlone(seen, now);
+  if (isCompletedByController || sameJson(desiredState(seen), desiredState(now))) return now;
+  throw new ApiError(
+    'Conflict',
+    `${nameOf(located)} was changed during the undo, and was not reverted; check 'gantry history ${nameOf(located)}' and try again`,
+  );
+}
+
+/** Returns the object, unless it was deleted, and the version to restore. */
+async function chooseVersions(
+  client: Client,
+  located: Located,
+  toRevision: string | undefined,
+): Promise<{ now: AnyObject | undefined; wanted: AnyObject }> {
   const versions = versionsOf(client, located);
   const next = async (): Promise<Version | undefined> => (await versions.next()).value ?? undefined;
   const now = (await next())?.object;
@@ -66,22 +118,7 @@ export async function undoChange(
       `the last change created ${nameOf(located)}; use 'gantry delete' to undo that`,
     );
   const wanted = isJob(located) ? await asItRan(client, located, earlier.object) : earlier.object;
-  const { protections, notes } = await planConsequences(client, { ...located, now, wanted });
-  const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
-  const own = ownWrite(located, { now, wanted }, back);
-  // Do a dry run before patching claims and backups, so that an undo that the API server refuses changes nothing.
-  if (dryRun || protections.length > 0) await write(client, [own, ...(back?.writes ?? [])], true);
-  if (!dryRun) {
-    for (const { resource, object, patch } of protections)
-      await client
-        .patch(resource, object.metadata, patch, { fieldManager: 'gantry' })
-        .catch(undefinedIfNotFound);
-    await write(client, [own, ...(back?.writes ?? [])], false);
-  }
-  const common = { settings: back?.descriptions ?? [], notes };
-  return now
-    ? { outcome: 'updated', change: changeText(now, wanted), ...common }
-    : { outcome: 'recreated', revision: wanted.metadata.resourceVersion, ...common };
+  return { now, wanted };
 }
 
 function ownWrite(

@@ -2,6 +2,7 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 
@@ -27,8 +28,8 @@ export async function scaleObject(
 ): Promise<void> {
   if (!resource.subresources.includes('scale'))
     throw new ApiError('MethodNotAllowed', `${resource.plural} cannot be scaled`);
-  let precondition = {};
-  if (current !== undefined) {
+  const readPrecondition = async () => {
+    if (current === undefined) return {};
     const live = (await client.raw(objectPath(resource, key, 'scale'))) as Scale;
     const there = live.spec?.replicas ?? 0;
     if (there !== current)
@@ -36,13 +37,14 @@ export async function scaleObject(
         'Conflict',
         `${shownName(resource, key.name)} has ${there} replicas, not the expected ${current}`,
       );
-    precondition = { metadata: { resourceVersion: live.metadata.resourceVersion } };
-  }
-  const body = { ...precondition, spec: { replicas } };
-  await client.patch(
-    resource,
-    key,
-    { type: 'merge', body },
-    { subresource: 'scale', fieldManager: 'gantry' },
+    return { metadata: { resourceVersion: live.metadata.resourceVersion } };
+  };
+  await retryOnConflict(readPrecondition, (precondition) =>
+    client.patch(
+      resource,
+      key,
+      { type: 'merge', body: { ...precondition, spec: { replicas } } },
+      { subresource: 'scale', fieldManager: 'gantry' },
+    ),
   );
 }

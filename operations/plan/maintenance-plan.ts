@@ -19,6 +19,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { type DrainChoice, DrainPlanner } from '../../scheduler/maintenance/drain-planner.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { profileOfScheduler, readClusterSnapshot } from '../cluster-snapshot.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export interface MaintenancePlanOptions extends ProfileFlags {
@@ -45,11 +46,13 @@ export async function dryRunMaintenance(
   draft: Draft<NodeMaintenance>,
 ): Promise<NodeMaintenance> {
   const name = draft.metadata?.name;
-  const live =
-    name === undefined ? undefined : await client.get(NodeMaintenance, { name }).catch(undefinedIfNotFound);
-  if (!live) return client.create(NodeMaintenance, draft, { dryRun: true });
-  const spec = { round: live.spec.round, ...draft.spec } as NodeMaintenance['spec'];
-  return client.update(NodeMaintenance, { ...live, spec }, { dryRun: true });
+  const read = async () =>
+    name === undefined ? undefined : client.get(NodeMaintenance, { name }).catch(undefinedIfNotFound);
+  return retryOnConflict(read, (live) => {
+    if (!live) return client.create(NodeMaintenance, draft, { dryRun: true });
+    const spec = { round: live.spec.round, ...draft.spec } as NodeMaintenance['spec'];
+    return client.update(NodeMaintenance, { ...live, spec }, { dryRun: true });
+  });
 }
 
 /** Plans the rest of the current round, or the next round if the current one is complete. */

@@ -36,6 +36,7 @@ import {
   namespaceRules,
   roleName,
 } from '../../controllers/storage/shared-storage/operator/permissions.ts';
+import { retryOnConflict } from '../objects/conflict-retry.ts';
 
 const defaultNodeSize = '20Gi';
 const smallestNodeSize = '2Gi';
@@ -76,11 +77,14 @@ export async function enableSharedStorage(
       'Conflict',
       `StorageClass ${sharedClassName} already exists with the provisioner ${storageClass.provisioner}; delete it first`,
     );
-  const config = await client.get(ConfigMap, sharedStorage).catch(undefinedIfNotFound);
-  const settings = config && settingsOf(config);
-  if (!settings) await createCluster(client, nodeSize ?? defaultNodeSize);
-  else if (nodeSize !== undefined)
-    await client.update(ConfigMap, { ...config, data: configData({ ...settings, nodeSize }) });
+  const readConfig = () => client.get(ConfigMap, sharedStorage).catch(undefinedIfNotFound);
+  const exists = await retryOnConflict(readConfig, async (config) => {
+    const settings = config && settingsOf(config);
+    if (settings && nodeSize !== undefined)
+      await client.update(ConfigMap, { ...config, data: configData({ ...settings, nodeSize }) });
+    return settings !== undefined;
+  });
+  if (!exists) await createCluster(client, nodeSize ?? defaultNodeSize);
   await grantPermissions(client);
   await createIfMissing(client, StorageClass, {
     metadata: { name: sharedClassName },

@@ -4,6 +4,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
 import { runProgram } from '../../cli/program.ts';
 import type { Client } from '../../client/client.ts';
+import { type Interception, interceptClient } from '../../client/client-interceptor.ts';
 import {
   onClock,
   type TestCluster,
@@ -23,6 +24,8 @@ export interface CommandResult {
 export interface RunOptions {
   /** The user who runs the command. Defaults to an administrator. */
   user?: Parameters<TestCluster['clientAs']>[0];
+  /** Wraps the command's API calls. */
+  interception?: Interception;
   stdin?: string;
   env?: Record<string, string>;
   /** Whether standard input and output are terminals. */
@@ -52,6 +55,10 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
   await loadEverything();
   const cluster = await testCluster(options);
   const logs: Logs = new Map();
+  const clientFor = ({ user, interception }: RunOptions): Client => {
+    const client = user ? cluster.clientAs(user) : cluster.client;
+    return interception ? interceptClient(client, interception) : client;
+  };
   const run = async (words: readonly string[], options: RunOptions): Promise<CommandResult> => {
     const ran: CommandResult = { code: -1, out: '', err: '' };
     ran.code = await runProgram(commandTable, words, {
@@ -81,7 +88,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
       },
       setExitTimeout: () => {},
       connect: async (_context, { namespace = 'default' }) => ({
-        client: withLogs(options.user ? cluster.clientAs(options.user) : cluster.client, logs),
+        client: withLogs(clientFor(options), logs),
         namespace,
         discovery: new Discovery(cluster.client, cluster.clock),
         server: 'https://in-process',

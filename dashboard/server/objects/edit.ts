@@ -5,7 +5,7 @@
  * Invariant: an edit is stored only if the object still has the content against which it was reviewed.
  */
 import { createHash } from 'node:crypto';
-import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -18,6 +18,7 @@ import {
   withManifestPosition,
 } from '../../../operations/apply/manifest-objects.ts';
 import { errorAt } from '../../../operations/apply/source-text.ts';
+import { retryOnConflict } from '../../../operations/objects/conflict-retry.ts';
 import type { Located } from '../../../operations/objects/object-source.ts';
 import { affectsPlan, planManifest } from '../../../operations/plan/manifest-plan.ts';
 import type { EditRequest, EditReview } from '../../protocol/http.ts';
@@ -25,9 +26,6 @@ import type { Viewer } from '../viewer.ts';
 import { mergeEdit } from './merge-edit.ts';
 import { planSummary } from './plan-summary.ts';
 import { editablePart, isSecret, objectDiff, shownObject } from './shown-object.ts';
-
-/** Retry on conflicts, because a status update between the read and the write does not invalidate the edit. */
-const maxAttempts = 5;
 
 interface Edit {
   original: AnyObject;
@@ -98,20 +96,22 @@ async function write(
     fieldManager: 'gantry-dashboard',
     fieldValidation: 'Strict',
   } as const;
-  for (let attempt = 1; ; attempt++) {
+  const merge = async () => {
     const before = await client.get(resource, edited.metadata);
     if (apply !== undefined && apply !== versionOf(before))
       throw new ApiError(
         'Conflict',
         `${resource.kind} "${edited.metadata.name}" was changed after your review, so nothing was applied; review your changes again`,
       );
-    const { value } = mergeEdit({ original, edited, current: before });
+    return { before, merged: mergeEdit({ original, edited, current: before }).value as AnyObject };
+  };
+  return retryOnConflict(merge, async ({ before, merged }) => {
     try {
-      return { before, object: await client.update(resource, value as AnyObject, parameters) };
+      return { before, object: await client.update(resource, merged, parameters) };
     } catch (error) {
-      if (attempt === maxAttempts || !hasReason(error, 'Conflict')) throw withManifestPosition(error, wanted);
+      throw withManifestPosition(error, wanted);
     }
-  }
+  });
 }
 
 function versionOf(object: AnyObject): string {
