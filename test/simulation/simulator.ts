@@ -3,13 +3,16 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { mainThreadStatSync } from '../../lib/proc-stat.ts';
 import { root } from '../structure/source-tree.ts';
 import { bundleSimulation } from './bundle.ts';
 import type { RevertedFix } from './reverted-fixes.ts';
 import type { Result, Scenario } from './scenario/scenario.ts';
 
-/** A run takes seconds. One that takes this long is in an endless loop. */
-const hangMs = 240_000;
+/** A run that needs this much CPU time is in an endless loop. Elapsed time would depend on the machine's load. */
+const hangCpuMs = 240_000;
+const watchdogMs = 5000;
+const msPerTick = 10;
 
 export class Simulator {
   readonly #directory: string;
@@ -36,14 +39,16 @@ export class Simulator {
         execArgv: ['--max-semi-space-size=64', '--no-flush-bytecode'],
       });
     const done = new AbortController();
-    const watchdog = setTimeout(() => worker.kill('SIGKILL'), hangMs);
+    const cpuMs = () => (mainThreadStatSync(worker.pid!)?.cpuTicks ?? 0) * msPerTick;
+    const limitMs = cpuMs() + hangCpuMs;
+    const watchdog = setInterval(() => cpuMs() > limitMs && worker.kill('SIGKILL'), watchdogMs);
     worker.send(scenario);
     const result: Result | undefined = await Promise.race([
       once(worker, 'message', { signal: done.signal }).then(([message]) => message),
       once(worker, 'exit', { signal: done.signal }).then(() => undefined),
     ]);
     done.abort();
-    clearTimeout(watchdog);
+    clearInterval(watchdog);
     if (result) this.#idle.push(worker);
     const failure = { rule: 'R14 hang', message: 'the simulation hung or crashed' };
     return result ?? { failure, simulatedMs: 0, digest: '', counts: {}, trace: [] };

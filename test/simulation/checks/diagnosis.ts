@@ -42,6 +42,8 @@ export async function scoreDiagnosis(world: World, users: Users, name: string): 
     return serving('front') !== undefined;
   };
   await users.run('admin', `apply tenant name=${user}`);
+  // As in Kubernetes, a RoleBinding takes effect only when the API server's cache has it.
+  await delay(1000);
   await users.run(user, 'apply chain');
   if (!(await recovers())) throw new Violation('convergence chain', 'a new application does not start');
   // A harmless release shortly before the breakage must not get the blame.
