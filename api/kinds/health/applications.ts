@@ -1,8 +1,11 @@
 /** The health of an Application: that of its workloads, its last release and its deployer. Pure functions. */
+
+import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health, isProblem, withSince, worstFirst } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
+import { overdueCheck } from '../applications/deployer-heartbeat.ts';
 import { type Application, DaemonSet, Deployment, Ingress, Job, StatefulSet } from '../resources.ts';
 import { byConditions } from './conditions.ts';
 import type { Related } from './related.ts';
@@ -78,6 +81,8 @@ function deliveryHealth(application: Application, related: Related, healthOf: He
     const message = `job/${name} is not running, so the repository is not checked`;
     return withSince(health('Unknown', 'DeployerStopped', message), ofDeployer?.since);
   }
+  const overdue = overdueCheck(application, new NextDeadline(related.nowMs));
+  if (overdue && !isProblem(reported)) return overdue;
   if (reported || status.observedGeneration === metadata.generation) return reported;
   return health('Progressing', 'Pending', `waiting for job/${name} to check the repository`);
 }

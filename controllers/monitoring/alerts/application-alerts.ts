@@ -4,6 +4,7 @@ import {
   isActive,
   releasedCondition,
 } from '../../../api/kinds/applications/application-state.ts';
+import { overdueCheck } from '../../../api/kinds/applications/deployer-heartbeat.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { fromCondition } from '../../../api/meta/health.ts';
@@ -28,11 +29,16 @@ function failedRelease({ status }: Application, nowMs: number): ActiveAlert[] {
   return [alertOf('Failed', fromCondition('Failed', released), nowMs)];
 }
 
-function blocked({ spec, status }: Application, next: NextDeadline): ActiveAlert[] {
+function blocked(application: Application, next: NextDeadline): ActiveAlert[] {
+  const { spec, status } = application;
   const condition = [conditionTypes.deployer, conditionTypes.source]
     .map((type) => conditionOf(status.conditions, type))
     .find((each) => each?.status === 'False');
-  if (!spec.source || !condition) return [];
+  if (!spec.source) return [];
+  if (!condition) {
+    const overdue = overdueCheck(application, next);
+    return overdue ? [alertOf('Stuck', overdue, next.nowMs)] : [];
+  }
   const hasLasted = next.hasPassed(Date.parse(condition.lastTransitionTime ?? '') + sourceDelayMs);
   return hasLasted ? [alertOf('Stuck', fromCondition('Degraded', condition), next.nowMs)] : [];
 }

@@ -12,6 +12,7 @@ import {
   currentRelease,
   pendingRequest,
 } from '../../../api/kinds/applications/application-state.ts';
+import { reachableCondition } from '../../../api/kinds/applications/deployer-heartbeat.ts';
 import { Application } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { withCondition } from '../../../api/meta/conditions.ts';
@@ -110,11 +111,7 @@ export class Deployer {
       this.webhookSecret = await ensureWebhookSecret(access.client, application);
       const { followed, branches } = await this.#options.repository.listRefs(access, source);
       await changeStatus(access, (status) => {
-        status.conditions = withCondition(
-          status.conditions,
-          { type, status: 'True', reason: 'Reachable' },
-          nowMs,
-        );
+        status.conditions = withCondition(status.conditions, reachableCondition(status, nowMs), nowMs);
         if (status.attempted === attemptOf(application, followed.commit))
           status.observedGeneration = generation ?? 0;
       });

@@ -1,5 +1,6 @@
 /** Finds why an application is unhealthy: one of its workloads, its deployer, or its last release. Pure functions. */
 import { deployerName } from '../../../api/kinds/applications/application-names.ts';
+import { notCheckedReason } from '../../../api/kinds/applications/deployer-heartbeat.ts';
 import { memberHealths } from '../../../api/kinds/health/applications.ts';
 import { relatedKindsOf } from '../../../api/kinds/health/health.ts';
 import { type Application, Job } from '../../../api/kinds/resources.ts';
@@ -10,14 +11,19 @@ import { Remedies } from './remedies.ts';
 
 export function examineApplication(application: Application, graph: ObjectGraph): Finding {
   const health = graph.health(application);
-  if (!health || !isProblem(health)) return {};
   const { name } = application.metadata;
+  const remedies = new Remedies(application, graph);
+  if (health?.reason === notCheckedReason) {
+    const inspect = remedies.inNamespace("Show the deployer's log", 'logs', `job/${deployerName(name)}`);
+    return { cause: { reason: health.reason, message: health.message, inspect } };
+  }
+  if (!health || !isProblem(health)) return {};
   const objects = graph.related(...relatedKindsOf(application));
   const [worst] = memberHealths(application, { nowMs: 0, objects }, (each) => graph.health(each));
   if (worst?.object && worst.reason === health.reason) return { next: worst.object };
   const deployer = graph.get(Job, application, deployerName(name));
   if (deployer && isProblem(graph.health(deployer))) return { next: deployer };
-  const inspect = new Remedies(application, graph).inNamespace('Show its releases', 'app', 'history', name);
+  const inspect = remedies.inNamespace('Show its releases', 'app', 'history', name);
   return {
     cause: {
       reason: health.reason,

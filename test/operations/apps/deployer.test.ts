@@ -8,14 +8,17 @@ import {
   ConfigMap,
   Job,
   PersistentVolumeClaim,
+  RoleBinding,
   Secret,
   ValidatingWebhookConfiguration,
 } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { interceptClient } from '../../../client/client-interceptor.ts';
 import { SimulatedCrash } from '../../../client/testing/faulty-client.ts';
+import { deployerJob } from '../../../controllers/applications/deployer-job.ts';
+import { evaluateApplicationAlerts } from '../../../controllers/monitoring/alerts/application-alerts.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
-import { claim, imageOf, list, object, service, settings } from './app-objects.ts';
+import { claim, finishRollouts, imageOf, list, object, service, settings } from './app-objects.ts';
 import { accountOf, type DeployerRig, deployerRig } from './deployer-rig.ts';
 
 let rig: DeployerRig;
@@ -389,4 +392,37 @@ describe('a secret that age has encrypted', needs(program('age')), () => {
     expect((await rig.client.get(Secret, key('db'))).data).toEqual({ password: btoa('correct-horse') });
     expect(JSON.stringify([await rig.read(), rig.log])).not.toMatch(/horse|battery/);
   });
+});
+
+test('an application is Unknown and raises an alert while its deployer cannot report its checks', async () => {
+  await rig.git.push({ 'shop.json': list(settings({ level: '1' })) });
+  await rig.create();
+  await rig.run();
+  await rig.client.create(Job, deployerJob(await rig.read()));
+  await finishRollouts(rig.client, rig.clock.now());
+  const why = async () => (await rig.gantry('why application/shop')).out;
+  const alerts = async () => evaluateApplicationAlerts(await rig.read(), rig.clock.now()).activeAlerts;
+  const versions = new Set();
+  for (let check = 0; check < 11; check++) {
+    await rig.clock.advance(30_000);
+    await rig.deployer.checkSource(rig.signal);
+    versions.add((await rig.read()).metadata.resourceVersion);
+  }
+  expect(versions.size).toBe(3);
+  expect(await why()).toMatch(/^application\/shop is Healthy/);
+
+  const { roleRef, subjects = [] } = await rig.client.get(RoleBinding, key('gantry-deployer'));
+  await rig.client.delete(RoleBinding, key('gantry-deployer'));
+  await rig.clock.advance(330_000);
+  await expect(rig.deployer.checkSource(rig.signal)).rejects.toMatchObject({ reason: 'Forbidden' });
+  expect(await why()).toMatch(
+    /is Unknown\nCause: job\/shop-deployer has reported no check .*gantry logs job\/shop-deployer/s,
+  );
+  expect(await alerts()).toMatchObject([{ on: 'Stuck', reason: 'NotChecked' }]);
+
+  await rig.client.create(RoleBinding, { metadata: key('gantry-deployer'), roleRef, subjects });
+  await rig.clock.advance(1000);
+  await rig.deployer.checkSource(rig.signal);
+  expect(await why()).toMatch(/^application\/shop is Healthy/);
+  expect(await alerts()).toEqual([]);
 });
