@@ -30,12 +30,14 @@ export function isProxyJob({ spec }: Job): boolean {
   return spec.template.spec.containers.some(({ command = [] }) => command[0] === routesProgram);
 }
 
+export const missingProxyMessage = 'this node has no haproxy: install the package haproxy';
+
 /**
  * The script that starts HAProxy. It waits for the `gantry-ingress` sidecar to write the configuration, so
  * that HAProxy starts with the current routes.
  */
 const startProxy = `PATH=$PATH:/usr/sbin
-command -v haproxy >/dev/null || { echo "this node has no haproxy: install the package haproxy" >&2; exit 1; }
+command -v haproxy >/dev/null || { echo "${missingProxyMessage}" >&2; exit 1; }
 until [ -s /run/ingress/haproxy.cfg ]; do sleep 0.1; done
 exec haproxy -W -db -S /run/ingress/master.sock,mode,600 -f /run/ingress/haproxy.cfg`;
 

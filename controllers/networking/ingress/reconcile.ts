@@ -22,7 +22,6 @@ import {
 import { problemsAnnotation } from '../../../api/kinds/services/ingress-columns.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { hostAddresses } from '../../../api/kinds/tasks/task-address.ts';
-import { whyNotRunning } from '../../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
@@ -39,6 +38,7 @@ import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
 import { missingClassProblem, missingClassReason } from './missing-class.ts';
 import { ProblemEventRecorder } from './problem-events.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
+import { proxyProblem } from './proxy-problem.ts';
 import type { IngressClusterState } from './route-draft.ts';
 import type { Problem } from './routes.ts';
 import { authSecretsOf, servedIngresses } from './served-ingresses.ts';
@@ -261,16 +261,9 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
     .sort(byFamily);
   const stuck = tasks
     .filter((task) => !ready.includes(task))
-    .flatMap(({ metadata, spec, status }) => {
-      const why = whyNotRunning(status);
-      // Prefer the container's termination message. It explains why the container exited, whereas the task
-      // status shows only that the container is restarting.
-      const terminationMessages = (status.containerStatuses ?? []).map(
-        ({ lastState }) => lastState?.terminated?.message,
-      );
-      return why
-        ? [`${spec.nodeName ?? metadata.name}: ${terminationMessages.find(Boolean)?.trim() ?? why}`]
-        : [];
+    .flatMap((task) => {
+      const why = proxyProblem(task);
+      return why ? `${task.spec.nodeName ?? task.metadata.name}: ${why}` : [];
     });
   if (stuck.length === 0) return { addresses };
   const message = `the ingress proxy is not running on every node; ${stuck.slice(0, 3).join('; ')}`;
