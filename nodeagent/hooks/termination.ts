@@ -44,6 +44,8 @@ export async function readTerminationMessage(end: TerminatedContainer): Promise<
   const message = await tail(messageFile(node, record, cid), maxMessageBytes);
   if (message) return message;
   if (container.terminationMessagePolicy !== 'FallbackToLogsOnError' || exitCode === 0) return undefined;
+  // The log does not explain why a container stopped together with its machine or its sandbox.
+  if (record.lost) return undefined;
   const log = logPaths(node.logDirectory, record.uid, container.name).current(containerRecord.starts - 1);
   return lines(await tail(log, maxLogBytes)) || undefined;
 }

@@ -60,6 +60,9 @@ export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;
   const { containers } = record;
   for (const { life } of containers) if (life.state === 'waiting') life.retryAtMs = 0;
+  // After a reboot, a program often crashes once because its database is still starting. As with the kubelet, crashes
+  // from before the reboot must not turn that into a wait of minutes.
+  for (const container of containers) container.failures = 0;
   const isAwaited = (each: ContainerRecord): boolean =>
     each.life.state === 'waiting' && !isEnding(record, each);
   if (!containers.some(isInit) || !containers.some((each) => isMain(each) && isAwaited(each))) return;

@@ -93,12 +93,13 @@ it('a restarting task does not take a device that has since been assigned to ano
   expect(init!.devices).toEqual(['example.com/gpu=b']);
 });
 
-it('a container in back-off is retried immediately after a reboot', async () => {
+it('a container in back-off is retried immediately after a reboot, and its back-off starts again', async () => {
   const record = leftoverRecord();
   for (const each of record.containers) each.life = { ...crashed, retryAtMs: 300_000 };
+  record.containers[2]!.failures = 9;
   const check = checkOf({ ...record, containers: record.containers.slice(2) }, { bootId: 'second' });
   await check.sync();
-  expect(record.containers[2]!.life).toMatchObject({ retryAtMs: 0 });
+  expect(record.containers[2]).toMatchObject({ failures: 0, life: { retryAtMs: 0 } });
 });
 
 it('a task whose sandbox is intact keeps running after an agent restart', async () => {
