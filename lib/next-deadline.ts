@@ -21,6 +21,17 @@ export class NextDeadline {
     return false;
   }
 
+  /**
+   * Like `hasPassed`, for the grace period before a problem is reported. A period that starts far in the future counts
+   * as over, because the wrong clock that recorded its start would otherwise hide the problem until then.
+   */
+  isGraceOver(startMs: number, graceMs: number): boolean {
+    const maxClockSkewMs = 600_000;
+    // Callers that do not know the time pass 0.
+    const isFromWrongClock = this.nowMs > 0 && startMs > this.nowMs + maxClockSkewMs;
+    return isFromWrongClock || this.hasPassed(startMs + graceMs);
+  }
+
   get ms(): number | undefined {
     return Number.isFinite(this.#firstMs) ? this.#firstMs : undefined;
   }

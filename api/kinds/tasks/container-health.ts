@@ -34,8 +34,8 @@ export function containerStatusesOf({ status }: Pick<Task, 'status'>): Container
   return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
 }
 
-export function startGraceEndMs({ metadata }: Task, graceMs = startGraceMs): number {
-  return Date.parse(metadata.creationTimestamp ?? '') + graceMs;
+export function isStartGraceOver({ metadata }: Task, time: NextDeadline, graceMs = startGraceMs): boolean {
+  return time.isGraceOver(Date.parse(metadata.creationTimestamp ?? ''), graceMs);
 }
 
 /** Returns undefined if the container works, has succeeded, or is starting and has nothing to report. */
@@ -50,7 +50,7 @@ export function containerHealth(
   const { reason = 'ContainerCreating', message } = waiting ?? {};
   const isRestarting = reason === 'CrashLoopBackOff' || reason === container.lastState?.terminated?.reason;
   if (!isRestarting && !startingReasons.includes(reason)) {
-    const isEarly = transientReasons.includes(reason) && !time.hasPassed(startGraceEndMs(task));
+    const isEarly = transientReasons.includes(reason) && !isStartGraceOver(task, time);
     return health(isEarly ? 'Progressing' : 'Unavailable', reason, message);
   }
   const loop = crashLoopOf(task, container, time);
@@ -128,7 +128,7 @@ function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline)
   const startedMs = Date.parse(state.running?.startedAt ?? '');
   if (startupProbe && !started) {
     const seconds = task.metadata.annotations?.[unhealthyAfterAnnotation] ?? '';
-    return /^\d{1,6}$/.test(seconds) && time.hasPassed(startedMs + Number(seconds) * 1000)
+    return /^\d{1,6}$/.test(seconds) && time.isGraceOver(startedMs, Number(seconds) * 1000)
       ? health(
           'Unavailable',
           'StartupProbeFailed',
@@ -142,9 +142,9 @@ function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline)
   const thresholdMs = periodSeconds * failureThreshold * 1000;
   const hasFailed = readinessFailure !== undefined;
   const wasReady = hasFailed && unreadyMs - startedMs >= thresholdMs;
-  const graceEndMs = startedMs + initialDelaySeconds * 1000 + Math.max(readinessGraceMs, thresholdMs);
+  const graceMs = initialDelaySeconds * 1000 + Math.max(readinessGraceMs, thresholdMs);
   // A startup probe may have used up the grace period before the readiness probe has run at all.
-  const isFailing = wasReady || ((hasFailed || !startupProbe) && time.hasPassed(graceEndMs));
+  const isFailing = wasReady || ((hasFailed || !startupProbe) && time.isGraceOver(startedMs, graceMs));
   const detail = readinessFailure ? `: ${readinessFailure}` : '';
   return isFailing
     ? health('Unavailable', 'ReadinessProbeFailed', `container ${name} fails its readiness probe${detail}`)

@@ -10,7 +10,7 @@ import {
   worstFirst,
 } from '../../meta/health.ts';
 import { defaultScheduler, frameworkScheduler } from '../names.ts';
-import { containerHealth, containerStatusesOf, exitHealth, startGraceEndMs } from './container-health.ts';
+import { containerHealth, containerStatusesOf, exitHealth, isStartGraceOver } from './container-health.ts';
 import type { Task } from './task-schema.ts';
 
 /** How long batch work may wait for free capacity before that counts as a problem. */
@@ -64,7 +64,7 @@ function unscheduled(task: Task, time: NextDeadline): Health {
   if (spec.schedulingGates?.length) return health('Progressing', 'SchedulingGated', message);
   const { schedulerName = defaultScheduler } = spec;
   const isBuiltIn = schedulerName === defaultScheduler || schedulerName === frameworkScheduler;
-  if (!report && !isBuiltIn && time.hasPassed(startGraceEndMs(task, unprocessedGraceMs)))
+  if (!report && !isBuiltIn && isStartGraceOver(task, time, unprocessedGraceMs))
     return health(
       'Unavailable',
       'NotScheduled',
@@ -78,6 +78,6 @@ function unscheduled(task: Task, time: NextDeadline): Health {
   const waitsForCapacity = spec.restartPolicy !== 'Always' && mayFitLater;
   const isStuck =
     unschedulableReasons.includes(reason) &&
-    time.hasPassed(startGraceEndMs(task, waitsForCapacity ? capacityGraceMs : undefined));
+    isStartGraceOver(task, time, waitsForCapacity ? capacityGraceMs : undefined);
   return withSince(health(isStuck ? 'Unavailable' : 'Progressing', reason, message), status.pending?.since);
 }

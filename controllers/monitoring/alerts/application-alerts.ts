@@ -39,6 +39,6 @@ function blocked(application: Application, next: NextDeadline): ActiveAlert[] {
     const overdue = overdueCheck(application, next);
     return overdue ? [alertOf('Stuck', overdue, next.nowMs)] : [];
   }
-  const hasLasted = next.hasPassed(Date.parse(condition.lastTransitionTime ?? '') + sourceDelayMs);
+  const hasLasted = next.isGraceOver(Date.parse(condition.lastTransitionTime ?? ''), sourceDelayMs);
   return hasLasted ? [alertOf('Stuck', fromCondition('Degraded', condition), next.nowMs)] : [];
 }

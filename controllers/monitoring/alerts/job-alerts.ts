@@ -69,7 +69,7 @@ function almostFull(claims: readonly PersistentVolumeClaim[]): ActiveAlert[] {
 const alertDelayMs = 60_000;
 
 function hasLasted(since: string | undefined, next: NextDeadline): boolean {
-  return next.hasPassed(Date.parse(since ?? '') + alertDelayMs);
+  return next.isGraceOver(Date.parse(since ?? ''), alertDelayMs);
 }
 
 function outage(job: Job, health: Health, next: NextDeadline): ActiveAlert[] {

@@ -74,7 +74,7 @@ function queueProblem({ job, status, time }: Observed): Explanation | undefined 
   if (admission?.unschedulable && admitted.reason === admission.unschedulable.reason)
     return { reason: 'Unschedulable', message: admission.unschedulable.message };
   if (admission) return undefined;
-  if (!time.hasPassed(Date.parse(admitted.lastTransitionTime ?? '') + unprocessedGraceMs)) return undefined;
+  if (!time.isGraceOver(Date.parse(admitted.lastTransitionTime ?? ''), unprocessedGraceMs)) return undefined;
   return {
     reason: notQueuedReason,
     message: `queue ${job.spec.queue} has not processed the job; check that the Queue exists`,

@@ -85,6 +85,9 @@ test.each<[string, string, KubeObject]>([
   ['never becomes ready', 'Unavailable ReadinessProbeFailed', running(31, unready)],
   ['loses its readiness', 'Unavailable ReadinessProbeFailed', running(20, unready, 1)],
   ['waits briefly for a node', 'Progressing Unschedulable', unschedulable({}, 2)],
+  ['was created by a clock that is slightly ahead', 'Progressing Unschedulable', unschedulable({}, -30)],
+  ['was created by a clock that is an hour ahead', 'Unavailable Unschedulable', unschedulable({}, -3600)],
+  ['is unready on a node that is an hour ahead', 'Unavailable ReadinessProbeFailed', running(-3600, unready)],
   ['finds no node', 'Unavailable Unschedulable', unschedulable({}, 60)],
   [
     'is batch work in a full cluster',
