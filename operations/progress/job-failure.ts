@@ -93,7 +93,7 @@ interface Exit extends LogSource {
 }
 
 function exitText({ task, container, exitCode, reason }: Exit): string {
-  const message = withoutProgramText(task.status.message ?? '');
+  const message = withoutProgramText(task.status.message ?? '').trim();
   if (!message)
     return `container ${container} exited with code ${exitCode}${reason === 'Error' ? '' : ` (${reason})`}`;
   return message.includes(`code ${exitCode}`) ? message : `${message} (exit code ${exitCode})`;
