@@ -26,13 +26,17 @@ export class NextDeadline {
    * as over, because the wrong clock that recorded its start would otherwise hide the problem until then.
    */
   isGraceOver(startMs: number, graceMs: number): boolean {
-    const maxClockSkewMs = 600_000;
-    // Callers that do not know the time pass 0.
-    const isFromWrongClock = this.nowMs > 0 && startMs > this.nowMs + maxClockSkewMs;
-    return isFromWrongClock || this.hasPassed(startMs + graceMs);
+    return isFromWrongClock(startMs, this.nowMs) || this.hasPassed(startMs + graceMs);
   }
 
   get ms(): number | undefined {
     return Number.isFinite(this.#firstMs) ? this.#firstMs : undefined;
   }
+}
+
+const maxClockSkewMs = 600_000;
+
+/** Returns whether the time of a past event lies far in the future. Callers that do not know the time pass 0. */
+export function isFromWrongClock(eventMs: number, nowMs: number): boolean {
+  return nowMs > 0 && eventMs > nowMs + maxClockSkewMs;
 }

@@ -9,6 +9,7 @@ import type { Task, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import { isFromWrongClock } from '../../../lib/next-deadline.ts';
 import { type ClaimFacts, repositoryBackups } from './claim-facts.ts';
 import { dataNodes, nodesForTarget } from './data-nodes.ts';
 import { deletionTask, worksOn } from './restic-tasks.ts';
@@ -34,7 +35,9 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
     ({ metadata, status }) => !isTerminal(status.phase) && !metadata.deletionTimestamp,
   );
   if (deleted.length === 0 || isRead) return {};
-  const due = deleted.find((one) => !(failedAtMs(one) + retryMs > nowMs));
+  const due = deleted.find(
+    (one) => !(failedAtMs(one) + retryMs > nowMs) || isFromWrongClock(failedAtMs(one), nowMs),
+  );
   const target = due && targetOf(due);
   const node = target && nodesForTarget(target, dataNodes(facts.nodes))[0];
   if (!target || !namespace || node === undefined) return { requeueAfterMs: retryMs / 5 };

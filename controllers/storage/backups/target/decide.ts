@@ -15,6 +15,7 @@ import {
   withCondition,
 } from '../../../../api/meta/conditions.ts';
 import { timestamp } from '../../../../api/meta/object-meta.ts';
+import { isFromWrongClock } from '../../../../lib/next-deadline.ts';
 import { outcomeWithField, pendingTaskPollMs } from '../task-outcome.ts';
 
 type Status = BackupTarget['status'];
@@ -53,7 +54,8 @@ export function decideTarget(target: BackupTarget, facts: TargetFacts): TargetSt
   if (task?.metadata.deletionTimestamp !== undefined) return {};
   if (task) return checkResult(status, task, nowMs);
   if (problem || ready?.status === 'True') return {};
-  const waitMs = Date.parse(ready?.lastHeartbeatTime ?? '') + retryMs - nowMs;
+  const checkedMs = Date.parse(ready?.lastHeartbeatTime ?? '');
+  const waitMs = isFromWrongClock(checkedMs, nowMs) ? 0 : checkedMs + retryMs - nowMs;
   if (waitMs > 0) return { requeueAfterMs: waitMs };
   const node = nodes.find((name) => !checkedNodes.includes(name));
   if (node !== undefined && checkedNodes.length < nodesToCheck) return { startOn: node };
