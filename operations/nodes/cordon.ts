@@ -1,7 +1,8 @@
 /** Marks a node as unschedulable or schedulable. Running tasks are not affected. */
 
-import { cordonedByAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
-import { Node } from '../../api/kinds/resources.ts';
+import { cordonedByAnnotation, leavingAnnotation } from '../../api/kinds/nodes/cordon-owner.ts';
+import { Node, NodePool } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 
 export interface CordonResult {
@@ -17,6 +18,8 @@ export async function setUnschedulable(
   unschedulable: boolean,
 ): Promise<CordonResult> {
   const { metadata, spec } = await client.get(Node, { name });
+  const pool = metadata.annotations?.[leavingAnnotation];
+  if (!unschedulable && pool) await requireStaying(client, name, pool);
   const changed = (spec.unschedulable ?? false) !== unschedulable;
   // If a controller cordoned the node, remove its annotation, so that the controller does not lift the user's cordon.
   const hasOwner = metadata.annotations?.[cordonedByAnnotation] !== undefined;
@@ -28,6 +31,16 @@ export async function setUnschedulable(
     await client.patch(Node, { name }, { type: 'merge', body }, { fieldManager: 'gantry' });
   }
   return { node: name, unschedulable, changed };
+}
+
+/** Throws ApiError Conflict if the pool is removing the node, because its controller would undo an uncordon at once. */
+async function requireStaying(client: Client, name: string, poolName: string): Promise<void> {
+  const pool = await client.get(NodePool, { name: poolName }).catch(undefinedIf('NotFound', 'Forbidden'));
+  if (pool?.status.machines?.some(({ node, phase }) => node === name && phase !== 'Joined'))
+    throw new ApiError(
+      'Conflict',
+      `nodepool/${poolName} is removing node ${name}, and would cordon it again; see 'gantry why nodepool/${poolName}'`,
+    );
 }
 
 export function cordonMessage({ node, unschedulable, changed }: CordonResult): string {

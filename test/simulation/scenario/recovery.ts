@@ -1,5 +1,6 @@
 /** The end of a run. The faults stop, users do what the manual leaves to them, and the cluster must converge. */
 import { isHalted } from '../../../api/kinds/jobs/release-state.ts';
+import { leavingAnnotation } from '../../../api/kinds/nodes/cordon-owner.ts';
 import {
   CronJob,
   CronWorkflow,
@@ -60,6 +61,7 @@ async function duties(world: World, users: Users): Promise<string[]> {
     else if (!node && isOwn && kernel.nowMs - machine.bootedMs > 30_000) machine.powerOff(1000);
     else if (
       node?.spec.unschedulable &&
+      !node.metadata.annotations?.[leavingAnnotation] &&
       users.ran(new RegExp(`(drain|cordon|remove) ${machine.name}|delete nodemaintenance`)).length > 0
     )
       commands.push(`uncordon ${machine.name}`);
