@@ -89,7 +89,7 @@ export const problemKinds: readonly Kind[] = [
 ];
 
 /** The kinds whose failed runs are not listed. They report the failure themselves, unless a later run has succeeded. */
-const runOwners: readonly Kind[] = [...scheduleKinds, Workflow, Backfill];
+const runOwners: readonly Kind[] = [...scheduleKinds, Workflow, Backfill, NodeMaintenance];
 const forgetFailuresMs = 24 * 3600_000;
 /** For the jobs of `gantry run`, whose user has seen the exit code. */
 const forgetOneOffMs = 600_000;

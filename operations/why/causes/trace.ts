@@ -13,6 +13,7 @@ import {
   Ingress,
   Job,
   Node,
+  NodeMaintenance,
   PersistentVolumeClaim,
   Service,
   Task,
@@ -170,7 +171,11 @@ function examineNode(node: Node, graph: ObjectGraph): Finding {
   const owner = cordonOwnerOf(node);
   if (owner !== undefined) {
     const inspect = remedies.inNamespace('Show why', 'why', owner);
-    return { cause: { reason, message: `node ${name} was cordoned by ${owner}`, inspect } };
+    const [type, ownerName] = owner.split('/');
+    const maintenance =
+      type === NodeMaintenance.singular ? graph.get(NodeMaintenance, node, ownerName) : undefined;
+    const next = maintenance && graph.health(maintenance)?.state === 'Failed' ? maintenance : undefined;
+    return { cause: { reason, message: `node ${name} was cordoned by ${owner}`, inspect }, next };
   }
   const fix = remedies.inNamespace('Let the node accept tasks again', 'uncordon', name);
   return { cause: { reason, message: `node ${name} is cordoned`, fix } };

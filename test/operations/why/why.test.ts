@@ -5,11 +5,14 @@ import {
   CustomResourceDefinition,
   Ingress,
   Job,
+  Node,
+  NodeMaintenance,
   RoleBinding,
   Service,
   Task,
   Workflow,
 } from '../../../api/kinds/resources.ts';
+import { ownerReference } from '../../../api/meta/object-meta.ts';
 import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -170,4 +173,43 @@ test("a wrong targetPort and the job's failing requests are one problem", async 
   expect(findProblems(objects, cluster.clock.now())).toMatchObject([
     { causeReason: 'PortNotListening', affected: [{ object: { kind: 'Job' } }] },
   ]);
+});
+
+test('a failed maintenance is one problem, and the cause for the node that it left cordoned', async () => {
+  const admin = cluster.client;
+  const created = await admin.create(NodeMaintenance, {
+    metadata: { name: 'patch' },
+    spec: { update: { command: ['false'] } },
+  });
+  const failure = {
+    type: 'Failed',
+    status: 'True',
+    reason: 'UpdateFailed',
+    message: 'n1 failed',
+    lastTransitionTime,
+  } as const;
+  const maintenance = await admin.updateStatus(NodeMaintenance, {
+    ...created,
+    status: { ...created.status, conditions: [failure] },
+  });
+  const task = await admin.create(Task, {
+    metadata: { namespace, name: 'update', ownerReferences: [ownerReference(maintenance)] },
+    spec,
+  });
+  const objects = [maintenance, { ...task, status: { phase: 'Failed' } }];
+  expect(findProblems(objects, cluster.clock.now())).toMatchObject([{ causeReason: 'UpdateFailed' }]);
+
+  const node = await admin.create(Node, {
+    metadata: { name: 'n1', annotations: { 'gantry.dev/cordoned-by': 'nodemaintenance/patch' } },
+    spec: { unschedulable: true },
+  });
+  await admin.updateStatus(Node, {
+    ...node,
+    status: { ...node.status, conditions: [{ type: 'Ready', status: 'True' }] },
+  });
+  const { diagnosis } = await diagnoseInDetail(
+    { kind: Node.kind, name: 'n1', text: 'n1' },
+    { client: admin, clock: cluster.clock, namespace },
+  );
+  expect(diagnosis.cause).toBe('nodemaintenance/patch: n1 failed');
 });
