@@ -144,6 +144,11 @@ const readRows: readonly CommandRow[] = [
         default: '1d',
       },
       { flags: '--to <time>', description: 'end of the time range (default: now)' },
+      {
+        flags: '--prices <list>',
+        description:
+          'add the cost of the reserved core-hours, GiB-hours and GPU-hours, as in cpu=0.03,memory=0.004,gpu=2',
+      },
       { flags: '--terminations', description: 'count the tasks that terminated, by cause, instead' },
       { flags: '--month', description: 'start the time range on the first day of the current month' },
       { flags: '-o, --output <format>', description: 'output format: csv' },

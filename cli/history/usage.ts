@@ -19,12 +19,14 @@ import { countTerminations } from '../../operations/history/terminations.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { parsePastTime } from './parse-time.ts';
+import { costOf, parsePrices } from './prices.ts';
 
 export interface UsageOptions {
   by: string;
   from: string;
   to?: string;
   month?: boolean;
+  prices?: string;
   terminations?: boolean;
   allNamespaces?: boolean;
   output?: string;
@@ -65,6 +67,8 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   if (by !== 'day' && !Object.hasOwn(groups, by))
     throw new UsageError('--by: expected queue, job, namespace or day');
   if (output !== undefined && output !== 'csv') throw new UsageError('-o: expected csv');
+  const prices = options.prices === undefined ? undefined : parsePrices(options.prices);
+  if (prices && options.terminations) throw new UsageError('--prices cannot be combined with --terminations');
   const nowMs = clock.now();
   const session = await context.session();
   const fromMs = options.month ? startOfMonth(nowMs) : parsePastTime(options.from, '--from', nowMs);
@@ -92,12 +96,15 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
     for (const [group, part] of partsOf(stay, { by, fromMs, toMs })) add(sums, group, part);
   const rows = [...sums]
     .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([group, sum]) => rowOf(group, sum));
+    .map(([group, sum]) => [
+      ...rowOf(group, sum),
+      ...(prices ? [costOf(sum.reserved, prices).toFixed(2)] : []),
+    ]);
   const head = [by.toUpperCase(), 'TASKS', 'CPU-HOURS', 'USED', 'GIB-HOURS', 'USED', 'GPU-HOURS'];
   if (output === 'csv') {
     const named = [by, 'tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used', 'gpu_hours'];
-    io.out(csvText([named, ...rows]));
-  } else io.out(formatTable([head, ...rows]));
+    io.out(csvText([prices ? [...named, 'cost'] : named, ...rows]));
+  } else io.out(formatTable([prices ? [...head, 'COST'] : head, ...rows]));
   return exitCodes.ok;
 };
 

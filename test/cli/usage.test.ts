@@ -85,6 +85,11 @@ it('usage sums CPU, memory and GPU hours, as a table and as CSV', async () => {
   expect((await line.gantry('usage')).out).toMatch(
     /^JOB +TASKS +CPU-HOURS +USED +GIB-HOURS +USED +GPU-HOURS\na /,
   );
+  const priced = (prices: string) => line.gantry(`usage -o csv --prices ${prices}`);
+  expect((await priced('cpu=0.05,memory=.01,gpu=2')).out).toMatch(/,cost\na,.*,12.22\nb,.*,2.24\n$/);
+  expect((await priced('cpu=0.05,memory=0')).err).toContain('gpu, which has no price');
+  for (const prices of ['cpu=0,05', 'cpu=$1', 'cpu=-1', 'disk=1'])
+    expect((await priced(prices)).err).toContain('--prices: cannot read');
   expect((await line.gantry('usage --by colour')).err).toContain(
     '--by: expected queue, job, namespace or day',
   );
