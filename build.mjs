@@ -11,6 +11,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   copyFileSync,
+  cpSync,
   existsSync,
   linkSync,
   mkdirSync,
@@ -218,7 +219,7 @@ function declareTypes() {
 /** Returns the build ID: a hash of the sources that does not depend on git. */
 function digestOfSources() {
   const digest = createHash('sha256');
-  const isSource = (path) => /\.(tsx?|css|html|json)$/.test(path) && !path.includes('node_modules');
+  const isSource = (path) => /\.(tsx?|css|html|json|yaml|sh)$/.test(path) && !path.includes('node_modules');
   for (const folder of [
     'lib',
     'api',
@@ -231,6 +232,7 @@ function digestOfSources() {
     'cli',
     'cluster',
     'dashboard',
+    'catalog',
     'release/locks',
   ])
     for (const path of readdirSync(folder, { recursive: true }).filter(isSource).sort())
@@ -261,6 +263,7 @@ async function buildAll(digest) {
     await buildDashboard(build, draft);
     keepOldChunks(draft);
     writeFileSync(`${draft}/runtime-packages.json`, JSON.stringify(runtimePackages));
+    cpSync('catalog', `${draft}/catalog`, { recursive: true });
     copyFileSync(upgradeNotes, `${draft}/upgrade-notes.md`);
     writeFileSync(`${draft}/.built`, digest);
     replaceDirectory(draft, 'dist');

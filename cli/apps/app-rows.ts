@@ -13,14 +13,22 @@ const waitFlags: readonly CommandFlag[] = [
 
 export const appRows: readonly CommandRow[] = [
   {
+    name: 'app catalog',
+    arguments: '[template]',
+    summary: 'list the templates of applications, or the parameters of one',
+    load: async () => (await import('./show-catalog.ts')).showCatalog,
+  },
+  {
     name: 'app create',
     arguments: '<name>',
-    summary: 'deploy each commit of a Git repository',
+    summary: 'deploy each commit of a Git repository, or a template of the catalog',
     examples: [
+      '  gantry app create db --template postgresql --set size=20Gi',
       '  gantry app create shop --git https://git.example.com/team/shop.git --path compose.yaml',
       '  gantry app create shop --git git@git.example.com:team/shop.git --secret deploy-key --path chart --set replicas=3',
     ].join('\n'),
     flags: [
+      { flags: '--template <name>', description: 'template of the catalog, instead of a repository' },
       { flags: '--git <url>', description: 'URL of the repository' },
       {
         flags: '--ref <name>',
@@ -34,7 +42,8 @@ export const appRows: readonly CommandRow[] = [
       },
       {
         flags: '--set <name=value>',
-        description: 'variable of the Compose files, or value of the chart; may be repeated',
+        description:
+          'parameter of the template, variable of the Compose files, or value of the chart; may be repeated',
         repeatable: true,
       },
       { flags: '--secret <name>', description: 'Secret with the credentials for the repository' },
@@ -66,8 +75,15 @@ export const appRows: readonly CommandRow[] = [
   {
     name: 'app sync',
     arguments: '<name>',
-    summary: 'deploy the newest commit now, even if it has failed before, and revert drift',
-    flags: waitFlags,
+    summary: 'deploy the newest commit or template now, even if it has failed before, and revert drift',
+    flags: [
+      {
+        flags: '--set <name=value>',
+        description: 'new value for a parameter of the template; may be repeated',
+        repeatable: true,
+      },
+      ...waitFlags,
+    ],
     load: async () => (await import('./change-apps.ts')).syncApp,
   },
   {
@@ -87,7 +103,13 @@ export const appRows: readonly CommandRow[] = [
     name: 'app delete',
     arguments: '<name>',
     summary: 'delete an application with its objects and previews, but keep its volumes',
-    flags: [timeout],
+    flags: [
+      {
+        flags: '--delete-volumes',
+        description: 'also delete the volumes and passwords of an application from a template',
+      },
+      timeout,
+    ],
     load: async () => (await import('./change-apps.ts')).deleteApp,
   },
   {

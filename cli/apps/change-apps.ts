@@ -1,13 +1,16 @@
 /** `gantry app create`, `sync`, `rollback` and `delete`. */
-import { currentRelease, releaseName } from '../../api/kinds/applications/application-state.ts';
+import { currentRelease, releaseName, templateOf } from '../../api/kinds/applications/application-state.ts';
+import type { Application } from '../../api/kinds/resources.ts';
 import { isProblem } from '../../api/meta/health.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import type { AppAccess } from '../../operations/apps/app-access.ts';
+import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
 import { createApplication } from '../../operations/apps/create-application.ts';
 import { deleteApplication } from '../../operations/apps/delete-application.ts';
 import { requestSync, type Wait, waitForRequest } from '../../operations/apps/requests.ts';
 import { rollBackApplication } from '../../operations/apps/roll-back.ts';
+import { parseAssignments } from '../../operations/apps/templates/parameters.ts';
+import { createFromTemplate, releaseTemplate } from '../../operations/apps/templates/release-template.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { printServerWarning } from '../output/server-warning.ts';
@@ -19,6 +22,7 @@ interface WaitOptions {
 }
 
 interface CreateOptions extends WaitOptions {
+  template?: string;
   git?: string;
   ref?: string;
   path?: string[];
@@ -35,15 +39,37 @@ function waitOf({ wait, timeout }: WaitOptions): Wait | undefined {
   return wait === false ? undefined : { timeoutMs };
 }
 
+const gitFlags = {
+  git: '--git',
+  ref: '--ref',
+  path: '--path',
+  secret: '--secret',
+  interval: '--interval',
+  previews: '--previews',
+  revertDrift: '--revert-drift',
+  serviceAccount: '--service-account',
+};
+
 export const createApp: CommandFunction<CreateOptions> = async (context, [name = ''], options) => {
   const { git: url, ref, path: paths, set, secret: secretName, interval, previews: branches } = options;
-  if (url === undefined)
-    throw new UsageError('--git is required, for example --git https://git.example.com/team/shop.git');
+  const { template } = options;
   const wait = waitOf(options);
+  const values = parseAssignments(set);
+  if (template !== undefined) {
+    for (const [option, flag] of Object.entries(gitFlags))
+      if (Reflect.get(options, option) !== undefined)
+        throw new UsageError(`${flag} cannot be combined with --template`);
+    const access = await appAccess(context, name);
+    return report(context, access, await createFromTemplate(access, { template, values, wait }));
+  }
+  if (url === undefined)
+    throw new UsageError(
+      "--git is required, for example --git https://git.example.com/team/shop.git, or --template with a name from 'gantry app catalog'",
+    );
   const access = await appAccess(context, name);
   await createApplication(access, {
     source: { url, ref, paths, secretName, interval },
-    values: set && Object.fromEntries(set.map(parseValue)),
+    values: set && values,
     previews: branches && { branches },
     drift: options.revertDrift ? 'Revert' : undefined,
     serviceAccountName: options.serviceAccount,
@@ -51,30 +77,42 @@ export const createApp: CommandFunction<CreateOptions> = async (context, [name =
   return wait ? syncAndReport(context, access, wait) : 0;
 };
 
-function parseValue(text: string): [string, string] {
-  const at = text.indexOf('=');
-  if (at < 1) throw new UsageError(`--set: expected NAME=VALUE, got ${JSON.stringify(text)}`);
-  return [text.slice(0, at), text.slice(at + 1)];
-}
-
-export const syncApp: CommandFunction<WaitOptions> = async (context, [name = ''], options) => {
+export const syncApp: CommandFunction<WaitOptions & { set?: string[] }> = async (
+  context,
+  [name = ''],
+  options,
+) => {
   const wait = waitOf(options);
   const access = await appAccess(context, name);
+  const application = await readApplication(access);
+  const template = templateOf(application);
+  const values = parseAssignments(options.set);
+  if (template !== undefined)
+    return report(context, access, await releaseTemplate(access, application, { template, values, wait }));
+  if (options.set)
+    throw new UsageError(
+      `--set applies only to an application from a template; change spec.values with 'gantry edit application/${access.name}'`,
+    );
   if (wait) return syncAndReport(context, access, wait);
   await requestSync(access);
   access.onProgress(`application/${access.name}: sync requested`);
   return 0;
 };
 
-async function syncAndReport({ io }: CommandContext, access: AppAccess, wait: Wait): Promise<number> {
-  const application = await waitForRequest(access, await requestSync(access), wait);
+async function syncAndReport(context: CommandContext, access: AppAccess, wait: Wait): Promise<number> {
+  return report(context, access, await waitForRequest(access, await requestSync(access), wait));
+}
+
+async function report({ io }: CommandContext, access: AppAccess, application: Application): Promise<number> {
   const release = currentRelease(application.status)!;
   for (const warning of release.warnings ?? []) printServerWarning(io, warning);
+  const verb = release.phase === 'Applied' && release.template ? 'is starting' : 'runs';
   access.onProgress(
-    [`application/${access.name} runs ${releaseName(release)}`, ...(application.status.urls ?? [])].join(
+    [`application/${access.name} ${verb} ${releaseName(release)}`, ...(application.status.urls ?? [])].join(
       '\n  ',
     ),
   );
+  if (release.notes) access.onProgress(`\n${release.notes}`);
   const health = await healthReader(access.client, access.clock.now())(application);
   if (health && isProblem(health))
     printServerWarning(io, `application/${access.name} is ${health.state}: ${health.message}`);
@@ -98,10 +136,14 @@ export const rollBackApp: CommandFunction<WaitOptions> = async (context, [name =
   return 0;
 };
 
-export const deleteApp: CommandFunction<WaitOptions> = async (context, [name = ''], { timeout }) => {
+export const deleteApp: CommandFunction<WaitOptions & { deleteVolumes?: boolean }> = async (
+  context,
+  [name = ''],
+  { timeout, deleteVolumes },
+) => {
   const timeoutMs = parseTimeout(timeout);
   const access = await appAccess(context, name);
-  await deleteApplication(access, { timeoutMs });
+  await deleteApplication(access, { timeoutMs, deleteVolumes });
   access.onProgress(`application/${access.name} deleted`);
   return 0;
 };

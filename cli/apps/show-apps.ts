@@ -87,14 +87,22 @@ export const appHistory: CommandFunction = async (context, [name = '']) => {
     io.err(`application/${name} has no release yet; see 'gantry why application/${name}'\n`);
     return 0;
   }
-  const rows = releases.map(({ number, commit = '-', phase, time, author = '-', subject = '', restores }) => [
-    `${number}${number === status.release ? '*' : ''}`,
-    shortCommit(commit),
-    phase,
-    age(time, clock.now()),
-    author,
-    restores === undefined ? subject : `rollback to release ${restores}`,
-  ]);
+  const rows = releases.map(
+    ({ number, commit = '-', phase, time, author = '-', subject, restores, template = '', values = {} }) => [
+      `${number}${number === status.release ? '*' : ''}`,
+      shortCommit(commit),
+      phase,
+      age(time, clock.now()),
+      author,
+      restores === undefined
+        ? (subject ??
+          [
+            template,
+            ...Object.entries(values).flatMap(([key, value]) => (value ? `${key}=${value}` : [])),
+          ].join(' '))
+        : `rollback to release ${restores}`,
+    ],
+  );
   const details = releases.flatMap((release: Release) => [
     ...(release.message && !isGood(release) ? [`\n${releaseName(release)}: ${release.message}\n`] : []),
     ...(release === releases.at(-1) ? (release.warnings ?? []).map((text) => `\nWarning: ${text}\n`) : []),

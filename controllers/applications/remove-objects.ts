@@ -4,7 +4,7 @@
  * Invariant: an object is deleted only if it names the application as its own, and only if no volume data goes with it.
  * The list in the status is not trusted, because editors can write it.
  */
-import { hookAnnotation } from '../../api/kinds/applications/application-names.ts';
+import { hookAnnotation, resourcePolicyAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
 import { names, traitsOf } from '../../api/kinds/names.ts';
@@ -68,7 +68,7 @@ export function isHook({ metadata }: KubeObject): boolean {
 function whyKept(live: KubeObject, ownedClaim: string | undefined): string | undefined {
   if (traitsOf(live).holds === 'data') return 'deleting it could delete data';
   if (ownedClaim !== undefined) return `deleting it would delete the claim ${ownedClaim}`;
-  if (live.metadata.annotations?.['helm.sh/resource-policy'] === 'keep')
+  if (live.metadata.annotations?.[resourcePolicyAnnotation] === 'keep')
     return 'it has helm.sh/resource-policy: keep';
   return undefined;
 }

@@ -34,6 +34,11 @@ export function parseManifests(bytes: Uint8Array, file: string): Manifest[] {
   });
 }
 
+/** Wraps an object that no file contains. Errors about any of its fields point to `place`. */
+export function generatedManifest(object: AnyObject, place: Place): Manifest {
+  return { object, hasAmbiguousScalars: false, written: () => undefined, place: () => place };
+}
+
 interface Context {
   origin: SourceDocument;
   /** The default apiVersion and kind for the items of a typed list, such as ConfigMapList. */
@@ -105,7 +110,7 @@ interface Found {
   value: unknown;
 }
 
-function placeOfPath(origin: SourceDocument, segments: readonly string[]): Place {
+export function placeOfPath(origin: SourceDocument, segments: readonly string[]): Place {
   const found = [...nodesOn(origin, segments)].at(-1)?.mark;
   return found ? placeOf(found, origin.source) : origin.source.placeAt(0);
 }

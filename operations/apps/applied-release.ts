@@ -16,6 +16,7 @@ import { deleteReleaseSecrets } from '../../controllers/applications/release-sec
 import type { Located } from '../objects/object-source.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, changeStatus, readApplication } from './app-access.ts';
+import { requireNoTemplate } from './membership.ts';
 import { beginRelease, hasObjects } from './release-records.ts';
 
 const deletionWaitMs = 60_000;
@@ -34,6 +35,7 @@ export async function findUnmanaged(access: AppAccess): Promise<Application | un
       options,
     );
   }
+  requireNoTemplate(application);
   if (!application?.spec.source) return application;
   throw new ApiError(
     'Conflict',

@@ -6,6 +6,7 @@ import type { DeepPartial } from '../../client/client.ts';
 import { createIfMissing } from '../../client/create-if-missing.ts';
 import { lacksNamespace } from '../compose/live-objects.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
+import { requireNoTemplate } from './membership.ts';
 
 const defaultMaxPreviews = 5;
 
@@ -23,6 +24,7 @@ export async function createApplication(
     onProgress(`namespace/${namespace} created`);
   }
   const existing = await readApplication(access).catch(undefinedIfNotFound);
+  requireNoTemplate(existing);
   if (existing?.spec.source)
     throw new ApiError(
       'AlreadyExists',

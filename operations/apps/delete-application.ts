@@ -1,15 +1,51 @@
 /** Deletes an application with its objects, except those that hold data. */
+
+import { templateOf } from '../../api/kinds/applications/application-state.ts';
 import { Application } from '../../api/kinds/resources.ts';
-import { isEditable, removeObjects } from '../../controllers/applications/remove-objects.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { isEditable, type Removal, removeObjects } from '../../controllers/applications/remove-objects.ts';
 import { waitForObject } from '../objects/object-wait.ts';
 import { type AppAccess, readApplication } from './app-access.ts';
 import { forget, keptText, removalContext, shownMember } from './prune.ts';
 import type { Wait } from './requests.ts';
+import { deleteKeptData, listKeptData } from './templates/kept-data.ts';
 
-/** Reports each object. The controller deletes most of them, and this function the rest, with the user's permissions. */
-export async function deleteApplication(access: AppAccess, { timeoutMs }: Wait): Promise<void> {
-  const { client, clock, signal, onProgress } = access;
-  const application = await readApplication(access);
+/** Reports each object. `deleteVolumes` also works for an application that has already been deleted. */
+export async function deleteApplication(
+  access: AppAccess,
+  { deleteVolumes, ...wait }: Wait & { deleteVolumes?: boolean | undefined },
+): Promise<void> {
+  const { namespace, name, onProgress } = access;
+  const application = await readApplication(access).catch(async (error: unknown) => {
+    if (!deleteVolumes || (await listKeptData(access)).length === 0) throw error;
+    return undefinedIfNotFound(error);
+  });
+  const isFromTemplate = !application || templateOf(application) !== undefined;
+  if (deleteVolumes && !isFromTemplate)
+    throw new ApiError(
+      'BadRequest',
+      `--delete-volumes applies only to an application from a template; delete the claims of application/${name} with 'gantry delete pvc'`,
+    );
+  const removals = application ? await deleteWithObjects(access, application, wait) : [];
+  const data = isFromTemplate ? await listKeptData(access) : [];
+  for (const removal of removals)
+    if (!data.some(({ shown }) => shown === shownMember(removal.member)))
+      onProgress(removal.outcome === 'kept' ? keptText(removal) : `${shownMember(removal.member)} deleted`);
+  if (deleteVolumes) return deleteKeptData(access, data, wait);
+  for (const { shown } of data) onProgress(`${shown} kept`);
+  if (data.length > 0)
+    onProgress(
+      `A new application with the same name and template gets this data. To delete the data:\n  gantry app delete ${name} -n ${namespace} --delete-volumes`,
+    );
+}
+
+/** The controller deletes most of the objects, and this function the rest, with the user's permissions. */
+async function deleteWithObjects(
+  access: AppAccess,
+  application: Application,
+  { timeoutMs }: Wait,
+): Promise<Removal[]> {
+  const { client, clock, signal } = access;
   const { metadata, status } = application;
   const members = status.objects ?? [];
   const context = removalContext(access);
@@ -27,6 +63,5 @@ export async function deleteApplication(access: AppAccess, { timeoutMs }: Wait):
   const target = { resource: Application, key: metadata };
   await waitForObject(client, target, (found) => !found, { clock, signal, timeoutMs, waitingFor });
   // This pass observes what the controller did, and deletes what the deployer recreated before it stopped.
-  for (const removal of await removeObjects(context, application, members))
-    onProgress(removal.outcome === 'kept' ? keptText(removal) : `${shownMember(removal.member)} deleted`);
+  return removeObjects(context, application, members);
 }

@@ -1,6 +1,6 @@
 /** Marks objects as those of an application, and keeps one application from taking the objects of another. */
 import { applicationAnnotation } from '../../api/kinds/applications/application-names.ts';
-import { applicationKeyOf } from '../../api/kinds/applications/application-state.ts';
+import { applicationKeyOf, templateOf } from '../../api/kinds/applications/application-state.ts';
 import { Application } from '../../api/kinds/resources.ts';
 import { projectLabel } from '../../api/kinds/tasks/compose-annotations.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
@@ -48,4 +48,14 @@ export async function requireUnclaimed(
     const message = `belongs to the application ${key}; remove it from there first, or give it another name`;
     if (!isGone) throw withManifestPosition(new ApiError('Conflict', message), one);
   }
+}
+
+/** Throws ApiError Conflict for an application from a template, whose objects a release of other files would prune. */
+export function requireNoTemplate(application: Application | undefined): void {
+  const template = application && templateOf(application);
+  if (template)
+    throw new ApiError(
+      'Conflict',
+      `application/${application.metadata.name} was created from the template ${template}; choose another name or namespace`,
+    );
 }

@@ -22,7 +22,7 @@ import { type AnyObject, ownerReference, timestamp } from '../../api/meta/object
 import type { Write } from '../../client/client.ts';
 import { deleteReleaseSecrets } from '../../controllers/applications/release-secrets.ts';
 import { sameJson } from '../../lib/json.ts';
-import type { Manifest } from '../apply/manifest.ts';
+import { generatedManifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
 import { isRun } from './apply-release.ts';
@@ -32,7 +32,10 @@ const keptReleases = 10;
 const maxSecretBytes = 1000 * 1024;
 const maxMessageLength = 4000;
 
-export type Origin = Pick<Release, 'commit' | 'subject' | 'author' | 'restores' | 'warnings'>;
+export type Origin = Pick<
+  Release,
+  'commit' | 'subject' | 'author' | 'template' | 'values' | 'notes' | 'restores' | 'warnings'
+>;
 
 export interface NewRelease {
   objects: readonly AnyObject[];
@@ -206,12 +209,12 @@ export async function desiredOfRelease(
   application: Application,
   release: number,
 ): Promise<DesiredObject[]> {
-  const manifests = (await readRelease(access, application, release)).map(
-    (object, index): Manifest => ({
-      object,
-      hasAmbiguousScalars: false,
-      written: () => undefined,
-      place: () => ({ file: `release ${release}`, line: index + 1, column: 1, text: `kind: ${object.kind}` }),
+  const manifests = (await readRelease(access, application, release)).map((object, index) =>
+    generatedManifest(object, {
+      file: `release ${release}`,
+      line: index + 1,
+      column: 1,
+      text: `kind: ${object.kind}`,
     }),
   );
   return desiredObjects(manifests, access, {});

@@ -36,8 +36,16 @@ export function rollbackTarget({ metadata, status }: Application, number: number
   );
 }
 
-export function originOfRollback({ number, commit, subject, author }: Release): Origin {
-  return { commit, subject, author, restores: number } as Origin;
+export function originOfRollback({
+  number,
+  commit,
+  subject,
+  author,
+  template,
+  values,
+  notes,
+}: Release): Origin {
+  return { commit, subject, author, template, values, notes, restores: number } as Origin;
 }
 
 /**

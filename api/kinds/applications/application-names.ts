@@ -42,6 +42,18 @@ export const inheritedRolesLabel = 'gantry.dev/roles-from';
 /** The annotation by which a Helm chart marks the objects that run before or after a release. */
 export const hookAnnotation = 'helm.sh/hook';
 
+/** An object that has this annotation with the value `keep` outlives its application, as in Helm. */
+export const resourcePolicyAnnotation = 'helm.sh/resource-policy';
+
+/**
+ * Label on any object, set by `gantry app create --template`. The name of the application whose data or passwords the
+ * object holds. `gantry app delete --delete-volumes` deletes the claims, ConfigMaps and Secrets that have it.
+ */
+export const dataOfLabel = 'gantry.dev/data-of';
+
+/** The namespace whose ConfigMaps hold the templates that administrators add. */
+export const catalogNamespace = 'gantry-catalog';
+
 /** The default service account of a deployer, which `gantry app create` creates. */
 export const deployerAccount = 'deployer';
 

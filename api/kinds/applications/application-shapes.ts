@@ -57,7 +57,7 @@ const sourceShape = closedObject(
   },
   {
     description:
-      'The Git repository from which the cluster deploys the application. If unset, gantry apply deploys it.',
+      'The Git repository from which the cluster deploys the application. If unset, gantry apply deploys it, or it was created from a template.',
   },
 );
 
@@ -124,6 +124,9 @@ const releaseShape = closedObject({
   commit: optional(text('The ID of the Git commit.')),
   subject: optional(text("The first line of the commit's message.")),
   author: optional(text("The name of the commit's author.")),
+  template: optional(text('The template of the catalog from which the objects were rendered.')),
+  values: optional(stringMap("The template's parameters that were set, and those that cannot change.")),
+  notes: optional(text("The template's instructions for using the application.")),
   restores: optional(count('For a rollback, the number of the release that it returns to.')),
   message: optional(text('Why the release failed.')),
   warnings: optional(list(text('A warning.'), 'What the release could not do as its files say.')),

@@ -41,6 +41,11 @@ export function appliedRelease(status: ApplicationStatus): Release | undefined {
   return last?.phase === 'RolledBack' ? currentRelease(status) : last;
 }
 
+/** Returns the name of the template from which the application was created, if any. */
+export function templateOf({ spec, status }: Application): string | undefined {
+  return spec.source ? undefined : appliedRelease(status)?.template;
+}
+
 /** Returns the release to which a rollback returns by default. */
 export function previousRelease(status: ApplicationStatus): Release | undefined {
   const applied = appliedRelease(status)?.number ?? 0;
@@ -98,6 +103,6 @@ export function applicationKeyOf({ metadata }: KubeObject): string | undefined {
   return metadata.annotations?.[applicationAnnotation] ?? (project && `${metadata.namespace}/${project}`);
 }
 
-export function belongsTo(object: KubeObject, application: KubeObject): boolean {
+export function belongsTo(object: KubeObject, application: Pick<KubeObject, 'metadata'>): boolean {
   return applicationKeyOf(object) === keyOf(application);
 }

@@ -1,6 +1,7 @@
 /** Recognizes what the paths of an application hold, and renders it. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
+import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { isWithin } from '../../../lib/platform.ts';
 import { type Manifest, parseManifests } from '../../apply/manifest.ts';
@@ -10,6 +11,7 @@ import { renderCompose } from './compose.ts';
 import { renderChart } from './helm.ts';
 import type { RenderRequest } from './rendering.ts';
 import { runTool } from './run-tool.ts';
+import { renderTemplateFolders } from './template-folders.ts';
 
 const kustomizationFiles = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
@@ -29,6 +31,8 @@ export async function render(given: RenderRequest): Promise<Manifest[]> {
 
 async function renderPaths(request: RenderRequest): Promise<Manifest[]> {
   const { directory, paths, values } = request;
+  const templates = request.access.namespace === catalogNamespace ? renderTemplateFolders(request) : [];
+  if (templates.length > 0) return templates;
   const [first = '', ...others] = paths;
   const chart = folderWith(request, first, ['Chart.yaml']);
   if (chart !== undefined) return renderChart({ ...request, paths: [chart, ...others] });

@@ -426,3 +426,21 @@ test('an application is Unknown and raises an alert while its deployer cannot re
   expect(await why()).toMatch(/^application\/shop is Healthy/);
   expect(await alerts()).toEqual([]);
 });
+
+test('a repository of templates fills the catalog, and a commit with an invalid one is rejected', async () => {
+  await rig.git.push({
+    'README.md': 'Templates',
+    'flags/template.yaml': 'description: Flags',
+    'flags/all.yaml': settings({ level: `\${{ name }}` }),
+  });
+  await rig.create('-n gantry-catalog');
+  const { run } = await rig.newDeployer('gantry-catalog');
+  await run();
+  await rig.git.push({ 'flags/template.yaml': 'description: Flags\nparams: []' });
+  expect((await run()).releases?.at(-1)).toMatchObject({
+    phase: 'Rejected',
+    message: expect.stringContaining('flags/template.yaml:2'),
+  });
+  await rig.gantry('app create mine --template custom/flags');
+  expect(await level()).toBe('mine');
+});

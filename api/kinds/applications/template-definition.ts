@@ -1,0 +1,38 @@
+/** The content of a template's `template.yaml` (design 0121). Loads no schema. */
+
+export const parameterTypes = ['string', 'integer', 'boolean', 'quantity', 'time'] as const;
+
+export interface TemplateParameter {
+  name: string;
+  description: string;
+  type: (typeof parameterTypes)[number];
+  /** Unset for a required parameter, and empty for one that may have no value. */
+  default?: string;
+  enum?: string[];
+  minimum?: string;
+  /** Whether the value is fixed once a release has succeeded. */
+  immutable?: boolean;
+  /** The built-in kind of which the value names an object. */
+  references?: string;
+}
+
+export interface TemplateDefinition {
+  description: string;
+  parameters: TemplateParameter[];
+  /** CEL rules that the parameters must satisfy. */
+  checks: { rule: string; message: string }[];
+  /** For each entry, Gantry generates a password into the Secret `APPLICATION-ENTRY`. */
+  passwords: string[];
+  /** Tells the user how to connect. */
+  notes: string;
+}
+
+export interface CatalogEntry extends Pick<TemplateDefinition, 'description' | 'parameters'> {
+  name: string;
+}
+
+export interface CatalogListing {
+  templates: CatalogEntry[];
+  /** The errors of the templates that cannot be read. */
+  problems: string[];
+}

@@ -1,0 +1,75 @@
+/** Finds templates: the built-in ones in Gantry's own files, and those of administrators in ConfigMaps. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
+import type { CatalogListing } from '../../../api/kinds/applications/template-definition.ts';
+import { ConfigMap } from '../../../api/kinds/resources.ts';
+import { unknownName } from '../../../api/kinds/workflows/values.ts';
+import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
+import type { Client } from '../../../client/client.ts';
+import { catalogDirectory } from '../../../lib/catalog-directory.ts';
+import { definitionFile, parseTemplate, type Template, type TemplateFiles } from './template.ts';
+
+type Folders = Map<string, TemplateFiles>;
+
+/** Keeps the names apart, so that neither an administrator nor a later Gantry release replaces the other's template. */
+const customPrefix = 'custom/';
+
+/** Reads the folders in a directory that have a `template.yaml`. */
+export function readTemplateFolders(directory: string): Folders {
+  const names = readdirSync(directory).filter((name) => existsSync(join(directory, name, definitionFile)));
+  return new Map(names.sort().map((name) => [name, readFolder(join(directory, name))]));
+}
+
+function readFolder(folder: string): TemplateFiles {
+  const files: Record<string, string> = {};
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    if (entry.name.startsWith('.')) continue;
+    const text = entry.isFile() ? readFileSync(join(folder, entry.name), 'utf8') : undefined;
+    if (text === undefined || text.includes('\uFFFD'))
+      throw new ApiError(
+        'BadRequest',
+        `${basename(folder)}/${entry.name}: a template may hold only text files in UTF-8, and no folders or links`,
+      );
+    files[entry.name] = text;
+  }
+  return files;
+}
+
+async function customFolders(client: Client): Promise<Folders> {
+  const { items } = await client.list(ConfigMap, { namespace: catalogNamespace });
+  return new Map(
+    items.flatMap(({ metadata, data }) =>
+      data?.[definitionFile] === undefined ? [] : [[`${customPrefix}${metadata.name}`, data]],
+    ),
+  );
+}
+
+async function readableFolders(client: Client): Promise<Folders> {
+  const custom = await customFolders(client).catch(undefinedIf('Forbidden'));
+  return new Map([...readTemplateFolders(catalogDirectory), ...(custom ?? [])]);
+}
+
+export async function listTemplates(client: Client): Promise<CatalogListing> {
+  const listing: CatalogListing = { templates: [], problems: [] };
+  for (const [name, files] of await readableFolders(client))
+    try {
+      const { description, parameters } = parseTemplate(name, files);
+      listing.templates.push({ name, description, parameters });
+    } catch (error) {
+      if (!hasReason(error, 'BadRequest')) throw error;
+      listing.problems.push(error.message);
+    }
+  return listing;
+}
+
+/** Throws ApiError NotFound, or Forbidden for a custom template if the user may not read those. */
+export async function findTemplate(client: Client, name: string): Promise<Template> {
+  const folders = await (name.startsWith(customPrefix) ? customFolders(client) : readableFolders(client));
+  const files = folders.get(name);
+  if (files) return parseTemplate(name, files);
+  throw new ApiError(
+    'NotFound',
+    `${unknownName('template', name, [...folders.keys()])}; see 'gantry app catalog'`,
+  );
+}

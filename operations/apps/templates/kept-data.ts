@@ -1,0 +1,44 @@
+/** The claims of an application from a template, and the passwords and state without which their data is unusable. */
+import { dataOfLabel } from '../../../api/kinds/applications/application-names.ts';
+import { ConfigMap, PersistentVolumeClaim, type Resource, Secret } from '../../../api/kinds/resources.ts';
+import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import type { KubeObject, ObjectMeta } from '../../../api/meta/object-meta.ts';
+import { waitForObject } from '../../objects/object-wait.ts';
+import { shownName } from '../../objects/resource-names.ts';
+import type { AppAccess } from '../app-access.ts';
+import type { Wait } from '../requests.ts';
+
+export interface KeptObject {
+  resource: Resource<KubeObject>;
+  key: ObjectMeta;
+  shown: string;
+}
+
+/** Lists the claims first, so that an interrupted deletion leaves no data without its password. */
+export async function listKeptData({ client, namespace, name }: AppAccess): Promise<KeptObject[]> {
+  const kept: KeptObject[] = [];
+  for (const resource of [PersistentVolumeClaim, ConfigMap, Secret] as Resource<KubeObject>[]) {
+    const { items } = await client.list(resource, { namespace, labelSelector: dataOfLabel });
+    for (const { metadata } of items)
+      if (metadata.labels?.[dataOfLabel] === name)
+        kept.push({ resource, key: metadata, shown: shownName(resource, metadata.name) });
+  }
+  return kept;
+}
+
+export async function deleteKeptData(
+  { client, clock, signal, onProgress }: AppAccess,
+  kept: readonly KeptObject[],
+  { timeoutMs }: Wait,
+): Promise<void> {
+  for (const { resource, key, shown } of kept) {
+    await client.delete(resource, key, { preconditions: { uid: key.uid } }).catch(undefinedIfNotFound);
+    await waitForObject(client, { resource, key }, (found) => found?.metadata.uid !== key.uid, {
+      clock,
+      signal,
+      timeoutMs,
+      waitingFor: `the deletion of ${shown}`,
+    });
+    onProgress(`${shown} deleted`);
+  }
+}

@@ -1,0 +1,64 @@
+/** Creates an application from a template, or renders its template again with other values (design 0121). */
+import { appliedRelease } from '../../../api/kinds/applications/application-state.ts';
+import type { Application } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import type { AppAccess } from '../app-access.ts';
+import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
+import type { Wait } from '../requests.ts';
+import { findTemplate } from './catalog.ts';
+import { resolveValues, type Values } from './parameters.ts';
+import { choosePasswords } from './passwords.ts';
+import { renderTemplate } from './render-template.ts';
+
+export interface TemplateRequest {
+  template: string;
+  values: Values;
+  /** If unset, the release ends once its objects are written. */
+  wait?: Wait | undefined;
+}
+
+/** Leaves room for the suffixes of the objects' names. A Service's name must start with a letter. */
+const validName = /^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$/;
+
+/** Can be repeated, also with other values, until a release has succeeded. */
+export async function createFromTemplate(access: AppAccess, request: TemplateRequest): Promise<Application> {
+  if (!validName.test(access.name))
+    throw new ApiError(
+      'Invalid',
+      `invalid name ${JSON.stringify(access.name)}: use up to 40 lowercase letters, digits and inner hyphens, and start with a letter`,
+    );
+  await requireNewApplication(access, request.template);
+  return releaseTemplate(access, undefined, request);
+}
+
+/** The values of the application's last release stay, unless the request replaces them. */
+export async function releaseTemplate(
+  access: AppAccess,
+  application: Application | undefined,
+  request: TemplateRequest,
+): Promise<Application> {
+  const { client, namespace, name } = access;
+  const template = await findTemplate(client, request.template);
+  const isFirstRelease = application?.status.release === undefined;
+  const earlier = (application && appliedRelease(application.status)?.values) ?? {};
+  const { all, recorded, warnings } = await resolveValues(access, template, {
+    given: request.values,
+    earlier,
+    isFirstRelease,
+  });
+  const passwords = await choosePasswords(access, template.passwords, application);
+  const { manifests, notes } = renderTemplate(template, {
+    name,
+    namespace,
+    isFirstRelease,
+    values: all,
+    passwords,
+  });
+  const origin = {
+    template: template.name,
+    values: recorded,
+    ...(notes && { notes }),
+    ...(warnings.length > 0 && { warnings }),
+  };
+  return releaseDirectly(access, { manifests, origin, wait: request.wait });
+}

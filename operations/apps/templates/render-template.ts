@@ -1,0 +1,76 @@
+/** Turns a template and its values into the manifests of one application. Pure functions. */
+import { dataOfLabel, resourcePolicyAnnotation } from '../../../api/kinds/applications/application-names.ts';
+import type { TemplateParameter } from '../../../api/kinds/applications/template-definition.ts';
+import { PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import { valueAt } from '../../../api/meta/field-path.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
+import { generatedManifest, type Manifest } from '../../apply/manifest.ts';
+import { errorAt } from '../../apply/source-text.ts';
+import { expand, type Scope } from './expressions.ts';
+import type { Values } from './parameters.ts';
+import { passwordSecret } from './passwords.ts';
+import type { Template } from './template.ts';
+
+export interface TemplateInput {
+  name: string;
+  namespace: string;
+  isFirstRelease: boolean;
+  values: Values;
+  passwords: Values;
+}
+
+/** Throws ApiError Invalid if the values fail a check of the template. */
+export function renderTemplate(
+  template: Template,
+  { name, namespace, isFirstRelease, values, passwords }: TemplateInput,
+): { manifests: Manifest[]; notes: string } {
+  const { files, place } = template;
+  const parameters = Object.fromEntries(
+    template.parameters.map((each) => [each.name, typedValue(each, values[each.name]!)]),
+  );
+  // Viewers can read the notes, so they are rendered without the passwords.
+  const scope: Scope = { name, ns: namespace, isFirstRelease, parameters, files, passwords: {} };
+  const { checks, notes = '' } = expand(
+    { object: { checks: template.checks, notes: template.notes }, place },
+    scope,
+  ) as { checks: { rule: unknown; message: string }[]; notes?: unknown };
+  const invalid = checks.findIndex(({ rule }) => typeof rule !== 'boolean');
+  if (invalid >= 0)
+    throw errorAt(
+      place(`checks[${invalid}].rule`),
+      'a rule must be one expression whose result is true or false',
+    );
+  const failures = checks.filter(({ rule }) => !rule).map(({ message }) => message);
+  if (failures.length > 0) throw new ApiError('Invalid', failures.join('\n'));
+
+  const manifests = [
+    ...template.passwords.map((key, index) =>
+      generatedManifest(passwordSecret(`${name}-${key}`, passwords[key]!), place(`passwords[${index}]`)),
+    ),
+    ...template.manifests.flatMap((manifest) => {
+      const object = expand(manifest, { ...scope, passwords }) as AnyObject | undefined;
+      return object ? { ...manifest, object } : [];
+    }),
+  ];
+  for (const { object } of manifests) labelData(object, name);
+  return { manifests, notes: String(notes).trim() };
+}
+
+function typedValue({ type }: TemplateParameter, text: string): unknown {
+  if (text === '') return text;
+  if (type === 'integer') return Number(text);
+  return type === 'boolean' ? text === 'true' : text;
+}
+
+/** Labels what outlives the application, so that `gantry app delete` can find it. */
+function labelData(object: AnyObject, application: string): void {
+  const isKept =
+    object.kind === PersistentVolumeClaim.kind ||
+    object.metadata.annotations?.[resourcePolicyAnnotation] === 'keep';
+  const claimTemplates = ['spec.volumeClaimTemplates', 'spec.identity.volumeClaimTemplates'].flatMap(
+    (path) => valueAt(object, path) ?? [],
+  ) as Partial<AnyObject>[];
+  for (const { metadata } of isKept ? [object, ...claimTemplates] : claimTemplates)
+    if (metadata) metadata.labels = { ...metadata.labels, [dataOfLabel]: application };
+}
