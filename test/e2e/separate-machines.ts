@@ -86,7 +86,7 @@ export class SeparateMachine {
   tryGantry(...args: string[]): Promise<CommandResult> {
     return this.#try(
       [...(this.command ?? builtCommand()), ...args],
-      args[0] === 'upgrade' ? 900_000 : 120_000,
+      args[0] === 'upgrade' || args[0] === 'image' ? 900_000 : 120_000,
     );
   }
 
@@ -185,9 +185,9 @@ export class SeparateMachine {
     await this.plug('up');
   }
 
-  /** Components that start afterwards see a boot ID that no other machine has. */
-  useNewBootId(): void {
-    writeFileSync(join(this.directory, 'boot-id'), `${randomUUID()}\n`);
+  /** Components that start afterwards have their own mounts, and by default a boot ID that no other machine has. */
+  useNewBootId(bootId: string = randomUUID()): void {
+    writeFileSync(join(this.directory, 'boot-id'), `${bootId}\n`);
     // A container in a user namespace may mount /proc only if an unmodified mount of it exists.
     const script = `mkdir -p "$0/proc"; mount -t proc proc "$0/proc"
 mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;

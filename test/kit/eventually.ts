@@ -51,7 +51,11 @@ export async function eventually<T>(
 }
 
 /** Calls `assertions` until it does not throw, and returns its result. Unlike `vi.waitFor`, it paces expensive calls. */
-export async function eventuallyPasses<T>(assertions: () => Promise<T> | T): Promise<T> {
-  const { result } = await eventually('the assertions pass', async () => ({ result: await assertions() }));
+export async function eventuallyPasses<T>(assertions: () => Promise<T> | T, timeoutMs?: number): Promise<T> {
+  const { result } = await eventually(
+    'the assertions pass',
+    async () => ({ result: await assertions() }),
+    timeoutMs,
+  );
   return result;
 }

@@ -3,8 +3,11 @@
  * passed to the reporter (test/tiers/outcome.ts), which prints it and fails a CI run unless the prerequisite is
  * optional.
  */
+
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+// The extension of TaskMeta below works only if the type checker has loaded Vitest first.
+import type {} from 'vitest';
 
 export interface Prerequisite {
   isMet: boolean;

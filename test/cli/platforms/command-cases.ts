@@ -87,6 +87,7 @@ export const clientCases: Record<string, Case> = {
   'rollout promote': ['job/api', 'has not observed'],
   'rollout abort': ['job/api', 'no staged release'],
   delete: ['-f other.yaml --no-wait', 'job/other deleted'],
+  'app catalog': ['', 'postgresql'],
   'app create': ['shop --git https://git.example/shop.git --no-wait', 'application/shop created'],
   'app list': ['', 'Progressing'],
   'app sync': ['shop --no-wait', 'sync requested'],

@@ -1,0 +1,14 @@
+$if: ${{ parameters.backupTarget != "" }}
+apiVersion: gantry.dev/v1
+kind: VolumeBackupSchedule
+metadata:
+  name: ${{ name }}
+spec:
+  schedule: "0 2 * * *"
+  targetName: ${{ parameters.backupTarget }}
+  claimSelector:
+    matchLabels: {mariadb: "${{ name }}"}
+  retention: {last: 3, daily: 7, weekly: 4}
+  notify:
+    - $if: ${{ parameters.alerts != "" }}
+      webhook: {secret: "${{ parameters.alerts }}"}

@@ -1,0 +1,78 @@
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: ${{ name }}-archive
+  labels: {postgresql-archive: "${{ name }}"}
+spec:
+  accessModes: [ReadWriteOnce]
+  storageClassName: ${{ parameters.storageClass }}
+  resources: {requests: {storage: "${{ parameters.archiveSize }}"}}
+---
+apiVersion: gantry.dev/v1
+kind: Job
+metadata:
+  name: ${{ name }}-archive
+spec:
+  type: Service
+  identity: {order: Parallel}
+  update: {follow: settings}
+  after: [{job: "${{ name }}"}]
+  notify:
+    - $if: ${{ parameters.alerts != "" }}
+      webhook: {secret: "${{ parameters.alerts }}"}
+  template:
+    spec:
+      hostNetwork: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 101
+        runAsGroup: 103
+        fsGroup: 103
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        - {name: scratch, emptyDir: {}}
+        - {name: scripts, configMap: {name: "${{ name }}-scripts"}}
+        - {name: archive, persistentVolumeClaim: {claimName: "${{ name }}-archive"}}
+      containers:
+        - name: archiver
+          image: ${{ parameters.image }}
+          command: [sh, /scripts/archive.sh]
+          envFrom: [{configMapRef: {name: "${{ name }}-environment"}}]
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            - {name: ARCHIVE_DAYS, value: "${{ string(parameters.archiveDays) }}"}
+            - {name: PGHOST, value: "${{ name }}.${{ ns }}.svc"}
+            - {name: PGUSER, value: standby}
+            - {name: PGSSLMODE, value: require}
+            - {name: PGCONNECT_TIMEOUT, value: "5"}
+            - name: PGPASSWORD
+              valueFrom: {secretKeyRef: {name: "${{ name }}-replication", key: "${{ name }}-replication"}}
+          readinessProbe:
+            exec: {command: [sh, /scripts/archive-ready.sh]}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          resources:
+            requests: {cpu: 20m, memory: 64Mi}
+            limits: {memory: 256Mi}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: scratch, mountPath: /scratch}
+            - {name: scripts, mountPath: /scripts}
+            - {name: archive, mountPath: /archive}
+---
+$if: ${{ parameters.backupTarget != "" }}
+apiVersion: gantry.dev/v1
+kind: VolumeBackupSchedule
+metadata:
+  name: ${{ name }}
+spec:
+  schedule: "0 * * * *"
+  targetName: ${{ parameters.backupTarget }}
+  claimSelector:
+    matchLabels: {postgresql-archive: "${{ name }}"}
+  retention: {last: 3, daily: 7, weekly: 4}
+  notify:
+    - $if: ${{ parameters.alerts != "" }}
+      webhook: {secret: "${{ parameters.alerts }}"}

@@ -1,0 +1,262 @@
+// @module-tag ci
+/** Tests `gantry app` with templates, on an in-process API server. test/e2e/catalog runs the programs. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
+import {
+  Application,
+  BackupTarget,
+  ConfigMap,
+  Job,
+  Namespace,
+  RoleBinding,
+  Secret,
+  VolumeBackupSchedule,
+} from '../../../api/kinds/resources.ts';
+import type { Client } from '../../../client/client.ts';
+import { ControllerRuntime } from '../../../client/runtime.ts';
+import { SimulatedCrash } from '../../../client/testing/faulty-client.ts';
+import { applicationController } from '../../../controllers/applications/reconcile.ts';
+import { catalogDirectory } from '../../../lib/catalog-directory.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { readTemplateFolders } from '../../../operations/apps/templates/catalog.ts';
+import { finishRollouts, imageOf, service } from '../../operations/apps/app-objects.ts';
+import { type CommandLine, commandLine, type RunOptions } from '../command-line.ts';
+
+let line: CommandLine;
+let client: Client;
+beforeEach(async () => {
+  line = await commandLine();
+  ({ client } = line.cluster);
+});
+afterEach(() => line.stop());
+
+const key = (name: string) => ({ namespace: 'default', name });
+const app = (words: string, options?: RunOptions) => line.gantry(`app ${words} --no-wait`, options);
+const secret = async (name: string) => atob((await client.get(Secret, key(name))).data![name]!);
+const everything = async () =>
+  (await line.gantry('get applications,jobs,secrets,configmaps,pvc,services,namespaces -A -o name')).out;
+const fails = (text: string) => ({ code: expect.toSatisfy(Boolean), err: expect.stringContaining(text) });
+const succeeds = { code: 0, err: expect.not.stringContaining('error') };
+
+async function userWith(role: string, namespace = 'default'): Promise<RunOptions> {
+  const name = `${role}-in-${namespace}`;
+  await client.create(RoleBinding, {
+    metadata: { namespace, name },
+    roleRef: { kind: 'ClusterRole', name: role },
+    subjects: [{ kind: 'User', name }],
+  });
+  await line.cluster.clock.advance(10);
+  return { user: { name, groups: ['system:authenticated'] } };
+}
+
+test.each([...readTemplateFolders(catalogDirectory).keys()])(
+  "a namespace's administrator gets %s with alerts, backups and no warning",
+  async (template) => {
+    await line.gantry('label namespace default pod-security.kubernetes.io/enforce=restricted --overwrite');
+    await client.create(Secret, { metadata: key('alerts'), stringData: { url: 'https://hooks.example' } });
+    const name = 'x'.repeat(40);
+    const admin = await userWith('admin');
+    const { code, err, out } = await app(`create ${name} --template ${template}`, admin);
+    expect({ code, err }).toEqual({ code: 0, err: '' });
+    expect(out).toContain('is starting release 1');
+    const spec = { notify: [{ webhook: { secret: 'alerts' } }] };
+    expect([
+      await client.get(Job, key(name)),
+      await client.get(VolumeBackupSchedule, key(name)),
+    ]).toMatchObject([{ spec }, { spec }]);
+    const password = await secret(`${name}-password`);
+    expect(new URL(await secret(`${name}-url`))).toMatchObject({ password, hostname: `${name}.default.svc` });
+    expect(out + (await line.gantry('get applications,jobs,configmaps -o json')).out).not.toContain(password);
+    expect((await app(`sync ${name}`, admin)).out).not.toMatch(/configured|created|pruned/);
+  },
+);
+
+test('bad input is refused before anything is created', async () => {
+  const before = await everything();
+  for (const [words, text] of [
+    ['db --template postgres', 'did you mean "postgresql"'],
+    ['db --template ../catalog/valkey', 'unknown template'],
+    ['my_db --template valkey', 'invalid name "my_db"'],
+    ['db --template valkey --ref main', '--ref cannot be combined with --template'],
+    ['db --template valkey --set size', 'expected NAME=VALUE'],
+    ['db --template valkey --set sise=1Gi', 'did you mean "size"'],
+    ['db --template valkey --set __proto__=1', 'unknown parameter'],
+    ['db --template valkey --set size=20GB -n new', 'size must be a quantity, such as 20Gi'],
+    ['db --template valkey --set size=20', 'size must be at least 64Mi'],
+    ['db --template valkey --set image=', 'image must be a text that is not empty'],
+    ['db --template valkey --set mode=fast', 'must be one of queue, cache'],
+    ['db --template valkey --set memory=2.1Gi -n new', 'size must be at least twice memory'],
+    ['db --template valkey --set storageClass=ssd', 'StorageClass "ssd" does not exist'],
+    ['db --template valkey --set alerts=../x', 'must be the name of a Secret'],
+    ['db --template postgresql --set archiveDays=1.5', 'must be an integer'],
+    ['db --template postgresql --set separateNodes=no', 'must be true or false'],
+    ['db --template postgresql --set restoreTo=2030-02-30T00:00:00Z', 'must be a time with its zone'],
+    ['db --template postgresql --set restoreTo=2030-01-01T00:00:00', 'must be a time with its zone'],
+    ['db --template postgresql --set restoreTo=2030-01-01T00:00:00Z', 'restoreTo needs restoreFrom'],
+  ] as const)
+    expect(await app(`create ${words}`), words).toMatchObject(fails(text));
+  expect(await app('create db --template postgresql', await userWith('edit'))).toMatchObject(fails('roles'));
+  expect(await everything()).toBe(before);
+});
+
+test('a template and other workloads never take over each other', async () => {
+  const stdin = JSON.stringify(service('web', 'web:1'));
+  await line.gantry('apply -f -', { stdin });
+  await client.create(Secret, { metadata: key('own-password'), stringData: { password: 'x' } });
+  await app('create db --template valkey');
+  const before = await everything();
+  expect(await app('create web --template valkey')).toMatchObject(fails('job/web exists'));
+  expect(await app('create own --template valkey')).toMatchObject(fails('secret/own-password exists'));
+  expect(await app('create db --template valkey')).toMatchObject(fails('gantry app sync db --set'));
+  expect(await app('create db --template mariadb')).toMatchObject(fails('choose another name'));
+  const isTemplate = fails('was created from the template valkey');
+  expect(await app('create db --git https://git.example/db.git')).toMatchObject(isTemplate);
+  expect(await line.gantry('apply -f - --project-name db --prune', { stdin })).toMatchObject(isTemplate);
+  expect(await everything()).toBe(before);
+});
+
+test('a sync keeps the other values and the password, and a rollback restores the values', async () => {
+  await app('create db --template valkey --set image=valkey:1 --set mode=cache');
+  const password = await secret('db-password');
+  await client.delete(Secret, key('db-password'));
+  await app('sync db --set image=valkey:2');
+  expect([await imageOf(client, 'db'), await secret('db-password')]).toEqual(['valkey:2', password]);
+  expect((await line.gantry('app history db')).out).toMatch(/\n2\* .* valkey .*mode=cache/);
+  expect(await app('sync db --set storageClass=local')).toMatchObject(fails('storageClass cannot change'));
+  await app('rollback db');
+  await app('sync db');
+  expect(await imageOf(client, 'db')).toBe('valkey:1');
+});
+
+test('backups are off with a warning until there is a target', async () => {
+  expect((await app('create db --template valkey')).err).toContain('parameter backupTarget is off');
+  await client.create(BackupTarget, {
+    metadata: { name: 'default' },
+    spec: { directory: { path: '/backups' }, secretName: 'backups' },
+  });
+  expect((await app('sync db')).out).toContain('volumebackupschedule/db created');
+  expect((await app('sync db --set backupTarget=')).out).toContain('volumebackupschedule/db pruned');
+});
+
+test('a creation whose workload fails exits with 1, and can be repeated with other values', async () => {
+  const interception: RunOptions['interception'] = {
+    call: (_call, proceed) => finishRollouts(client, line.cluster.clock.now()).then(proceed),
+  };
+  const create = (tag: string) =>
+    line.gantry(`app create db --template valkey --set image=valkey:${tag}`, { interception });
+  expect(await create('bad')).toMatchObject(fails('no task became ready'));
+  expect((await create('1')).out).toContain('application/db runs release 2');
+});
+
+test('a creation that is killed after any of its writes can be repeated', async () => {
+  for (let writesLeft = 1, attempt = 1; ; writesLeft = ++attempt) {
+    const interception: RunOptions['interception'] = {
+      async call({ writes }, proceed) {
+        if (writesLeft === 0) throw new SimulatedCrash();
+        if (writes) writesLeft--;
+        return proceed();
+      },
+    };
+    const name = `db${attempt}`;
+    await app(`create ${name} --template valkey`, { interception }).catch(() => {});
+    const { items } = await client.list(Application);
+    if (items.every(({ status }) => status.release) && items.length === attempt)
+      return expect(attempt).toBeGreaterThan(12);
+    expect(await app(`create ${name} --template valkey`)).toMatchObject(succeeds);
+    expect(await secret(`${name}-url`)).toContain(await secret(`${name}-password`));
+  }
+});
+
+test('data is deleted only on request, and never by a user of another namespace', async () => {
+  const { clock, random } = line.cluster;
+  const runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });
+  await Promise.all([
+    runtime.add(applicationController).start(),
+    line.cluster.until(() => runtime.hasSynced),
+  ]);
+  try {
+    expect(await app('create other --template valkey', await userWith('edit'))).toMatchObject(succeeds);
+    await line.gantry('apply -f - --project-name shop', { stdin: JSON.stringify(service('web', 'web:1')) });
+    const before = await everything();
+    await app('create db --template valkey');
+    const stranger = await userWith('admin', 'kube-public');
+    for (const words of ['create new --template valkey', 'sync db', 'delete db --delete-volumes'])
+      expect(await line.gantry(`app ${words}`, stranger)).toMatchObject(fails('forbidden'));
+    expect(await line.gantry('app delete shop --delete-volumes')).toMatchObject(fails('applies only to'));
+    expect(await app('sync shop --set a=b')).toMatchObject(fails('applies only to'));
+    expect((await line.gantry('app delete db')).out).toContain('secret/db-password kept\n');
+    expect((await line.gantry('app delete db --delete-volumes')).out).toContain('secret/db-password deleted');
+    expect(await line.gantry('app delete db --delete-volumes')).toMatchObject(fails('not found'));
+    expect(await everything()).toBe(before);
+  } finally {
+    await runtime.stop({ graceMs: 0 });
+  }
+});
+
+describe('a custom template', () => {
+  const definition =
+    'description: A note\nparameters:\n  - {name: text, description: The text}\npasswords: [key]\n';
+  const note = `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: \${{ name }}\ndata:\n  text: <\${{ parameters.text }}>\n`;
+  beforeEach(() => client.create(Namespace, { metadata: { name: catalogNamespace } }));
+  const publish = (files: Record<string, string> = {}, name = 'note') =>
+    client.create(ConfigMap, {
+      metadata: { namespace: catalogNamespace, name },
+      data: { 'template.yaml': definition, 'note.yaml': note, ...files },
+    });
+
+  test("works as Windows saves it, and leaves a user's value as it is", async () => {
+    const saved = (text: string) => `\uFEFF${text.replaceAll('\n', '\r\n')}`;
+    await publish({
+      'template.yaml': saved(definition),
+      'note.yaml': saved(`${note}  script: \${{ files["a.sh"] }}\n`),
+      'a.sh': saved('ls\n'),
+    });
+    expect(await app('create a --template custom/note')).toMatchObject(fails('parameter text is required'));
+    const text = `"}\nkind:\tSecret#\${{passwords.key}}$&=`;
+    await app(`create a --template custom/note --set text=${text}`);
+    expect((await client.get(ConfigMap, key('a'))).data).toEqual({ text: `<${text}>`, script: 'ls\n' });
+  });
+
+  test('is offered only to users who may read it, and does not replace a built-in one', async () => {
+    await publish({}, 'valkey');
+    const [reader, other] = [await userWith('view', catalogNamespace), await userWith('edit')];
+    expect((await line.gantry('app catalog', reader)).out).toMatch(
+      /\nvalkey +Valkey.*\ncustom\/valkey +A note\n/s,
+    );
+    expect((await line.gantry('app catalog custom/valkey', reader)).out).toContain('text (string; required)');
+    expect((await line.gantry('app catalog', other)).out).not.toContain('custom');
+    expect(await app('create a --template custom/valkey', other)).toMatchObject(fails('forbidden'));
+  });
+
+  test('that is invalid is reported with its line, and does not hide the others', async () => {
+    const cases: [Record<string, string>, RegExp][] = [
+      [{ 'template.yaml': `${definition}note: x` }, /template.yaml:5.*note is an unknown field/],
+      [
+        { 'template.yaml': definition.replace('}', ', type: integer, default: x}') },
+        /template.yaml:3.*default must be an integer/,
+      ],
+      [
+        { 'template.yaml': `${definition}checks: [{rule: "false", message: x}]` },
+        /template.yaml:5.*true or false/,
+      ],
+      [{ 'template.yaml': `${definition}notes: \${{ passwords.key }}` }, /template.yaml:5/],
+      [{ 'note.yaml': note.replace('.text', '.txt') }, /note.yaml:6.*'txt'/],
+      [{ 'note.yaml': note.replace('}}>', '}') }, /note.yaml:6.*not closed/],
+      [{ 'note.yaml': `${note}$if: \${{ name }}` }, /note.yaml:7.*must be true or false/],
+      [{ 'note.yaml': `${note}date: {}` }, /note.yaml:7.*date/],
+      [
+        { 'note.yaml': note.replace('\ndata', '\n  namespace: kube-system\ndata') },
+        /note.yaml:3.*application's namespace/,
+      ],
+    ];
+    for (const [index, [files, message]] of cases.entries()) {
+      await publish(files, `t${index}`);
+      expect((await app(`create a --template custom/t${index} --set text=x`)).err).toMatch(message);
+    }
+    expect((await client.list(Application)).items).toEqual([]);
+    expect(await line.gantry('app catalog')).toMatchObject({
+      out: expect.stringContaining('valkey'),
+      err: expect.stringContaining('custom/t0/template.yaml:5'),
+    });
+  });
+});

@@ -1,0 +1,154 @@
+/** A server and three nodes that can lose their power, and a client that writes rows from the server's machine. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { sleep, systemClock } from '../../../lib/clock.ts';
+import { bootId } from '../../../nodeagent/node/machine.ts';
+import { eventually } from '../../kit/eventually.ts';
+import { writeImage } from '../programs/image.ts';
+import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
+import { imageNameOf, images } from './images.ts';
+
+/** Each script runs the SQL in its first argument through the Service, with the credentials of the application. */
+const clients = {
+  postgresql: 'PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/*/bin/psql "$URL" -XAtqc "$1"',
+  mariadb: 'MYSQL_PWD=$PASSWORD timeout 30 mariadb -h db -u app app -Ne "$1"',
+};
+
+export type DatabaseCluster = Awaited<ReturnType<typeof databaseCluster>>;
+
+/** The server's node runs only the client. */
+export async function databaseCluster(template: keyof typeof clients) {
+  const { machines, remove } = await separateMachines(...[0, 1, 2, 3].map((index) => `${template}${index}`));
+  const [server, ...nodes] = Object.values(machines) as [SeparateMachine, ...SeparateMachine[]];
+  const gantry = async (words: string, ...more: string[]) =>
+    (await server.gantry(...words.split(' '), ...more)).stdout;
+  const image = imageNameOf(template);
+  const patience = ['--timeout', '110s'];
+  const inClient = (script: string, ...args: string[]) =>
+    gantry('exec job/client -- sh -c', script, 'sh', ...args);
+  const sql = (query: string) => inClient(clients[template], query);
+
+  return {
+    server,
+    nodes,
+    gantry,
+    sql,
+
+    async start() {
+      await server.run('server', '--node-name', server.name, ...patience);
+      await gantry(
+        `patch node/${server.name} -p {"spec":{"taints":[{"key":"client","effect":"NoSchedule"}]}}`,
+      );
+      for (const node of nodes) {
+        const [token] = /[\w-]+\.[\w-]+\.[\w-]+/.exec(await gantry('token create'))!;
+        // The update command of a maintenance runs only if its container sees the boot ID that the node reports.
+        node.useNewBootId(bootId());
+        await node.run('join', server.address, '--token', token, '--node-name', node.name, ...patience);
+      }
+      const archive = join(server.directory, 'image.tar');
+      await writeImage(archive, image, images[template]());
+      await gantry('image load', archive);
+      await gantry('label namespace default pod-security.kubernetes.io/enforce=restricted --overwrite');
+    },
+
+    async remove() {
+      for (const machine of Object.values(machines)) await machine.cutPower();
+      await remove();
+    },
+
+    async printProblems() {
+      const { stdout } = await server.tryShell(
+        'gantry get tasks -A -o wide; gantry why; gantry logs job/db --tail 15',
+      );
+      console.error(stdout);
+    },
+
+    async boot(node: SeparateMachine) {
+      await node.powerCycle();
+      rmSync(join(node.directory, 'run'), { recursive: true, force: true });
+      await node.run('join', ...patience);
+    },
+
+    /** Returns the machine of PostgreSQL's primary. */
+    async primaryNode() {
+      const name = await gantry(
+        'get tasks -l postgresql=db,role=master -o jsonpath={.items[*].spec.nodeName}',
+      );
+      return nodes.find((node) => node.name === name)!;
+    },
+
+    untilReady: (job: string, replicas: number) =>
+      eventually(
+        `job/${job} is ready`,
+        async () => {
+          await sleep(systemClock, 3000);
+          return Number(await gantry(`get job/${job} -o jsonpath={.status.readyReplicas}`)) === replicas;
+        },
+        240_000,
+      ),
+
+    /** Inserts rows into the table `ledger` without end, and logs the result and the time of each attempt. */
+    async startWriter() {
+      const loop = `sql() { ${clients[template]}; }
+until sql "create table if not exists ledger (id int primary key)"; do sleep 1; done
+id=0
+while sleep 0.2; do
+  id=$((id + 1))
+  sql "insert into ledger values ($id)" && result=committed || result=failed
+  echo "$result $id $(date +%s%3N)"
+done`;
+      const env = ['url', 'password'].map((key) => ({
+        name: key.toUpperCase(),
+        valueFrom: { secretKeyRef: { name: `db-${key}`, key: `db-${key}` } },
+      }));
+      const securityContext = {
+        runAsUser: 1000,
+        runAsNonRoot: true,
+        allowPrivilegeEscalation: false,
+        capabilities: { drop: ['ALL'] },
+        seccompProfile: { type: 'RuntimeDefault' },
+      };
+      const spec = {
+        hostNetwork: false,
+        nodeSelector: { 'kubernetes.io/hostname': server.name },
+        tolerations: [{ key: 'client', operator: 'Exists' }],
+        containers: [
+          {
+            name: 'main',
+            image,
+            command: ['sh', '-c', loop],
+            env,
+            securityContext,
+            resources: { requests: { cpu: '250m' } },
+          },
+        ],
+      };
+      await server.apply({
+        apiVersion: 'gantry.dev/v1',
+        kind: 'Job',
+        metadata: { name: 'client' },
+        spec: { type: 'Service', template: { spec } },
+      });
+    },
+
+    /** Waits for ten further commits. Returns the writer's log, and the acknowledged rows that the database lacks. */
+    async checkWrites() {
+      const startMs = Date.now();
+      const { log, commits } = await eventually(
+        'rows commit',
+        async () => {
+          await sleep(systemClock, 3000);
+          const log = await gantry('logs job/client');
+          const commits = [...log.matchAll(/committed (\d+) (\d+)$/gm)].map(([, id = '', ms]) => ({
+            id,
+            ms: Number(ms),
+          }));
+          return commits.filter(({ ms }) => ms > startMs).length >= 10 && { log, commits };
+        },
+        200_000,
+      );
+      const stored = new Set((await sql('select id from ledger')).split('\n'));
+      return { log, commits, lost: commits.filter(({ id }) => !stored.has(id)) };
+    },
+  };
+}
