@@ -91,6 +91,10 @@ export interface ActionRequest {
   release?: number;
   /** The workflow step to approve, to reject or to retry from. */
   step?: string;
-  /** The arguments of a workflow template, as `NAME=VALUE`. */
+  /** The template of the catalog from which `create` makes an application. */
+  template?: string;
+  /** The YAML from which `create` makes an application, instead of a template. */
+  manifests?: string;
+  /** The arguments of a template, as `NAME=VALUE`. */
   parameters?: string[];
 }

@@ -34,7 +34,7 @@ import {
 import { submitWorkflow } from '../../operations/workflows/submit.ts';
 import type { ActionRequest } from '../protocol/http.ts';
 import { qualified } from '../protocol/kinds.ts';
-import { rollBack, sync } from './application-actions.ts';
+import { create, rollBack, sync } from './application-actions.ts';
 import type { KindCatalog } from './kind-catalog.ts';
 import { invalid } from './request-fields.ts';
 
@@ -105,7 +105,11 @@ export const actions: Readonly<Record<string, Actions>> = {
   ),
   job: releasable,
   'deployment.apps': releasable,
-  application: { sync: { verb: 'patch', run: sync }, rollback: { verb: 'patch', run: rollBack } },
+  application: {
+    create: { verb: 'create', creates: names.Application, run: create },
+    sync: { verb: 'patch', run: sync },
+    rollback: { verb: 'patch', run: rollBack },
+  },
   workflow: {
     retry: { verb: 'create', subresource: 'retry', run: retry },
     stop: { verb: 'create', subresource: 'stop', run: stop },

@@ -1,15 +1,42 @@
 /** The actions on an application. A deployer continues after the response, and the page shows its progress. */
 import { releaseName } from '../../api/kinds/applications/application-state.ts';
+import { parseManifests } from '../../operations/apply/manifest.ts';
 import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
+import { releaseDirectly, requireNewApplication } from '../../operations/apps/direct-release.ts';
 import { requestSync } from '../../operations/apps/requests.ts';
 import { rollBackApplication } from '../../operations/apps/roll-back.ts';
+import { parseAssignments } from '../../operations/apps/templates/parameters.ts';
+import { createFromTemplate } from '../../operations/apps/templates/release-template.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import type { ActionRequest } from '../protocol/http.ts';
+import { invalid } from './request-fields.ts';
 
 type Context = Omit<AppAccess, 'name'>;
 
 /** A rollback continues after the browser disconnects, so its wait needs an end. */
 const rollbackTimeoutMs = 600_000;
+
+/** Writes the objects, and does not wait for them. */
+export async function create(
+  context: Context,
+  { key }: Located,
+  { target, template, parameters, manifests }: ActionRequest,
+): Promise<string> {
+  const access = { ...context, ...key };
+  if (manifests === undefined) {
+    if (template === undefined) throw invalid('template', 'is required unless manifests is set');
+    await createFromTemplate(access, { template, values: parseAssignments(parameters) });
+  } else {
+    if (template ?? parameters)
+      throw invalid('manifests', 'cannot be combined with a template or parameters');
+    await requireNewApplication(access, undefined);
+    await releaseDirectly(access, {
+      manifests: parseManifests(Buffer.from(manifests), 'manifests'),
+      origin: {},
+    });
+  }
+  return `${target} created`;
+}
 
 export async function sync(context: Context, { key }: Located, { target }: ActionRequest): Promise<string> {
   await requestSync({ ...context, ...key });

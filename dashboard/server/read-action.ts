@@ -32,6 +32,8 @@ export function readAction(text: string): ActionRequest {
     revision: optionalText(fields, 'revision'),
     release: optionalCount(fields, 'release'),
     step: optionalText(fields, 'step'),
+    template: optionalText(fields, 'template'),
+    manifests: optionalText(fields, 'manifests'),
     parameters: optionalTexts(fields, 'parameters'),
   };
 }

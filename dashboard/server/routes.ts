@@ -8,6 +8,7 @@
  *   GET  /why/<namespace>/<task>                 the output of `gantry why -o json`, and `warnings`
  *   GET  /why/<namespace>/job/<job>              the same for a job
  *   GET  /clusters, /clusters/<name>             member clusters, and the workloads of one (protocol/clusters.ts)
+ *   GET  /catalog                                the templates of applications
  *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
  *   POST /actions                                runs an action (response format: action-response.ts)
  *   POST /logout                                 stops the watches that use the token
@@ -37,6 +38,7 @@ import {
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readAll } from '../../lib/read-all.ts';
+import { listTemplates } from '../../operations/apps/templates/catalog.ts';
 import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
@@ -229,6 +231,7 @@ function servePerUserRoutes(
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
+  serve('/catalog', async (_request, { client }) => JSON.stringify(await listTemplates(client)));
   serve('/clusters', async (request, { client }) =>
     JSON.stringify(await clusterRows(client, aboutIn(request).namespace)),
   );

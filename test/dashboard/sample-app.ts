@@ -59,6 +59,8 @@ export const samplePages = {
   overview: '',
   applications: 'applications',
   application: 'applications/default/blog',
+  catalog: 'catalog',
+  'catalog-form': 'catalog?template=valkey',
   workloads: 'workloads',
   job: 'jobs/default/api',
   logs: 'jobs/default/api?tab=logs',

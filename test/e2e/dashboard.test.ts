@@ -13,7 +13,7 @@ import {
 } from '../dashboard/sample-app.ts';
 import { accessibilityViolations } from '../kit/accessibility.ts';
 import { startBrowser } from '../kit/browser.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventually, patience } from '../kit/eventually.ts';
 import type { Lines } from '../kit/lines.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -217,6 +217,35 @@ it('reveals one value of a Secret on request', async () => {
   await button('Reveal password').click();
   await shows('correct-horse-battery');
   await shows('<hidden, 4 bytes>');
+});
+
+it('creates applications from the catalog and from YAML, and opens their pages', async () => {
+  const fill = (name: string, text: string) =>
+    page.getByRole('main').getByRole('textbox', { name, exact: true }).fill(text);
+  await showPage(page, samplePages.catalog);
+  await link('Create from valkey').click();
+  await fill('Name', 'queue');
+  // No node has this many CPUs, so no image is pulled.
+  await fill('cpu', '10000');
+  await fill('size', 'large');
+  await button('Create').click();
+  await shows('parameter size must be a quantity');
+  await eventually('the browser logs the refusal', () => errors.splice(0).join().includes('422'));
+  await fill('size', '3Gi');
+  await shows('gantry app create queue --template valkey --set cpu=10000 --set size=3Gi -n default');
+  await button('Create').click();
+  await shows('queue.default.svc:6379', card('Running release'));
+  expect(await accessibilityViolations(page)).toEqual([]);
+
+  await showPage(page, samplePages.catalog);
+  await link('Create from YAML').click();
+  await fill('Name', 'flags');
+  await fill('Manifests', 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: flags}');
+  await button('Create').click();
+  await link('configmap/flags').waitFor();
+  await showPage(page, samplePages.catalog);
+  await cluster.succeed('app', 'delete', 'flags');
+  await cluster.succeed('app', 'delete', 'queue', '--delete-volumes');
 });
 
 it('shows an application and rolls it back, and its status stays text', async () => {

@@ -52,6 +52,11 @@ export const actionTexts = {
   approve: { button: 'Approve', text: 'Lets the workflow continue.', command: 'approve' },
   reject: { button: 'Reject', text: 'Fails the step.', command: 'reject' },
   submit: { button: 'Start', text: 'Starts a workflow from this template.', command: 'trigger' },
+  create: {
+    button: 'Create',
+    text: 'The objects must be new, and belong to one namespace.',
+    command: 'app create',
+  },
   sync: {
     button: 'Sync',
     text: 'Releases the newest commit now, even if it failed or was rolled back before. The release also reverts drift.',
@@ -91,6 +96,7 @@ export function commandOf({
   revision,
   release,
   step,
+  template,
   parameters = [],
 }: ActionRequest & { action: ActionName }): string {
   const { command } = actionTexts[action];
@@ -101,7 +107,8 @@ export function commandOf({
     ...(force ? ['--force'] : []),
     ...(revision ? ['--to', revision] : []),
     ...(step ? [action === 'retry' ? '--from' : '--step', step] : []),
-    ...parameters.flatMap((parameter) => ['-p', parameter]),
+    ...(template ? ['--template', template] : []),
+    ...parameters.flatMap((parameter) => [template ? '--set' : '-p', parameter]),
     ...(namespace ? ['-n', namespace] : []),
   ];
   return `gantry ${command} ${words.map(shellWord).join(' ')}`;

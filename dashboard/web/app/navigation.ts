@@ -20,6 +20,7 @@ export const sectionGroups: Readonly<Record<string, readonly Section[]>> = {
   '': [single('Overview', '')],
   Run: [
     single('Applications', 'applications'),
+    single('Catalog', 'catalog'),
     {
       title: 'Workloads',
       pages: { workloads: 'Workloads', frameworks: 'Mesos frameworks' },

@@ -3,6 +3,7 @@
 import type { FunctionComponent } from 'preact';
 import { cronTypes, workloadPageTypes } from '../../protocol/kinds.ts';
 import { ApplicationsPage, applicationView } from '../applications/application-view.tsx';
+import { CatalogPage } from '../applications/catalog-page.tsx';
 import { ClustersPage } from '../clusters/clusters-page.tsx';
 import { fleetDeploymentView } from '../clusters/fleet-deployment-view.tsx';
 import { configMapView, secretView } from '../configuration/data-views.tsx';
@@ -37,6 +38,7 @@ const listPages = new Map<string, FunctionComponent>(
   Object.entries({
     '': OverviewPage,
     applications: ApplicationsPage,
+    catalog: CatalogPage,
     workloads: WorkloadsPage,
     tasks: TasksPage,
     schedules: () => <PageList noun="cron jobs" query={{ types: cronTypes }} />,

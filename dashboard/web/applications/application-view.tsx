@@ -5,13 +5,14 @@ import {
   currentRelease,
   pendingRequest,
   releasedCondition,
+  templateOf,
 } from '../../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
 import { ActionButton } from '../actions/actions.tsx';
 import { PageList } from '../lists/object-list.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
-import { objectAddress } from '../state/routing.ts';
-import { Card, Facts, tags } from '../ui/panels.tsx';
+import { addressOf, objectAddress } from '../state/routing.ts';
+import { Card, Facts, pairTags, tags } from '../ui/panels.tsx';
 import { Status } from '../ui/status.tsx';
 import { Table } from '../ui/table.tsx';
 import { RelativeTime } from '../ui/time.tsx';
@@ -23,7 +24,8 @@ export function ApplicationsPage() {
   const hint = (
     <>
       Deploy one with <code>gantry app create NAME --git URL</code> or{' '}
-      <code>gantry apply -f compose.yaml</code>.
+      <code>gantry apply -f compose.yaml</code>, or choose one from the{' '}
+      <a href={addressOf('catalog')}>catalog</a>.
     </>
   );
   return <PageList noun="applications" query={{ types: ['applications'] }} hint={hint} />;
@@ -47,6 +49,7 @@ function RunningRelease({ object }: ViewProps<Application>) {
   const { source } = spec;
   const { urls = [] } = status;
   const release = currentRelease(status);
+  const template = templateOf(object);
   return (
     <Card title="Running release">
       <Facts
@@ -60,11 +63,18 @@ function RunningRelease({ object }: ViewProps<Application>) {
             </>
           ),
           Author: release?.author,
-          Source: source?.url ?? (
-            <span>
-              Deployed with <code>gantry apply</code>
-            </span>
+          Template: template,
+          Parameters: pairTags(
+            Object.fromEntries(Object.entries(release?.values ?? {}).filter(([, value]) => value)),
           ),
+          Usage: release?.notes && <pre>{release.notes}</pre>,
+          Source:
+            !template &&
+            (source?.url ?? (
+              <span>
+                Deployed with <code>gantry apply</code>
+              </span>
+            )),
           'Branch or tag': source && (source.ref ?? 'The default branch'),
           Paths: tags(source?.paths),
           Preview: metadata.annotations?.[previewNameAnnotation],

@@ -10,8 +10,7 @@ import type { KindView, ViewProps } from '../objects/kind-view.ts';
 import { objectAddress } from '../state/routing.ts';
 import { Command } from '../ui/code.tsx';
 import { Card, Notice } from '../ui/panels.tsx';
-
-type Parameter = NonNullable<WorkflowTemplate['spec']['parameters']>[number];
+import { ParameterField, textOf } from '../ui/parameter-field.tsx';
 
 export function TemplatesPage() {
   const cell = (row: Row) => (
@@ -75,7 +74,7 @@ function StartForm({
     <form class="stack narrow" onSubmit={submit}>
       <p>{metadata.annotations?.['kubernetes.io/description'] ?? actionTexts.submit.text}</p>
       {parameters.map((parameter) => (
-        <Field
+        <ParameterField
           key={parameter.name}
           of={parameter}
           value={typed.get(parameter.name) ?? textOf(parameter.default)}
@@ -91,62 +90,5 @@ function StartForm({
         {!allowed.includes('submit') && <span class="quiet">Requires permission to create workflows.</span>}
       </div>
     </form>
-  );
-}
-
-function textOf(value: unknown = ''): string {
-  return typeof value === 'string' ? value : JSON.stringify(value);
-}
-
-function Field({
-  of: parameter,
-  value,
-  onValue,
-}: {
-  of: Parameter;
-  value: string;
-  onValue: (value: string) => void;
-}) {
-  const { name, type, description } = parameter;
-  const id = `parameter-${name}`;
-  const isJson = type === 'list' || type === 'object';
-  const choices = parameter.enum?.length
-    ? parameter.enum.map(textOf)
-    : type === 'boolean' && ['true', 'false'];
-  const control = {
-    id,
-    value,
-    required: parameter.default === undefined || type !== 'string',
-    'aria-describedby': `${id}-help`,
-    onInput: ({ currentTarget }: { currentTarget: { value: string } }) => onValue(currentTarget.value),
-  };
-  const input =
-    type === 'string' ? (
-      <input {...control} />
-    ) : (
-      <input {...control} type="number" step={type === 'integer' ? 1 : 'any'} />
-    );
-  return (
-    <div class="field">
-      <label for={id}>{name}</label>
-      {choices ? (
-        <select {...control}>
-          {[...new Set([textOf(parameter.default), ...choices])].map((choice) => (
-            <option key={choice} value={choice}>
-              {choice}
-            </option>
-          ))}
-        </select>
-      ) : isJson || textOf(parameter.default).includes('\n') ? (
-        <textarea {...control} rows={3} />
-      ) : (
-        input
-      )}
-      <small id={`${id}-help`}>
-        {[description, isJson && `A JSON ${type}.`, parameter.default === undefined && 'Required.']
-          .filter(Boolean)
-          .join(' ')}
-      </small>
-    </div>
   );
 }

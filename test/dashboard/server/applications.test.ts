@@ -144,6 +144,27 @@ test.each([
   },
 );
 
+test.each([
+  ['a template', { template: 'valkey', parameters: ['image=shop:1'] }],
+  ['YAML', { manifests: JSON.stringify(service('shop', 'shop:1')) }],
+])('an editor of the namespace, and no other user, creates an application from %s', async (_, source) => {
+  const create = { action: 'create', target, namespace, ...source };
+  for (const user of ['viewer', 'neighbor']) expect((await act(create, user))[0]).toBe(403);
+  expect(await act(create)).toEqual([200, expect.stringMatching(/application\/shop created\n$/)]);
+  expect(await imageOf(client, 'shop', namespace)).toBe('shop:1');
+  expect(await act(create)).toEqual([409, expect.stringContaining('application/shop exists')]);
+});
+
+test('the catalog shows a custom template only to the users who may read it', async () => {
+  await client.create(Namespace, { metadata: { name: 'gantry-catalog' } });
+  const data = { 'template.yaml': 'description: Settings', 'all.yaml': JSON.stringify(settings({})) };
+  await client.create(ConfigMap, { metadata: { namespace: 'gantry-catalog', name: 'private' }, data });
+  await served.grant('editor', 'view', 'gantry-catalog');
+  const catalog = async (user: string) => JSON.stringify(await served.request('/catalog', { user }));
+  expect(await catalog('editor')).toContain('custom/private');
+  expect(await catalog('neighbor')).toMatch(/^(?!.*custom\/private).*valkey/);
+});
+
 test('the list has the commit and the first URLs, and is searched by them', async () => {
   await followGit();
   const query = { view: 'list', types: ['applications'], namespace, search: 'b.example', sort: 'URLs' };
