@@ -21,7 +21,7 @@ type ServicePort = NonNullable<Service['spec']['ports']>[number];
 export function examineService(service: Service, graph: ObjectGraph): Finding {
   const health = graph.health(service);
   if (health?.reason === 'NoSelector') return {};
-  if (health?.reason === 'NoMatchingTasks') return { cause: selectorCause(service, graph) };
+  if (health?.reason === 'NoMatchingTasks') return examineSelector(service, graph);
   const related = graph.related(Job, Task);
   const tasks = related.selectedBy(Task, service).filter(({ status }) => !isTerminal(status.phase));
   const ready = tasks.filter(isServing);
@@ -66,7 +66,7 @@ function portCause(
   return { reason, message: `${start} ${message}; make the program listen on 0.0.0.0`, inspect };
 }
 
-function selectorCause(service: Service, graph: ObjectGraph): Cause {
+function examineSelector(service: Service, graph: ObjectGraph): Finding {
   const { selector = {} } = service.spec;
   const remedies = new Remedies(service, graph);
   const cause = {
@@ -87,13 +87,20 @@ function selectorCause(service: Service, graph: ObjectGraph): Cause {
     .map((candidate) => ({ candidate, ...nearMiss(service, candidate) }))
     .filter(({ labels }) => Object.keys(labels).length > 0)
     .sort((left, right) => right.score - left.score);
-  if (!best) return cause;
+  if (!best) return { cause };
+  // A program such as Patroni adds a label like role=master only while it works. Removing that label from the selector
+  // would not repair the program, and would later send writes to its replicas.
+  const lacksOnlyLabels = Object.entries(best.labels).every(([key, value]) => selector[key] === value);
+  if (lacksOnlyLabels && isProblem(graph.health(best.candidate)))
+    return { cause, next: workloadOf(best.candidate, graph), isSuspected: true };
   const name = referenceTo(idOf(workloadOf(best.candidate, graph)));
   const removed = Object.fromEntries(Object.keys(selector).map((key) => [key, null]));
   return {
-    ...cause,
-    message: `${cause.message}; the closest is ${name}, with ${labelsText(best.labels)}`,
-    fix: remedies.patch(`Select ${name}`, { selector: { ...removed, ...best.labels } }),
+    cause: {
+      ...cause,
+      message: `${cause.message}; the closest is ${name}, with ${labelsText(best.labels)}`,
+      fix: remedies.patch(`Select ${name}`, { selector: { ...removed, ...best.labels } }),
+    },
   };
 }
 

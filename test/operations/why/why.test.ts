@@ -213,3 +213,27 @@ test('a failed maintenance is one problem, and the cause for the node that it le
   );
   expect(diagnosis.cause).toBe('nodemaintenance/patch: n1 failed');
 });
+
+test('a selector is not blamed for a label that a failing program would add itself', async () => {
+  const metadata = { namespace, name: 'db' };
+  const template = { metadata: { labels: { app: 'db' } }, spec };
+  const job = await cluster.client.create(Job, { metadata, spec: { type: 'Service', template } });
+  const service = await cluster.client.create(Service, {
+    metadata,
+    spec: { selector: { app: 'db', role: 'master' }, ports: [{ port: 5432 }] },
+  });
+  const problemsWith = (status: object) =>
+    findProblems([service, Object.assign(job, { status })], cluster.clock.now() + 600_000);
+  const problem = {
+    state: 'Unavailable',
+    reason: 'Error',
+    message: 'exit code 1',
+    since: lastTransitionTime,
+  };
+  expect(problemsWith({ phase: 'Pending', problem })).toMatchObject([
+    { object: { kind: 'Job' }, affected: [{ object: { kind: 'Service' } }] },
+  ]);
+  expect(problemsWith({ phase: 'Running', readyReplicas: 1 })).toMatchObject([
+    { causeReason: 'NoMatchingTasks' },
+  ]);
+});
