@@ -11,6 +11,7 @@ import { root, sourceFolders } from './structure/source-tree.ts';
 
 const checkout = mkdtempSync(join(tmpdir(), 'gantry-launcher-'));
 
+const folders = [...sourceFolders, 'catalog'];
 const sourceIn = (folder: string) => `${folder}/main.ts`;
 
 function write(file: string, text = ''): void {
@@ -21,12 +22,12 @@ function write(file: string, text = ''): void {
 
 beforeAll(() => {
   copyFileSync(join(root, 'gantry'), join(checkout, 'gantry'));
-  for (const file of [...sourceFolders.map(sourceIn), 'package-lock.json', 'build.mjs']) write(file);
+  for (const file of [...folders.map(sourceIn), 'package-lock.json', 'build.mjs']) write(file);
   write('bin/node', '#!/bin/sh\necho "$1"\n');
 });
 afterAll(() => rmSync(checkout, { recursive: true }));
 
-it.each(sourceFolders)('the launcher rebuilds only after a file in %s has changed', async (folder) => {
+it.each(folders)('the launcher rebuilds only after a file in %s has changed', async (folder) => {
   const env = { PATH: `${join(checkout, 'bin')}:${process.env['PATH']}` };
   const launch = () => execa('sh', [join(checkout, 'gantry')], { env });
   write('dist/.built');

@@ -323,6 +323,9 @@ test('a user of another namespace is offered no action, and can run none', async
     const target = `${type.replace('*', 'secret')}/n1`;
     expect(await text(await send(`/actions?target=${target}&namespace=default`, 'ben'))).toBe('[]');
     for (const action of Object.keys(ofType).filter((name) => ofType[name]?.run))
-      expect((await act({ action, target, replicas: 1 }, 'ben'))[0], `${action} ${target}`).toBe(403);
+      expect(
+        (await act({ action, target, replicas: 1, template: 'valkey' }, 'ben'))[0],
+        `${action} ${target}`,
+      ).toBe(403);
   }
 });

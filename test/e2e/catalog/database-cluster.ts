@@ -58,7 +58,7 @@ export async function databaseCluster(template: keyof typeof clients) {
 
     async printProblems() {
       const { stdout } = await server.tryShell(
-        'gantry get tasks -A -o wide; gantry why; gantry logs job/db --tail 15',
+        'gantry get tasks -A -o wide; gantry why; for job in $(gantry get jobs -o name); do gantry logs $job --tail 20; done',
       );
       console.error(stdout);
     },
