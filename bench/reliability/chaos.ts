@@ -15,6 +15,7 @@ import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
 import { residentBytes } from '../kit/process-usage.ts';
 import { faults } from '../kit/shop/faults.ts';
 import { memoryTrend } from '../kit/shop/memory-trend.ts';
+import { fillRaftLog } from '../kit/shop/raft-log.ts';
 import { Shop } from '../kit/shop/shop.ts';
 import { logProgress, onShopCluster } from '../kit/shop/shop-cluster.ts';
 import type { Table } from '../kit/table.ts';
@@ -45,6 +46,7 @@ export async function run(args: string[]): Promise<Table[]> {
   if (unknown) throw new UsageError(`unknown fault "${unknown}"; choose from ${known.join(', ')}`);
 
   return onShopCluster({ servers: 3, nodes: 1, serversHaveAgents: true }, async (cluster) => {
+    await fillRaftLog(cluster);
     const shop = new Shop(cluster);
     await shop.deploy();
     await shop.set('pvc/db-data', '/spec/resources/requests/storage', `${256 + Math.ceil(minutes)}Mi`);
@@ -70,6 +72,7 @@ class Soak {
   readonly #memory: Record<string, Record<number, number[]>> = {};
   /** The scheduled times of the pipeline runs that Gantry has reported as complete. */
   readonly #completeRuns = new Set<string>();
+  readonly #pidsThatLed = new Set<number>();
   #verifiedOrders = 0;
 
   constructor(shop: Shop, random: Random) {
@@ -183,8 +186,10 @@ class Soak {
     const heaps: Record<number, number> = JSON.parse(stdout);
     const status = await this.#shop.cluster.visitor.tryGantry('status');
     for (const [name, pid] of parts) {
-      // A leader needs more memory than a standby, so a change of role would look like growth.
-      const role = status.stdout.includes(`led by ${name}-on-${server.name}`) ? `${name} (leader)` : name;
+      // A leader needs more memory than a standby, and keeps some of it afterwards. Neither must look like growth.
+      const isLeader = status.stdout.includes(`led by ${name}-on-${server.name}`);
+      if (isLeader) this.#pidsThatLed.add(pid);
+      const role = this.#pidsThatLed.has(pid) ? `${name} (${isLeader ? 'leader' : 'former leader'})` : name;
       for (const [measure, bytes] of Object.entries({ resident: residentBytes(pid), heap: heaps[pid] }))
         if (bytes) ((this.#memory[`${role}, ${measure}`] ??= {})[pid] ??= []).push(bytes / 2 ** 20);
     }

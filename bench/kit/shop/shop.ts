@@ -137,7 +137,8 @@ export class Shop {
 
   /** Waits until the shop serves. The timeout exceeds the longest restart back-off of a container. */
   async requireService(after: string): Promise<void> {
-    if (await this.serves(330_000)) return;
+    // A task may wait five minutes in its crash back-off, and must then start and work through its queue.
+    if (await this.serves(480_000)) return;
     const state = `${await this.gantry('get', 'tasks', '-o', 'wide')}\n${await this.gantry('why')}`;
     const error = this.visits.findLast((visit) => visit.error)?.error;
     throw new Error(`${this.namespace} does not work after ${after}: ${error}\n${state}`);
