@@ -51,6 +51,9 @@ export const resourcePolicyAnnotation = 'helm.sh/resource-policy';
  */
 export const dataOfLabel = 'gantry.dev/data-of';
 
+/** Label on any object, set by `gantry app create --template`. A hash of the name of the template whose data it holds. */
+export const dataTemplateLabel = 'gantry.dev/data-template';
+
 /** The namespace whose ConfigMaps hold the templates that administrators add. */
 export const catalogNamespace = 'gantry-catalog';
 

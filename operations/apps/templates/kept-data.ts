@@ -1,8 +1,9 @@
 /** The claims of an application from a template, and the passwords and state without which their data is unusable. */
-import { dataOfLabel } from '../../../api/kinds/applications/application-names.ts';
+import { dataOfLabel, dataTemplateLabel } from '../../../api/kinds/applications/application-names.ts';
 import { ConfigMap, PersistentVolumeClaim, type Resource, Secret } from '../../../api/kinds/resources.ts';
-import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import { ApiError, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject, ObjectMeta } from '../../../api/meta/object-meta.ts';
+import { sha256Hex } from '../../../lib/sha256.ts';
 import { waitForObject } from '../../objects/object-wait.ts';
 import { shownName } from '../../objects/resource-names.ts';
 import type { AppAccess } from '../app-access.ts';
@@ -12,6 +13,22 @@ export interface KeptObject {
   resource: Resource<KubeObject>;
   key: ObjectMeta;
   shown: string;
+}
+
+/** A template's name may be too long for a label, and may contain a slash. */
+export function dataLabels(application: string, template: string): Record<string, string> {
+  return { [dataOfLabel]: application, [dataTemplateLabel]: sha256Hex(template, 10) };
+}
+
+/** Throws ApiError AlreadyExists if the name has data of another template, which `--delete-volumes` would delete too. */
+export async function requireNoOtherData(access: AppAccess, template: string): Promise<void> {
+  const own = dataLabels(access.name, template)[dataTemplateLabel];
+  const other = (await listKeptData(access)).find(({ key }) => key.labels?.[dataTemplateLabel] !== own);
+  if (other)
+    throw new ApiError(
+      'AlreadyExists',
+      `${other.shown} remains from an application "${access.name}" of another template; choose another name`,
+    );
 }
 
 /** Lists the claims first, so that an interrupted deletion leaves no data without its password. */

@@ -6,6 +6,7 @@ import type { AppAccess } from '../app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
 import type { Wait } from '../requests.ts';
 import { findTemplate } from './catalog.ts';
+import { requireNoOtherData } from './kept-data.ts';
 import { resolveValues, type Values } from './parameters.ts';
 import { choosePasswords } from './passwords.ts';
 import { renderTemplate } from './render-template.ts';
@@ -28,6 +29,7 @@ export async function createFromTemplate(access: AppAccess, request: TemplateReq
       `invalid name ${JSON.stringify(access.name)}: use up to 40 lowercase letters, digits and inner hyphens, and start with a letter`,
     );
   await requireNewApplication(access, request.template);
+  await requireNoOtherData(access, request.template);
   return releaseTemplate(access, undefined, request);
 }
 

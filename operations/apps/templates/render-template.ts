@@ -1,5 +1,5 @@
 /** Turns a template and its values into the manifests of one application. Pure functions. */
-import { dataOfLabel, resourcePolicyAnnotation } from '../../../api/kinds/applications/application-names.ts';
+import { resourcePolicyAnnotation } from '../../../api/kinds/applications/application-names.ts';
 import type { TemplateParameter } from '../../../api/kinds/applications/template-definition.ts';
 import { PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -8,6 +8,7 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { generatedManifest, type Manifest } from '../../apply/manifest.ts';
 import { errorAt } from '../../apply/source-text.ts';
 import { expand, type Scope } from './expressions.ts';
+import { dataLabels } from './kept-data.ts';
 import type { Values } from './parameters.ts';
 import { passwordSecret } from './passwords.ts';
 import type { Template } from './template.ts';
@@ -53,7 +54,7 @@ export function renderTemplate(
       return object ? { ...manifest, object } : [];
     }),
   ];
-  for (const { object } of manifests) labelData(object, name);
+  for (const { object } of manifests) labelData(object, dataLabels(name, template.name));
   return { manifests, notes: String(notes).trim() };
 }
 
@@ -64,7 +65,7 @@ function typedValue({ type }: TemplateParameter, text: string): unknown {
 }
 
 /** Labels what outlives the application, so that `gantry app delete` can find it. */
-function labelData(object: AnyObject, application: string): void {
+function labelData(object: AnyObject, labels: Record<string, string>): void {
   const isKept =
     object.kind === PersistentVolumeClaim.kind ||
     object.metadata.annotations?.[resourcePolicyAnnotation] === 'keep';
@@ -72,5 +73,5 @@ function labelData(object: AnyObject, application: string): void {
     (path) => valueAt(object, path) ?? [],
   ) as Partial<AnyObject>[];
   for (const { metadata } of isKept ? [object, ...claimTemplates] : claimTemplates)
-    if (metadata) metadata.labels = { ...metadata.labels, [dataOfLabel]: application };
+    if (metadata) metadata.labels = { ...metadata.labels, ...labels };
 }

@@ -185,6 +185,7 @@ test('data is deleted only on request, and never by a user of another namespace'
     expect(await line.gantry('app delete shop --delete-volumes')).toMatchObject(fails('applies only to'));
     expect(await app('sync shop --set a=b')).toMatchObject(fails('applies only to'));
     expect((await line.gantry('app delete db')).out).toContain('secret/db-password kept\n');
+    expect(await app('create db --template mariadb')).toMatchObject(fails('of another template'));
     expect((await line.gantry('app delete db --delete-volumes')).out).toContain('secret/db-password deleted');
     expect(await line.gantry('app delete db --delete-volumes')).toMatchObject(fails('not found'));
     expect(await everything()).toBe(before);
