@@ -145,7 +145,7 @@ function CreateForm({ title, description, source, children }: CreateFormProps) {
           onValue={(text) => setName(text.trim())}
         />
         <ParameterField
-          of={{ name: 'Namespace', type: 'string' }}
+          of={{ name: 'Target namespace', type: 'string' }}
           value={namespace}
           onValue={(text) => setNamespace(text.trim())}
         />

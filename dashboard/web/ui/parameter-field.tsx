@@ -17,7 +17,7 @@ export function ParameterField({
   onValue: (value: string) => void;
 }) {
   const { name, type, description } = parameter;
-  const id = `parameter-${name}`;
+  const id = `parameter-${name.replaceAll(' ', '-')}`;
   const isJson = type === 'list' || type === 'object';
   const choices = parameter.enum?.length
     ? parameter.enum.map(textOf)
