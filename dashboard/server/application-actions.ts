@@ -6,7 +6,6 @@ import { releaseDirectly, requireNewApplication } from '../../operations/apps/di
 import { requestSync } from '../../operations/apps/requests.ts';
 import { rollBackApplication } from '../../operations/apps/roll-back.ts';
 import { parseAssignments } from '../../operations/apps/templates/parameters.ts';
-import { createFromTemplate } from '../../operations/apps/templates/release-template.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import type { ActionRequest } from '../protocol/http.ts';
 import { invalid } from './request-fields.ts';
@@ -25,6 +24,7 @@ export async function create(
   const access = { ...context, ...key };
   if (manifests === undefined) {
     if (template === undefined) throw invalid('template', 'is required unless manifests is set');
+    const { createFromTemplate } = await import('../../operations/apps/templates/release-template.ts');
     await createFromTemplate(access, { template, values: parseAssignments(parameters) });
   } else {
     if (template ?? parameters)

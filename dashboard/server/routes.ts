@@ -38,7 +38,6 @@ import {
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readAll } from '../../lib/read-all.ts';
-import { listTemplates } from '../../operations/apps/templates/catalog.ts';
 import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
@@ -231,7 +230,11 @@ function servePerUserRoutes(
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
-  serve('/catalog', async (_request, { client }) => JSON.stringify(await listTemplates(client)));
+  serve('/catalog', async (_request, { client }) => {
+    // An idle dashboard does not need Ajv and CEL, which the parser of templates loads.
+    const { listTemplates } = await import('../../operations/apps/templates/catalog.ts');
+    return JSON.stringify(await listTemplates(client));
+  });
   serve('/clusters', async (request, { client }) =>
     JSON.stringify(await clusterRows(client, aboutIn(request).namespace)),
   );

@@ -11,7 +11,6 @@ import { renderCompose } from './compose.ts';
 import { renderChart } from './helm.ts';
 import type { RenderRequest } from './rendering.ts';
 import { runTool } from './run-tool.ts';
-import { renderTemplateFolders } from './template-folders.ts';
 
 const kustomizationFiles = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
@@ -31,8 +30,11 @@ export async function render(given: RenderRequest): Promise<Manifest[]> {
 
 async function renderPaths(request: RenderRequest): Promise<Manifest[]> {
   const { directory, paths, values } = request;
-  const templates = request.access.namespace === catalogNamespace ? renderTemplateFolders(request) : [];
-  if (templates.length > 0) return templates;
+  if (request.access.namespace === catalogNamespace) {
+    // The deployers of other namespaces do not need Ajv and CEL, which the parser of templates loads.
+    const templates = (await import('./template-folders.ts')).renderTemplateFolders(request);
+    if (templates.length > 0) return templates;
+  }
   const [first = '', ...others] = paths;
   const chart = folderWith(request, first, ['Chart.yaml']);
   if (chart !== undefined) return renderChart({ ...request, paths: [chart, ...others] });
