@@ -13,7 +13,7 @@ import {
   readHeartbeat,
   removeHeartbeat,
 } from '../lib/heartbeat.ts';
-import { mainThreadStatSync, type ProcStat } from '../lib/proc-stat.ts';
+import { mainThreadStatSync, msPerTick, type ProcStat } from '../lib/proc-stat.ts';
 
 export interface HangLimits {
   /** How much CPU time the main thread may use between two heartbeats. */
@@ -35,7 +35,6 @@ const minStallMs = 2000;
 const forgetAfterMs = 30 * 60_000;
 /** How many times the hang limits may double if the component keeps hanging and no object caused the hangs. */
 const maxDoublings = 5;
-const msPerTick = 10;
 /** The signals with which Node.js ends itself after a fatal error. */
 const abortSignals: readonly string[] = ['SIGABRT', 'SIGTRAP', 'SIGILL', 'SIGSEGV', 'SIGBUS'];
 

@@ -59,3 +59,6 @@ export function parseProcStat(text: string): ProcStat | undefined {
     startTicks,
   };
 }
+
+/** The length of the clock ticks in which /proc reports times. */
+export const msPerTick = 10;

@@ -3,7 +3,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { mainThreadStatSync } from '../../lib/proc-stat.ts';
+import { mainThreadStatSync, msPerTick } from '../../lib/proc-stat.ts';
 import { root } from '../structure/source-tree.ts';
 import { bundleSimulation } from './bundle.ts';
 import type { RevertedFix } from './reverted-fixes.ts';
@@ -12,7 +12,6 @@ import type { Result, Scenario } from './scenario/scenario.ts';
 /** A run that needs this much CPU time is in an endless loop. Elapsed time would depend on the machine's load. */
 const hangCpuMs = 240_000;
 const watchdogMs = 5000;
-const msPerTick = 10;
 
 export class Simulator {
   readonly #directory: string;
