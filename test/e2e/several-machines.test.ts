@@ -237,7 +237,7 @@ it('an image that is built on the server runs on the other machine', async () =>
   mkdirSync(context);
   copyFileSync('/bin/busybox', `${context}/busybox`);
   writeFileSync(`${context}/Dockerfile`, 'FROM scratch\nCOPY busybox /\nCMD ["/busybox", "echo", "built"]\n');
-  // Keep the registry's volume off the machine that leaves later.
+  // Keep the builder off the machine that is to fetch the image.
   await first.kubectl('cordon', 'n2');
   first.variables = { https_proxy: proxy, XDG_CACHE_HOME: `${first.directory}/cache` };
   await first.gantry('build', '-t', 'shop:1', context);
@@ -263,7 +263,8 @@ it('running join again applies a new address and new agent flags', { tags: ['rel
 });
 
 it('a machine that leaves deletes its node and all of its state', async () => {
-  await second.run('leave');
+  // The registry may be copying the built image to a volume on this machine, which `leave` would keep.
+  await second.run('leave', '--delete-volumes');
   expect(second.traces()).toEqual([]);
   expect((await first.gantry('get', 'nodes', '-o', 'name')).stdout).toBe('node/n1');
 });
