@@ -73,6 +73,9 @@ export async function prepareShell(
 
 /** Ends the processes that the page starts in the background, in case the test has stopped before the page does. */
 export async function endShell(shell: Shell): Promise<void> {
-  await shell.run(['eval', 'jobs -p >../jobs; kill $(cat ../jobs ../git/pid)']);
+  // The PID of a process that has exited may now belong to another test.
+  const script = `jobs >/dev/null; jobs -p >../jobs; kill $(cat ../jobs)
+daemon=$(cat ../git/pid) && grep -qF -- "--base-path=$PWD/" "/proc/$daemon/cmdline" && kill "$daemon"`;
+  await shell.run(['eval', script]);
   shell.end();
 }

@@ -108,12 +108,13 @@ export class SeparateMachine {
       exitCode = 1,
       stdout,
       stderr,
+      timedOut,
     } = await execa('nsenter', words, {
       reject: false,
       timeout: timeoutMs,
       env,
     });
-    return { exitCode, stdout, stderr };
+    return { exitCode, stdout, stderr: timedOut ? `${stderr}\ntimed out after ${timeoutMs} ms` : stderr };
   }
 
   /** Runs kubectl with the kubeconfig that `gantry server` wrote on this machine, and returns its output. */
