@@ -144,7 +144,17 @@ function factsOf(job: Job): unknown {
   const { metadata, spec, status } = job;
   const { admission, observedGeneration, succeeded, replicas, updatedReplicas } = status;
   const counts = [observedGeneration, succeeded, replicas, updatedReplicas, status.released?.versions];
-  return [metadata.generation, metadata.deletionTimestamp, spec.queue, admission, isFinished(job), counts];
+  // Autoscaling changes the wanted number of tasks in the status, without a new generation.
+  const wanted = concurrencyIgnoringQueue(job);
+  return [
+    metadata.generation,
+    metadata.deletionTimestamp,
+    spec.queue,
+    admission,
+    isFinished(job),
+    counts,
+    wanted,
+  ];
 }
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;

@@ -10,6 +10,7 @@ import { isTerminal } from '../../../../api/kinds/tasks/task-phase.ts';
 import { isConditionTrue } from '../../../../api/meta/conditions.ts';
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import { interceptClient } from '../../../../client/client-interceptor.ts';
+import { whenItCounts } from '../../../../controllers/scheduling/queue/reconcile.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { ControlPlane } from '../../control-plane.ts';
 
@@ -66,6 +67,16 @@ test('a job waits until its queue has capacity, and reports that it is queued', 
     async () => expect(isConditionTrue((await jobNamed('b')).status.conditions, 'Admitted')).toBe(true),
     patience,
   );
+});
+
+test.each([0, 2])('autoscaling from %i tasks wakes the queue controller', async (replicas) => {
+  await createQueue('small', {});
+  const job = await createJob('web', 'small', { scale: { min: 0, max: 3 } });
+  const scaledTo = (count: number) =>
+    ({ ...job, status: { ...job.status, scale: { replicas: count } } }) as Job;
+  const wakes = (count: number) =>
+    whenItCounts({ type: 'updated', old: scaledTo(replicas), object: scaledTo(count) });
+  expect([wakes(replicas), wakes(replicas + 1)]).toEqual([false, true]);
 });
 
 test("borrowed capacity is reclaimed for its owner once the borrower's tasks have terminated", async () => {
