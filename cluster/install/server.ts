@@ -22,6 +22,7 @@ import { writeJson } from '../host/json-file.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
+import { throughOutages } from '../through-outages.ts';
 import { acmeSettingsFromFlags, saveAcmeSettings } from './acme-settings.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
 import { joinTokenFor, publishClusterInfo } from './join-info.ts';
@@ -72,20 +73,22 @@ export async function startServer(options: ServerFlags, context: MachineContext)
     await waitForApiServer(client, { apiPort: machine.server?.port ?? 0 }, waiting).catch((error: unknown) =>
       explainFailure(error, machine, context),
     );
-    await announceMember(client, machine, context);
+    await throughOutages(waiting, () => announceMember(client, machine, context));
     note(`${url}  ${machine.server?.store}`);
   });
   await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
     const nodes = machine.agent ? [machine.name] : [];
-    await reregisterNodes(client, nodes, { before, clock });
+    await throughOutages(waiting, () => reregisterNodes(client, nodes, { before, clock }));
     const agent = expectedAgent(machine, { known, before, ...context });
     await waitForNodes(client, nodes, { ...waiting, agent });
     if (machine.agent) note(`${machine.name} is Ready`);
   });
-  await publishClusterInfo(client, machine);
-  await saveAddressPool(client, options.loadBalancerAddresses);
-  await saveAcmeSettings(client, authority);
-  const token = await joinTokenFor(client, await readFile(join(home.pki, 'ca.crt'), 'utf8'), clock);
+  const token = await throughOutages(waiting, async () => {
+    await publishClusterInfo(client, machine);
+    await saveAddressPool(client, options.loadBalancerAddresses);
+    await saveAcmeSettings(client, authority);
+    return joinTokenFor(client, await readFile(join(home.pki, 'ca.crt'), 'utf8'), clock);
+  });
   client.close();
   const contextName = await mergeIntoUserKubeconfig(context, machine);
   output.out(`cluster ${machine.cluster} is up after ${steps.elapsedSeconds} s\n`);
