@@ -71,9 +71,14 @@ function isCurrent({ metadata }: Task, { status }: Job): boolean {
 /** Picks the task that best explains the job. Prefers one that is failing, ideally with the current template. */
 export function taskToExamine(job: Job, graph: ObjectGraph): Task | undefined {
   const tasks = graph.tasksOf(job);
-  const live = tasks.filter(
-    ({ metadata, status }) =>
-      status.phase === 'Unknown' || !(isTerminal(status.phase) || metadata.deletionTimestamp),
+  // A task on a lost node explains nothing once its replacement runs.
+  const running = new Set(
+    tasks.filter(({ status }) => status.phase === 'Running').map(({ spec }) => spec.index),
+  );
+  const live = tasks.filter(({ metadata, spec, status }) =>
+    status.phase === 'Unknown'
+      ? spec.index === undefined || !running.has(spec.index)
+      : !(isTerminal(status.phase) || metadata.deletionTimestamp),
   );
   const failing = live.filter((task) => isProblem(graph.health(task)));
   const failed = isProblem(graph.health(job))
