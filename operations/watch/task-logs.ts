@@ -1,5 +1,6 @@
 /** Streams the log lines of one container of a task. */
 import { Task } from '../../api/kinds/resources.ts';
+import { annotatedContainer } from '../../api/kinds/tasks/default-container.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
@@ -81,7 +82,7 @@ export function logSources(
       `task ${task.metadata.name} has no container "${container}"; it has ${names.join(', ')}`,
     );
   }
-  const first = containers.slice(0, 1).map(({ name }) => name);
+  const first = containers.slice(0, 1).map(({ name }) => annotatedContainer(task) ?? name);
   const wanted = container === undefined ? (all ? names : first) : [container];
   return wanted.map((name) => ({ task, container: name }));
 }

@@ -1,4 +1,6 @@
 /** Resolves the task and container that a log or streaming request targets. */
+
+import { annotatedContainer } from '../../kinds/tasks/default-container.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Call } from '../call.ts';
@@ -22,13 +24,15 @@ export async function runningTaskOf(call: Call): Promise<Task> {
 }
 
 /**
- * Validates the requested container name, which may be an init or ephemeral container. Defaults to the main
- * container if there is only one. Throws ApiError BadRequest.
+ * Validates the requested container name, which may be an init or ephemeral container. Defaults to the
+ * annotated container, or to the only main one. Throws ApiError BadRequest.
  */
-export function containerOf({ metadata, spec }: Task, wanted: string | null): string {
+export function containerOf(task: Task, requested: string | null): string {
+  const { metadata, spec } = task;
+  const wanted = requested || annotatedContainer(task);
   const { initContainers = [], ephemeralContainers = [] } = spec;
   const all = [...spec.containers, ...initContainers, ...ephemeralContainers].map(({ name }) => name);
-  if (wanted === null || wanted === '') {
+  if (wanted === undefined) {
     if (spec.containers.length === 1) return all[0]!;
     throw new ApiError(
       'BadRequest',
