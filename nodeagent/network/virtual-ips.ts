@@ -97,12 +97,13 @@ function rulesOf({ metadata, spec }: Service, { slicesOf, node }: VirtualIpInput
   const slices = slicesOf(metadata.namespace ?? '', metadata.name);
   const isNear = ({ nodeName }: Endpoint): boolean => internalTrafficPolicy !== 'Local' || nodeName === node;
   const waking = wakesOf({ metadata });
+  const preferredNode = spec.trafficDistribution === 'PreferSameNode' ? node : undefined;
   return clusterIPs.map(canonicalAddress).flatMap((address) =>
     ports.map(({ name = '', protocol, port }) => ({
       address,
       protocol,
       port,
-      ...targetsOf(slices, { address, name, protocol, isNear, waking }),
+      ...targetsOf(slices, { address, name, protocol, isNear, waking, preferredNode }),
       ...waking,
       ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
     })),
@@ -216,6 +217,8 @@ interface TargetQuery {
   name: string;
   protocol: string;
   isNear: (endpoint: Endpoint) => boolean;
+  /** If this node has ready endpoints, they get all connections, unless a staged release assigns shares. */
+  preferredNode?: string | undefined;
   waking: Pick<ServicePortRule, 'wakes'>;
 }
 
@@ -247,6 +250,11 @@ function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Targe
       );
     });
   const ready = divided(among(isReady));
+  if (wanted.preferredNode !== undefined && !ready.limited) {
+    const local = among((endpoint) => isReady(endpoint) && endpoint.nodeName === wanted.preferredNode);
+    const targets = ready.targets.filter((target) => local.some((each) => each.target === target));
+    if (targets.length > 0) return { targets };
+  }
   if (ready.targets.length > 0 || wanted.waking.wakes) return ready;
   return divided(among(({ conditions }) => conditions.serving === true));
 }

@@ -131,7 +131,7 @@ const serviceSpecShape = closedObject(
     ),
     trafficDistribution: optional(
       exactText(
-        'PreferClose, PreferSameZone or PreferSameNode. Stored but ignored: nodes spread connections evenly.',
+        "With PreferSameNode, the cluster IP leads to the ready endpoints on the client's node, if it has any. PreferClose and PreferSameZone are stored but ignored.",
       ),
     ),
     loadBalancerSourceRanges: optional(

@@ -36,6 +36,15 @@ test.each<[string, object, string]>([
   expect(rules(spec)).toEqual([`ip daddr 10.96.0.7 tcp dport 80 ${rule}`]);
 });
 
+test('PreferSameNode uses the other nodes only while this one has no ready endpoint', () => {
+  const spec = { ...web, trafficDistribution: 'PreferSameNode' };
+  expect(rules(spec)).toEqual([expect.stringContaining('dnat to 10.0.0.1:8080')]);
+  const terminating = { ...endpoints[1]!, conditions: { ready: false, serving: true } };
+  expect(rules(spec, [slice([endpoints[0]!, terminating])])).toEqual([
+    expect.stringContaining('dnat to 10.0.0.2:8080'),
+  ]);
+});
+
 test('a rule update preserves session affinity, except for removed endpoints', () => {
   const tableWith = (addresses: string[], known?: string[]): string => {
     const slices = [slice(addresses.map((address) => ({ addresses: [address] })))];
