@@ -50,14 +50,25 @@ export const fetchHook: StartHook = async (start) => {
   return undefined;
 };
 
-/** Sets GANTRY_BLOCK_COPY, if the container declares it, to the command of the helper that volume moves use. */
-export const blockCopyHook: StartHook = async (start) => {
+/** The programs that scripts can call, by the variable that gets the command line. */
+const programVariables = {
+  GANTRY_BLOCK_COPY: 'controllers/volumes/block-copy/main.js',
+  GANTRY_CLI: 'cli/main.js',
+};
+
+/**
+ * Sets each of the `programVariables` that a container without an image declares with the value `false`. On an earlier
+ * release, that value stays, and is a command that fails.
+ */
+export const programVariablesHook: StartHook = async (start) => {
   const { container, node, spec } = start;
-  const prefix = 'GANTRY_BLOCK_COPY=';
-  const index = spec.env?.findIndex((entry) => entry.startsWith(prefix)) ?? -1;
-  if (index < 0 || container.image !== undefined || !node.programs) return undefined;
-  const command = await mountProgram(start, node.programs, 'controllers/volumes/block-copy/main.js');
-  spec.env = spec.env?.with(index, prefix + command.map(shellQuoted).join(' '));
+  if (container.image !== undefined || !node.programs) return undefined;
+  for (const [variable, program] of Object.entries(programVariables)) {
+    const index = spec.env?.indexOf(`${variable}=false`) ?? -1;
+    if (index < 0) continue;
+    const command = await mountProgram(start, node.programs, program);
+    spec.env = spec.env?.with(index, `${variable}=${command.map(shellQuoted).join(' ')}`);
+  }
   return undefined;
 };
 

@@ -20,7 +20,7 @@ import { enginesHook } from './engines.ts';
 import { environmentHook } from './environment.ts';
 import { executorHook } from './executor.ts';
 import { fenceHook } from './fence.ts';
-import { blockCopyHook, fetchHook } from './fetch.ts';
+import { fetchHook, programVariablesHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { hostDevicesHook } from './host-devices.ts';
 import { imageHook } from './image.ts';
@@ -84,7 +84,7 @@ export const startHooks: readonly StartHook[] = [
   sharedDirectoriesHook,
   enginesHook,
   fetchHook,
-  blockCopyHook,
+  programVariablesHook,
   launcherHook,
   namesHook,
   terminationHook,
