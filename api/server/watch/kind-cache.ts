@@ -36,11 +36,14 @@ type Reader<T> = (objects: Iterable<CachedObject>) => T;
 const ringEvents = 20_000;
 /** The buffer may grow with the number of objects, because so does the cost of listing them again. */
 const ringBytes = { min: 8 << 20, perObject: 1024, max: 32 << 20 };
-/** The newest events never expire, so a watch of a quiet kind can resume after any time. */
-const minRingEvents = 1000;
 export const expireEventsEveryMs = 15_000;
-/** Covers an agent that waits 45 s for a silent server, and then up to 60 s for its turn to reconnect. */
-const ringMs = 120_000;
+/** Events expire at each of these ages, except for the newest, so a watch of a quiet kind can resume after any time. */
+const expiries = [
+  // Covers an agent that waits 45 s for a silent server, and then up to 60 s for its turn to reconnect.
+  { afterMs: 120_000, newest: 1000 },
+  // Without this, each kind that changes a few times a minute would add to the server's memory for hours.
+  { afterMs: 600_000, newest: 100 },
+];
 
 export class KindCache {
   readonly #objects = new Map<string, CachedObject>();
@@ -60,7 +63,7 @@ export class KindCache {
    */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
-  /** The value of `#changes` at each recent call of `expireEvents`, oldest first. */
+  /** The value of `#changes` at each recent call of `expireEvents`, newest first. */
   readonly #pastChanges: number[] = [];
   /**
    * The cache keeps recent watch events in a ring buffer. This is the oldest revision from which a watch can
@@ -154,10 +157,14 @@ export class KindCache {
 
   /** Drops old events from the ring buffer. The cache's owner calls this every `expireEventsEveryMs`. */
   expireEvents(): void {
-    if (this.#pastChanges.push(this.#changes) <= ringMs / expireEventsEveryMs) return;
-    const keep = Math.max(minRingEvents, this.#changes - this.#pastChanges.shift()!);
-    const firstKept = this.#ring[this.#ring.length - keep];
-    while (firstKept && this.#ring[this.#ringStart]!.revision < firstKept.revision) this.#dropOldest();
+    this.#pastChanges.unshift(this.#changes);
+    for (const { afterMs, newest } of expiries) {
+      const changesThen = this.#pastChanges[afterMs / expireEventsEveryMs];
+      if (changesThen === undefined) return;
+      const firstKept = this.#ring[this.#ring.length - Math.max(newest, this.#changes - changesThen)];
+      while (firstKept && this.#ring[this.#ringStart]!.revision < firstKept.revision) this.#dropOldest();
+    }
+    this.#pastChanges.pop();
   }
 
   /** Returns the index of the first event in the ring buffer that is newer than `revision`. */

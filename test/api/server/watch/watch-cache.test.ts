@@ -237,7 +237,7 @@ it.each<[string, (cache: WatchCache) => void, number]>([
   await cache.stop();
 });
 
-it('a watch can resume for two minutes, and later from the last 1,000 changes', async () => {
+it('a watch can resume for two minutes, for ten from the last 1,000 changes, and later from the last 100', async () => {
   const [store, clock] = [openMemoryStore(), new VirtualClock()];
   const cache = new WatchCache({ store, clock, logger: silentLogger });
   await cache.start();
@@ -246,9 +246,11 @@ it('a watch can resume for two minutes, and later from the last 1,000 changes', 
   await Promise.all(Array.from({ length: 1500 }, () => put(store, '/registry/core/configmaps/default/a')));
   await clock.advance(120_000);
   expect(kind.eventsAfter(first)).toHaveLength(1500);
-  await clock.advance(600_000);
+  await clock.advance(480_000);
   expect(kind.eventsAfter(first)).toBeUndefined();
   expect(kind.eventsAfter(kind.oldestRevision)).toHaveLength(1000);
+  await clock.advance(30_000);
+  expect(kind.eventsAfter(kind.oldestRevision)).toHaveLength(100);
   await cache.stop();
 });
 
