@@ -28,22 +28,24 @@ import { TaskMetricsScraper } from './task-metrics-scraper.ts';
  * In-memory autoscaling state for all jobs. After a process restart, stabilization windows and idle timers
  * start again.
  */
-class AutoscalingState {
+export class AutoscalingState {
   readonly histories = new Histories();
   readonly scraper = new TaskMetricsScraper();
-  readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
+  readonly #demands = new Map<string, { state: string; sinceMs: number }>();
 
   /**
    * Returns how long the job has had no client connections, for deciding when to scale it to zero.
    *
-   * `time` is the job's lastDemandTime, the timestamp of the last connection. It comes from another machine's
+   * The job's lastDemandTime is the timestamp of the last connection. It comes from another machine's
    * clock, which may be skewed, so it serves only to detect a change. The result is the time since this
-   * process last saw it change.
+   * process last saw it change. A new `idleAfter` restarts the time too, because the API server updates the timestamp
+   * of a busy job only as often as the old value requires.
    */
-  idleMs(key: string, time: string | undefined, atMs: number): number {
+  idleMs(key: string, { spec, status }: Job, atMs: number): number {
+    const state = `${status.scale?.lastDemandTime} ${spec.scale?.idleAfter}`;
     const known = this.#demands.get(key);
-    if (known && known.time === time) return atMs - known.sinceMs;
-    this.#demands.set(key, { time, sinceMs: atMs });
+    if (known?.state === state) return atMs - known.sinceMs;
+    this.#demands.set(key, { state, sinceMs: atMs });
     return 0;
   }
 
@@ -94,7 +96,7 @@ async function reconcileSize(
   const metrics = metricsOf(scale);
   const metricResults = current === 0 ? [] : await evaluateJobMetrics(job, context, memory);
   const atMs = clock.monotonicMs();
-  const idleMs = memory.idleMs(key, job.status.scale?.lastDemandTime, atMs);
+  const idleMs = memory.idleMs(key, job, atMs);
   const size = decideSize({
     job,
     metrics,
