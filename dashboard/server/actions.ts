@@ -4,11 +4,12 @@
  */
 
 import { type KindNames, kindsWith, names } from '../../api/kinds/names.ts';
-import { WorkflowTemplate } from '../../api/kinds/resources.ts';
+import { Ingress, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import type { Traits } from '../../api/kinds/traits.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { loginUrl } from '../../operations/apps/login-url.ts';
 import { undoChange, undoMessage } from '../../operations/history/undo.ts';
 import {
   abortRelease,
@@ -109,6 +110,12 @@ export const actions: Readonly<Record<string, Actions>> = {
     create: { verb: 'create', creates: names.Application, run: create },
     sync: { verb: 'patch', run: sync },
     rollback: { verb: 'patch', run: rollBack },
+  },
+  'ingress.networking.k8s.io': {
+    open: {
+      verb: 'get',
+      run: async ({ client }, { key }) => loginUrl(client, await client.get(Ingress, key)),
+    },
   },
   workflow: {
     retry: { verb: 'create', subresource: 'retry', run: retry },

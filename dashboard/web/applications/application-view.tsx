@@ -18,7 +18,11 @@ import { Table } from '../ui/table.tsx';
 import { RelativeTime } from '../ui/time.tsx';
 import { Urls } from '../ui/urls.tsx';
 import { Members } from './members.tsx';
+import { OpenButton } from './open-button.tsx';
 import { Commit, Releases, rollbackNote } from './releases.tsx';
+
+/** Each Ingress that may offer a login costs the page a query. */
+const maxLogins = 5;
 
 export function ApplicationsPage() {
   const hint = (
@@ -50,8 +54,14 @@ function RunningRelease({ object }: ViewProps<Application>) {
   const { urls = [] } = status;
   const release = currentRelease(status);
   const template = templateOf(object);
+  const logins = (status.objects ?? [])
+    .filter(({ kind }) => kind === 'Ingress')
+    .slice(0, maxLogins)
+    .map(({ namespace, name }) => (
+      <OpenButton key={`${namespace}/${name}`} namespace={namespace} name={name} />
+    ));
   return (
-    <Card title="Running release">
+    <Card title="Running release" tools={logins}>
       <Facts
         of={{
           URLs: urls.length > 0 && <Urls of={urls} />,

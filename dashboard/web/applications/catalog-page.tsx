@@ -116,7 +116,7 @@ interface CreateFormProps {
 
 /** Opens the page of the application once its objects are written. That page shows whether they become healthy. */
 function CreateForm({ title, description, source, children }: CreateFormProps) {
-  const [name, setName] = useState('');
+  const [name, setName] = useState(source.template?.split('/').at(-1) ?? '');
   const [namespace, setNamespace] = useState(useNamespace() || 'default');
   const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: string }>({});
   const request = {

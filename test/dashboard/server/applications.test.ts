@@ -1,7 +1,16 @@
 /** Tests the actions and the live data of an application's pages against an in-process API server. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { pendingRequest } from '../../../api/kinds/applications/application-state.ts';
-import { Application, ConfigMap, Job, Namespace, Role, RoleBinding } from '../../../api/kinds/resources.ts';
+import {
+  Application,
+  ConfigMap,
+  Ingress,
+  Job,
+  Namespace,
+  Role,
+  RoleBinding,
+  ServiceAccount,
+} from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
 import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
 import { commandOf } from '../../../dashboard/web/actions/action-texts.ts';
@@ -153,6 +162,33 @@ test.each([
   expect(await act(create)).toEqual([200, expect.stringMatching(/application\/shop created\n$/)]);
   expect(await imageOf(client, 'shop', namespace)).toBe('shop:1');
   expect(await act(create)).toEqual([409, expect.stringContaining('application/shop exists')]);
+});
+
+test("only an editor gets a login ticket, and only for a host that is the namespace's own", async () => {
+  const annotate = (annotations: object) =>
+    client.patch(Ingress, shop, { type: 'merge', body: { metadata: { annotations } } });
+  const open = (user?: string) =>
+    act({ action: 'open', target: 'ingress.networking.k8s.io/shop', namespace }, user);
+  await client.create(ServiceAccount, { metadata: shop });
+  const host = 'shop.example';
+  await client.create(Ingress, { metadata: shop, spec: { tls: [{ hosts: [host] }], rules: [{ host }] } });
+  expect(await open()).toEqual([400, expect.stringContaining('gantry.dev/login-account')]);
+  await annotate({ 'gantry.dev/login-account': 'shop' });
+  expect(await open()).toEqual([409, expect.stringContaining('does not serve it yet')]);
+
+  await annotate({ 'gantry.dev/ready-backends': '0/1' });
+  const [url, ticket = ''] = (await open())[1].split('#ticket=');
+  const { aud, sub, exp, iat } = JSON.parse(Buffer.from(ticket.split('.')[1]!, 'base64url').toString());
+  expect([url, aud, sub, exp - iat]).toEqual([
+    `https://${host}/login`,
+    [`login:${host}`],
+    'system:serviceaccount:team:shop',
+    600,
+  ]);
+  for (const user of ['viewer', 'neighbor']) expect((await open(user))[0]).toBe(403);
+
+  await annotate({ 'gantry.dev/problems': `HostTaken: host ${host}` });
+  expect(await open()).toEqual([409, expect.stringContaining('HostTaken')]);
 });
 
 test('the catalog shows a custom template only to the users who may read it', async () => {
