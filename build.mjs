@@ -219,7 +219,8 @@ function declareTypes() {
 /** Returns the build ID: a hash of the sources that does not depend on git. */
 function digestOfSources() {
   const digest = createHash('sha256');
-  const isSource = (path) => /\.(tsx?|css|html|json|yaml|sh)$/.test(path) && !path.includes('node_modules');
+  const isSource = (path) =>
+    /\.(tsx?|css|html|json|yaml|sh|py|java)$/.test(path) && !path.includes('node_modules');
   for (const folder of [
     'lib',
     'api',

@@ -139,6 +139,8 @@ for set in "$@"; do
       need buildbot-worker buildbot-worker buildbot-worker
       need rabbitmq-server rabbitmq-server "rabbitmq-server epmd epmd.socket"
       need deb/rsyslog-kubernetes rsyslog-kubernetes rsyslog
+      need deb/python3-grpcio python3-grpcio
+      need make make
       need javac default-jdk-headless
       need mpicc openmpi-bin
       need deb/libopenmpi-dev libopenmpi-dev

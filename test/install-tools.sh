@@ -59,4 +59,7 @@ if [ "$(cat "$tools/pepr/.installed" 2>/dev/null)" != "$pepr" ]; then
 fi
 # The tests run Flink's Java programs, which need none of the packages' Python dependencies.
 install "$tools/flink" --no-deps apache-flink=2.1.0 apache-flink-libraries=2.1.0
+install "$tools/seaweedfs" seaweedfs=4.18
+install "$tools/jupyter" python=3.12 jupyterlab=4.6.4 pyjwt cryptography pyarrow-core
+install "$tools/spark" --no-deps pyspark=4.1.2
 install "$tools/argocd" argocd-cli=3.4.3 redis-server=8.8.0

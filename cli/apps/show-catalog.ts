@@ -2,7 +2,7 @@
 import type { TemplateParameter } from '../../api/kinds/applications/template-definition.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import { findTemplate, listTemplates } from '../../operations/apps/templates/catalog.ts';
+import { findTemplate, listTemplates, readClusterDefaults } from '../../operations/apps/templates/catalog.ts';
 import type { CommandFunction } from '../command.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 
@@ -11,6 +11,8 @@ export const showCatalog: CommandFunction = async (context, [name]) => {
   const { client } = await context.session();
   if (name !== undefined) {
     const { description, parameters } = await findTemplate(client, name);
+    const defaults = (await readClusterDefaults(client))(name);
+    for (const parameter of parameters) parameter.default = defaults.get(parameter.name) ?? parameter.default;
     const usage = `gantry app create NAME --template ${name} [--set PARAMETER=VALUE]...`;
     io.out(printable(`${description}\n\n  ${usage}\n\n${parameters.map(parameterText).join('')}`, io));
     return 0;
@@ -29,6 +31,7 @@ function parameterText(parameter: TemplateParameter): string {
     parameter.default === undefined ? 'required' : `default: ${parameter.default || 'none'}`,
     minimum && `at least ${minimum}`,
     immutable && 'cannot change later',
+    parameter.growsOnly && 'can only grow',
   ];
   return `${name} (${facts.filter(Boolean).join('; ')})\n    ${description}\n`;
 }

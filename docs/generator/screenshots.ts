@@ -38,7 +38,7 @@ async function saveForManual(page: Page, name: keyof typeof samplePages, text: s
 
 async function photograph(cluster: LocalCluster, page: Page): Promise<void> {
   await saveEveryPage(page, 'healthy');
-  await page.setViewportSize({ width: 1360, height: 360 });
+  await page.setViewportSize({ width: 1360, height: 560 });
   await saveForManual(page, 'catalog', 'Patroni');
   await page.setViewportSize({ width: 1360, height: 760 });
   await showPage(page, samplePages.editor);

@@ -59,6 +59,8 @@ export async function rollBackApplication(
   const application = await readApplication(access);
   const target = rollbackTarget(application, to);
   if (!application.spec.source) {
+    if (target.template !== undefined)
+      await (await import('./templates/release-template.ts')).requireNotLowered(access, application, target);
     await restoreRelease(access, application, { target, wait });
     return target;
   }

@@ -9,6 +9,7 @@ const guides = [
   'getting-started/concepts',
   'getting-started/requirements',
   'getting-started/tutorial',
+  'catalog/examples',
   'workloads/argo-workflows',
   'workloads/tilt',
   'scheduling/mixed-workloads',
@@ -35,8 +36,12 @@ it('every page about a feature states the maturity that the reference gives it',
   ).toStrictEqual(Object.fromEntries(features.map(({ page, maturity }) => [page, maturity])));
 });
 
-it('CI runs the main path of every feature, and the named tests of failures exist', () => {
-  expect(features.filter(({ mainPath }) => testFile(mainPath)?.defaultTier !== 'ci')).toEqual([]);
+it('CI runs the main path of every feature but the largest templates, and the named tests of failures exist', () => {
+  expect(
+    features
+      .filter(({ mainPath }) => testFile(mainPath)?.defaultTier !== 'ci')
+      .map(({ mainPath }) => testFile(mainPath)?.path),
+  ).toEqual(['notebook', 'flink', 'object-store', 'ci'].map((name) => `test/e2e/catalog/${name}.test.ts`));
   expect(features.filter(({ failures }) => failures && !testFile(failures))).toEqual([]);
 });
 

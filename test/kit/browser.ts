@@ -10,11 +10,13 @@ const flags = [
   '--disable-component-update',
   '--disable-sync',
   '--disable-quic',
-  '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
 ];
 
-export function startBrowser(): Promise<Browser> {
+/** With `network`, the browser runs in the network namespace of that file, and finds `*.example` at the address. */
+export function startBrowser(network?: { file: string; address: string }): Promise<Browser> {
+  const names = `--host-resolver-rules=${network ? `MAP *.example ${network.address}, ` : ''}MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`;
+  const env = { ...process.env, BROWSER_NETWORK: network?.file ?? '' };
   // As root, Chromium starts only without its sandbox.
-  const args = [...flags, ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])];
-  return chromium.launch({ executablePath: join(import.meta.dirname, 'chromium.pl'), args });
+  const args = [...flags, names, ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])];
+  return chromium.launch({ executablePath: join(import.meta.dirname, 'chromium.pl'), args, env });
 }

@@ -17,4 +17,5 @@ my $code = join '', map { pack 'SCCL', @$_ } @filter;
 my $program = pack 'S x6 P', scalar @filter, $code;
 syscall($prctl, 38, 1, 0, 0, 0) == 0 or die "PR_SET_NO_NEW_PRIVS: $!";
 syscall($prctl, 22, 2, $program, 0, 0) == 0 or die "PR_SET_SECCOMP: $!";
-exec '/usr/bin/chromium', @ARGV or die "/usr/bin/chromium: $!";
+my @enter = $ENV{BROWSER_NETWORK} ? ('nsenter', "--net=$ENV{BROWSER_NETWORK}") : ();
+exec @enter, '/usr/bin/chromium', @ARGV or die "/usr/bin/chromium: $!";

@@ -12,6 +12,8 @@ export interface TemplateParameter {
   minimum?: string;
   /** Whether the value is fixed once a release has succeeded. */
   immutable?: boolean;
+  /** Whether an integer or a quantity cannot be lowered once a release has succeeded. */
+  growsOnly?: boolean;
   /** The built-in kind of which the value names an object. */
   references?: string;
 }

@@ -15,6 +15,9 @@ type Folders = Map<string, TemplateFiles>;
 /** Keeps the names apart, so that neither an administrator nor a later Gantry release replaces the other's template. */
 const customPrefix = 'custom/';
 
+/** The ConfigMap with the values that administrators have chosen for new applications, by `TEMPLATE.PARAMETER`. */
+const defaultsKey = { namespace: catalogNamespace, name: 'defaults' };
+
 /** Reads the folders in a directory that have a `template.yaml`. */
 export function readTemplateFolders(directory: string): Folders {
   const names = readdirSync(directory).filter((name) => existsSync(join(directory, name, definitionFile)));
@@ -50,11 +53,33 @@ async function readableFolders(client: Client): Promise<Folders> {
   return new Map([...readTemplateFolders(catalogDirectory), ...(custom ?? [])]);
 }
 
+/** Returns a function that gives the administrators' values for a template. */
+export async function readClusterDefaults(
+  client: Client,
+): Promise<(template: string) => Map<string, string>> {
+  const { data = {} } =
+    (await client.get(ConfigMap, defaultsKey).catch(undefinedIf('NotFound', 'Forbidden'))) ?? {};
+  return (template) => {
+    const prefix = `${template.replace('/', '.')}.`;
+    const own = Object.entries(data).filter(([key]) => key.startsWith(prefix));
+    return new Map(own.map(([key, value]) => [key.slice(prefix.length), value.trim()]));
+  };
+}
+
 export async function listTemplates(client: Client): Promise<CatalogListing> {
   const listing: CatalogListing = { templates: [], problems: [] };
+  const defaultsOf = await readClusterDefaults(client);
   for (const [name, files] of await readableFolders(client))
     try {
       const { description, parameters } = parseTemplate(name, files);
+      for (const [key, value] of defaultsOf(name)) {
+        const parameter = parameters.find((each) => each.name === key);
+        if (parameter) parameter.default = value;
+        else
+          listing.problems.push(
+            `configmap/defaults in ${catalogNamespace}: ${name} has no parameter "${key}"`,
+          );
+      }
       listing.templates.push({ name, description, parameters });
     } catch (error) {
       if (!hasReason(error, 'BadRequest')) throw error;

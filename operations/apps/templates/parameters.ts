@@ -50,9 +50,12 @@ export function valueProblem(parameter: TemplateParameter, value: string): strin
   if (choices && !choices.includes(value)) return `must be one of ${choices.join(', ')}, ${given}`;
   if (!matches(value)) return `must be ${description}, ${given}`;
   if (references && dnsSubdomainError(value)) return `must be the name of a ${references}, ${given}`;
-  if (minimum !== undefined && parseQuantity(value).nano < parseQuantity(minimum).nano)
-    return `must be at least ${minimum}, ${given}`;
+  if (isLess(value, minimum)) return `must be at least ${minimum}, ${given}`;
   return undefined;
+}
+
+export function isLess(left = '', right = ''): boolean {
+  return isQuantity(left) && isQuantity(right) && parseQuantity(left).nano < parseQuantity(right).nano;
 }
 
 export interface ValueRequest {
@@ -83,7 +86,7 @@ export async function resolveValues(
   const warnings = unknownIn(earlier).map((name) => `the template no longer has the parameter ${name}`);
   const [all, recorded]: [Values, Values] = [{}, {}];
   for (const parameter of template.parameters) {
-    const { name, immutable, references } = parameter;
+    const { name, immutable, growsOnly, references } = parameter;
     const chosen = given.get(name) ?? earlier.get(name);
     let value = chosen ?? parameter.default;
     let problem =
@@ -91,6 +94,8 @@ export async function resolveValues(
     if (!problem && value !== earlier.get(name)) {
       if (immutable && !request.isFirstRelease && earlier.has(name))
         problem = `cannot change from ${JSON.stringify(earlier.get(name))}; create another application instead`;
+      else if (growsOnly && !request.isFirstRelease && isLess(value, earlier.get(name)))
+        problem = `cannot be lowered from ${earlier.get(name)}`;
       else if (references && value && (await isMissing(access, references, value))) {
         const missing = `${references} "${value}" does not exist`;
         if (chosen === undefined) warnings.push(`parameter ${name} is off, because ${missing}`);
@@ -100,7 +105,7 @@ export async function resolveValues(
     }
     if (problem) problems.push(`parameter ${name} ${problem}`);
     all[name] = value ?? '';
-    if (chosen !== undefined || immutable) recorded[name] = all[name];
+    if (chosen !== undefined || immutable || growsOnly) recorded[name] = all[name];
   }
   if (problems.length > 0)
     throw new ApiError(

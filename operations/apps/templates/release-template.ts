@@ -1,13 +1,15 @@
 /** Creates an application from a template, or renders its template again with other values (design 0121). */
+
+import type { Release } from '../../../api/kinds/applications/application-shapes.ts';
 import { appliedRelease } from '../../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../../api/kinds/resources.ts';
-import { ApiError } from '../../../api/meta/api-error.ts';
+import { ApiError, undefinedIf } from '../../../api/meta/api-error.ts';
 import type { AppAccess } from '../app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
 import type { Wait } from '../requests.ts';
-import { findTemplate } from './catalog.ts';
+import { findTemplate, readClusterDefaults } from './catalog.ts';
 import { requireNoOtherData } from './kept-data.ts';
-import { resolveValues, type Values } from './parameters.ts';
+import { isLess, resolveValues, type Values } from './parameters.ts';
 import { choosePasswords } from './passwords.ts';
 import { renderTemplate } from './render-template.ts';
 
@@ -30,7 +32,9 @@ export async function createFromTemplate(access: AppAccess, request: TemplateReq
     );
   await requireNewApplication(access, request.template);
   await requireNoOtherData(access, request.template);
-  return releaseTemplate(access, undefined, request);
+  const defaults = (await readClusterDefaults(access.client))(request.template);
+  const values = { ...Object.fromEntries(defaults), ...request.values };
+  return releaseTemplate(access, undefined, { ...request, values });
 }
 
 /** The values of the application's last release stay, unless the request replaces them. */
@@ -63,4 +67,22 @@ export async function releaseTemplate(
     ...(warnings.length > 0 && { warnings }),
   };
   return releaseDirectly(access, { manifests, origin, wait: request.wait });
+}
+
+/** Throws ApiError Conflict if a rollback would lower a parameter that only grows. A rollback needs no template. */
+export async function requireNotLowered(
+  { client }: AppAccess,
+  { status }: Application,
+  target: Release,
+): Promise<void> {
+  const template = await findTemplate(client, target.template!).catch(
+    undefinedIf('NotFound', 'Forbidden', 'BadRequest'),
+  );
+  const values = appliedRelease(status)?.values ?? {};
+  for (const { name, growsOnly } of template?.parameters ?? [])
+    if (growsOnly && isLess(target.values?.[name], values[name]))
+      throw new ApiError(
+        'Conflict',
+        `parameter ${name} cannot be lowered from ${values[name]}; change the others with 'gantry app sync --set'`,
+      );
 }

@@ -46,6 +46,7 @@ const parameterSchema = objectOf(
     enum: { type: 'array', items: text, minItems: 1 },
     minimum: text,
     immutable: { type: 'boolean' },
+    growsOnly: { type: 'boolean' },
     references: { enum: [...new Set(builtinResources.map(({ kind }) => kind))] },
   },
   ['name', 'description'],
@@ -101,6 +102,8 @@ function parseDefinition(source: string, file: string): TemplateDefinition & Pic
       (!['integer', 'quantity'].includes(type) || valueProblem({ name, description, type }, minimum))
     )
       throw refuse(`${path}.minimum`, "must be of the parameter's type, which must be integer or quantity");
+    if (parameter.growsOnly && !['integer', 'quantity'].includes(type))
+      throw refuse(`${path}.growsOnly`, 'needs the type integer or quantity');
     const problem = parameter.default && valueProblem(parameter, parameter.default);
     if (problem) throw refuse(`${path}.default`, problem);
   }

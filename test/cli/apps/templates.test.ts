@@ -49,6 +49,13 @@ async function userWith(role: string, namespace = 'default'): Promise<RunOptions
   return { user: { name, groups: ['system:authenticated'] } };
 }
 
+const requiredFlags: Record<string, string> = {
+  ci: ' --set git=git@git.example:team/shop.git --set publish=shop',
+  notebook: ' --set domain=lab.example',
+};
+/** These templates rely on the cluster's own authentication. */
+const withoutPassword = ['ci', 'flink', 'notebook'];
+
 test.each([...readTemplateFolders(catalogDirectory).keys()])(
   "a namespace's administrator gets %s with alerts, backups and no warning",
   async (template) => {
@@ -56,18 +63,20 @@ test.each([...readTemplateFolders(catalogDirectory).keys()])(
     await client.create(Secret, { metadata: key('alerts'), stringData: { url: 'https://hooks.example' } });
     const name = 'x'.repeat(40);
     const admin = await userWith('admin');
-    const { code, err, out } = await app(`create ${name} --template ${template}`, admin);
+    const { code, err, out } = await app(
+      `create ${name} --template ${template}${requiredFlags[template] ?? ''}`,
+      admin,
+    );
     expect({ code, err }).toEqual({ code: 0, err: '' });
     expect(out).toContain('is starting release 1');
     const spec = { notify: [{ webhook: { secret: 'alerts' } }] };
-    expect([
-      await client.get(Job, key(name)),
-      await client.get(VolumeBackupSchedule, key(name)),
-    ]).toMatchObject([{ spec }, { spec }]);
+    expect(await client.get(Job, key(name))).toMatchObject({ spec });
+    if (template !== 'ci') expect(await client.get(VolumeBackupSchedule, key(name))).toMatchObject({ spec });
+    expect((await app(`sync ${name}`, admin)).out).not.toMatch(/configured|created|pruned/);
+    if (withoutPassword.includes(template)) return;
     const password = await secret(`${name}-password`);
     expect(new URL(await secret(`${name}-url`))).toMatchObject({ password, hostname: `${name}.default.svc` });
     expect(out + (await line.gantry('get applications,jobs,configmaps -o json')).out).not.toContain(password);
-    expect((await app(`sync ${name}`, admin)).out).not.toMatch(/configured|created|pruned/);
   },
 );
 
@@ -93,10 +102,40 @@ test('bad input is refused before anything is created', async () => {
     ['db --template postgresql --set restoreTo=2030-02-30T00:00:00Z', 'must be a time with its zone'],
     ['db --template postgresql --set restoreTo=2030-01-01T00:00:00', 'must be a time with its zone'],
     ['db --template postgresql --set restoreTo=2030-01-01T00:00:00Z', 'restoreTo needs restoreFrom'],
+    ['db --template notebook', 'domain is required'],
+    ['db --template notebook --set domain=https://lab.example', 'domain must be a lowercase DNS name'],
+    ['db --template ci --set git=https://user:token@git.example/shop', 'pass credentials with gitSecret'],
+    ['db --template ci --set git=--upload-pack=x', 'git must be a URL'],
+    ['db --template object-store --set copies=3', 'servers must be greater than copies'],
   ] as const)
     expect(await app(`create ${words}`), words).toMatchObject(fails(text));
   expect(await app('create db --template postgresql', await userWith('edit'))).toMatchObject(fails('roles'));
   expect(await everything()).toBe(before);
+});
+
+test("a new application starts with the administrators' defaults, and keeps them", async () => {
+  await client.create(Namespace, { metadata: { name: catalogNamespace } });
+  const metadata = { namespace: catalogNamespace, name: 'defaults' };
+  await client.create(ConfigMap, {
+    metadata,
+    data: { 'valkey.image': 'mirror/valkey:9\n', 'mariadb.sise': '1Gi' },
+  });
+  const image = async (name: string) =>
+    (await client.get(Job, key(name))).spec.template.spec.containers[0]!.image;
+  expect((await line.gantry('app catalog valkey')).out).toContain('mirror/valkey:9');
+  expect((await line.gantry('app catalog')).err).toContain('mariadb has no parameter "sise"');
+  await app('create first --template valkey');
+  await app('create second --template valkey --set image=own:1');
+  await client.delete(ConfigMap, metadata);
+  await app('sync first');
+  expect([await image('first'), await image('second')]).toEqual(['mirror/valkey:9', 'own:1']);
+});
+
+test('a parameter that only grows cannot be lowered', async () => {
+  await app('create store --template object-store');
+  expect(await app('sync store --set servers=5')).toMatchObject(succeeds);
+  expect(await app('sync store --set servers=4')).toMatchObject(fails('cannot be lowered from 5'));
+  expect(await app('rollback store')).toMatchObject(fails('cannot be lowered from 5'));
 });
 
 test('a template and other workloads never take over each other', async () => {

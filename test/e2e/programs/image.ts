@@ -32,7 +32,13 @@ export async function writeImage(archive: string, name: string, content: ImageCo
   const { stdout } = await execa('sha256sum', ['layer.tar'], { cwd });
   const rootfs = { type: 'layers', diff_ids: [`sha256:${stdout.split(' ')[0]}`] };
   const documents = {
-    'config.json': { os: 'linux', architecture: architecture(), config, rootfs },
+    'config.json': {
+      os: 'linux',
+      architecture: architecture(),
+      config,
+      rootfs,
+      history: [{ created: '2020-01-01T00:00:00Z' }],
+    },
     'manifest.json': [{ Config: 'config.json', RepoTags: [name], Layers: ['layer.tar'] }],
   };
   for (const [file, value] of Object.entries(documents))

@@ -1,0 +1,1 @@
+exec weed shell -master="$MASTERS"

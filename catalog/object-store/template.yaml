@@ -1,0 +1,70 @@
+description: An S3 service on SeaweedFS, replicated over nodes and encrypted at rest
+parameters:
+  - name: servers
+    description: The number of data servers. Raise it after you add a node, and the data is rebalanced.
+    type: integer
+    default: 3
+    minimum: 3
+    growsOnly: true
+  - name: copies
+    description: How many servers hold each part of an object.
+    type: integer
+    enum: [2, 3]
+    default: 2
+    immutable: true
+  - name: size
+    description: The size of the volume of each data server. It can only grow.
+    type: quantity
+    default: 50Gi
+    minimum: 1Gi
+  - name: indexSize
+    description: The size of each of the four volumes for names and encryption keys. It can only grow.
+    type: quantity
+    default: 4Gi
+    minimum: 512Mi
+  - name: memory
+    description: The memory limit of each process. It requests a quarter.
+    type: quantity
+    default: 1Gi
+    minimum: 384Mi
+  - name: cpu
+    description: The CPU request of each process.
+    type: quantity
+    default: 100m
+    minimum: 10m
+  - name: separateNodes
+    description: Whether each server needs a node of its own. Turn it off on fewer than three nodes.
+    type: boolean
+    default: true
+  - name: storageClass
+    description: The class of the data volumes, if not the cluster's default.
+    references: StorageClass
+    default: ""
+    immutable: true
+  - name: indexStorageClass
+    description: The class of the volumes for names and encryption keys, if not the cluster's default.
+    references: StorageClass
+    default: ""
+    immutable: true
+  - name: backupTarget
+    description: The target of the daily backups.
+    references: BackupTarget
+    default: default
+  - name: alerts
+    description: A Secret whose key url is the webhook that receives alerts.
+    references: Secret
+    default: alerts
+  - name: image
+    description: The container image of SeaweedFS.
+    default: chrislusf/seaweedfs:4.18
+  - name: etcdImage
+    description: The container image of etcd.
+    default: gcr.io/etcd-development/etcd:v3.5.21
+checks:
+  - rule: ${{ parameters.servers > parameters.copies }}
+    message: servers must be greater than copies, so that the store accepts writes while a server is down
+passwords: [password]
+notes: |
+  Endpoint: http://${{ name }}.${{ ns }}.svc:8333, for Pods and for tasks with hostNetwork: false in namespace ${{ ns }}
+  Credentials: secret/${{ name }}-s3, for envFrom and for the artifactStore of a workflow
+  Shell: gantry exec -it ${{ name }}-0 -n ${{ ns }} -- sh /scripts/shell.sh
