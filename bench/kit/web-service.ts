@@ -50,7 +50,7 @@ export const webObjects = (taskSpec: object = {}): { kind: string }[] => [
 
 /** Starts the load generator. Resolves with a function that stops it and returns the results. */
 export async function startLoad(
-  from: SeparateMachine,
+  from: Pick<SeparateMachine, 'start'>,
   url: string,
 ): Promise<(fromMs: number) => Promise<RequestResult[]>> {
   const running = from.start(

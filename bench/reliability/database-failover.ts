@@ -2,6 +2,7 @@
 import { parseArgs } from 'node:util';
 import { databaseCluster } from '../../test/e2e/catalog/database-cluster.ts';
 import { postgresqlVersion } from '../../test/e2e/catalog/images.ts';
+import { interruptible } from '../kit/interruptible.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
 
@@ -16,7 +17,7 @@ export async function run(args: string[]): Promise<Table[]> {
   const cluster = await databaseCluster('postgresql');
   const inClient = (script: string): Promise<string> => cluster.gantry('exec job/client -- sh -c', script);
   const rows: Table['rows'] = [];
-  try {
+  const measure = async (): Promise<void> => {
     await cluster.start();
     await cluster.gantry(
       `app create db --template postgresql --set version=${postgresqlVersion()} --set size=2Gi --set archiveSize=2Gi --no-wait`,
@@ -37,9 +38,8 @@ export async function run(args: string[]): Promise<Table[]> {
       if (lost.length > 0) process.exitCode = 1;
       await cluster.boot(node);
     }
-  } finally {
-    await cluster.remove();
-  }
+  };
+  await interruptible(measure()).finally(cluster.remove);
   const columns = ['round', 'pgbench transactions', 'no commit, s', 'acknowledged rows', 'lost rows'];
   return [{ title: "Loss of the node of PostgreSQL's primary", columns, rows }];
 }

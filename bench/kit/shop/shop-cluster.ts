@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type SeparateMachine, separateMachines } from '../../../test/e2e/separate-machines.ts';
+import { interruptible } from '../interruptible.ts';
 import { UsageError } from '../usage-error.ts';
 import { buildShopImages } from './images.ts';
 
@@ -94,13 +95,8 @@ export async function onShopCluster<T>(
     names.map((name) => machines[name]!),
     shape,
   );
-  // The listeners must stay, because execa ends the process at a signal that has no other listener.
-  const interruption = new Promise<never>((_, reject) => {
-    for (const signal of ['SIGINT', 'SIGTERM'])
-      process.on(signal, () => reject(new Error(`stopped by ${signal}`)));
-  });
   try {
-    return await Promise.race([cluster.start().then(() => work(cluster)), interruption]);
+    return await interruptible(cluster.start().then(() => work(cluster)));
   } finally {
     for (const machine of Object.values(machines)) await machine.cutPower();
     await remove();
