@@ -61,6 +61,8 @@ parameters:
     description: The container image of etcd.
     default: gcr.io/etcd-development/etcd:v3.5.21
 checks:
+  - rule: ${{ parameters.servers <= 1000 }}
+    message: servers must be at most 1000
   - rule: ${{ parameters.servers > parameters.copies }}
     message: servers must be greater than copies, so that the store accepts writes while a server is down
 passwords: [password]

@@ -2,7 +2,7 @@
  * The Kubernetes CEL libraries for lists, sets, strings and quantities. `registerLibraries` also registers the
  * libraries in the other `cel-*.ts` files.
  *
- * Invariant: the running time of each function is bounded by the size of its arguments and result, and no function
+ * Invariant: the running time of each function is bounded by the size of its arguments, and no function
  * returns a string longer than `maxResultLength`, or `maxOperandLength` in the case of `join`.
  */
 import type { Environment } from '@marcbachmann/cel-js';
@@ -45,23 +45,12 @@ export function registerLibraries(environment: Environment): Environment {
 type Item = bigint | number | string;
 const items = (list: unknown): Item[] => list as Item[];
 
-class Lists {}
-
-const maxRangeLength = 100_000n;
-
 function lists(environment: Environment): void {
   const least = (list: unknown): Item => items(list).reduce((a, b) => (b < a ? b : a));
   const largest = (list: unknown): Item => items(list).reduce((a, b) => (b > a ? b : a));
   const sum = (list: unknown): Item =>
     items(list).reduce((a, b) => (a as number) + (b as number), typeof items(list)[0] === 'number' ? 0 : 0n);
   environment
-    .registerType('Lists', { ctor: Lists, fields: {} })
-    .registerConstant('lists', 'Lists', new Lists())
-    .registerFunction('Lists.range(int): list<int>', (_lists: Lists, length: bigint) => {
-      if (length > maxRangeLength)
-        throw new Error(`the result of range() is too long (limit: ${maxRangeLength} items)`);
-      return Array.from({ length: Number(length) }, (_, at) => BigInt(at));
-    })
     .registerFunction('list.isSorted(): bool', (list: unknown) =>
       items(list).every((item, at, all) => at === 0 || all[at - 1]! <= item),
     )

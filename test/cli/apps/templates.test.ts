@@ -8,6 +8,7 @@ import {
   ConfigMap,
   Job,
   Namespace,
+  Role,
   RoleBinding,
   Secret,
   VolumeBackupSchedule,
@@ -134,6 +135,8 @@ test("a new application starts with the administrators' defaults, and keeps them
 test('a parameter that only grows cannot be lowered', async () => {
   await app('create store --template object-store');
   expect(await app('sync store --set servers=5')).toMatchObject(succeeds);
+  const resourceNames = [0, 1, 2, 3, 4].map((index) => `store-${index}`);
+  expect(await client.get(Role, key('store'))).toMatchObject({ rules: [{ resourceNames }] });
   expect(await app('sync store --set servers=4')).toMatchObject(fails('cannot be lowered from 5'));
   expect(await app('rollback store')).toMatchObject(fails('cannot be lowered from 5'));
 });

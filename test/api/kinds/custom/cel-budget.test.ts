@@ -23,7 +23,6 @@ it.each([
   ['functions that double', `${'bytes('.repeat(22)}'a'${').hex()'.repeat(22)}`],
   ['a comparison of nested lists', `${nested} == ${nested}`],
   ['a search in nested lists', `${nested}[0] in ${nested}`],
-  ['ranges in a loop', 'lists.range(100000).all(x, size(lists.range(100000)) > 0)'],
   ['a function of nested lists', `sets.contains(${nested}, [1])`],
   ['nested lists as a key', `{dyn(${nested}): 1}`],
   ['nested lists as an index', `self.map[${nested}]`],

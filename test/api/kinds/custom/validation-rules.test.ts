@@ -73,8 +73,6 @@ describe('CEL validation rules', () => {
     ["isQuantity(self.s) && quantity(self.s).isGreaterThan(quantity('1Mi'))", { s: '1Gi' }, { s: '1Ki' }],
     ["quantity(self.s) == quantity('1000m') && quantity(self.s).asInteger() == 1", { s: '1' }, { s: '2' }],
     ['quantity(self.s).add(1).sub(2).sign() == 1', { s: '2' }, { s: '1' }],
-    ['lists.range(size(self.words)) == [0, 1]', { words: ['a', 'b'] }, { words: [] }],
-    ["self.words.all(lists, lists == 'a')", { words: ['a'] }, { words: ['b'] }],
     ["sets.contains(['a', 'b', 'c'], self.words)", { words: ['c', 'a', 'a'] }, { words: ['a', 'd'] }],
     ["sets.equivalent(['a', 'b'], self.words)", { words: ['b', 'a', 'b'] }, { words: ['a'] }],
     ['sets.intersects([1, 2], self.list)', { list: [2, 3] }, { list: [3] }],
