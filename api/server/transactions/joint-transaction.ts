@@ -72,12 +72,23 @@ export class JointTransaction implements WriteStore {
       // Validate the transaction here. It may later be batched with unrelated transactions, and an invalid
       // one would make the whole batch fail.
       checkTransaction(transaction);
-      const result = await this.#store.transact(transaction);
+      const result = await (isContradictory(transaction.compares)
+        ? this.#failureOf(transaction)
+        : this.#store.transact(transaction));
       if (result.succeeded) for (const { resolve } of members) resolve(result);
       else this.#settleFailed(members, transaction.compares, result);
     } catch (error) {
       for (const { reject } of members) reject(error);
     }
+  }
+
+  async #failureOf({ compares }: Transaction): Promise<TransactionResult> {
+    const reads = await Promise.all(compares.map(({ key }) => this.get(key)));
+    return {
+      succeeded: false,
+      revision: Math.max(...reads.map(({ revision }) => revision)),
+      current: reads.map(({ kv }) => kv),
+    };
   }
 
   #settleFailed(
@@ -124,6 +135,11 @@ function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   return operations.filter(
     (operation) => !isSharedKey(operation.key) || last.get(operation.key) === operation,
   );
+}
+
+/** Reports whether two writers read different revisions of one key. The batcher would check only one of them. */
+function isContradictory(distinct: readonly Compare[]): boolean {
+  return new Set(distinct.map(({ key }) => key)).size < distinct.length;
 }
 
 function idOf({ key, modRevision }: Compare): string {

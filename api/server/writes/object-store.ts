@@ -111,6 +111,8 @@ export interface ObjectStoreDependencies {
   journal: WriteObserver;
   storage: StorageLimits;
   turns?: FairTurns | undefined;
+  /** Whether `store` is a transaction that several requests share. */
+  isJoint?: boolean;
   /**
    * Tracks the size of the stored history of objects. `noteVersion` is called with the size of each old
    * object version, before that version is added to the history.
@@ -128,6 +130,7 @@ export class ObjectStore {
   readonly #lock: Lock;
   readonly #journal: ObjectStoreDependencies['journal'];
   readonly #storage: StorageLimits;
+  readonly #isJoint: boolean;
   readonly #turns: FairTurns | undefined;
   readonly #history: ObjectStoreDependencies['history'];
 
@@ -142,7 +145,9 @@ export class ObjectStore {
     storage,
     history,
     turns,
+    isJoint = false,
   }: ObjectStoreDependencies) {
+    this.#isJoint = isJoint;
     this.#turns = turns;
     this.#storage = storage;
     this.#history = history;
@@ -160,6 +165,7 @@ export class ObjectStore {
   within(transaction: WriteStore): ObjectStore {
     return new ObjectStore({
       store: transaction,
+      isJoint: true,
       cache: this.#cache,
       converter: this.#converter,
       allocations: new JointAllocationRecords(this.#cache),
@@ -278,7 +284,7 @@ export class ObjectStore {
       await this.#turnFor(result.object, options);
       const proposal = propose(kind, result.object, decide);
       result = isNoOp(proposal)
-        ? { type: 'unchanged', object: proposal.current }
+        ? await this.#keep(kind, proposal.current, options)
         : await this.#write(kind, proposal, options);
     }
     return result;
@@ -302,7 +308,10 @@ export class ObjectStore {
       await this.#turnFor(current, options);
       const change = await this.#inStorageVersion(kind, await decide(shown));
       const proposal = propose(kind, current, () => change);
-      if (isNoOp(proposal)) return { type: 'unchanged', object: shown };
+      if (isNoOp(proposal)) {
+        if ((await this.#keep(kind, current, options)).type === 'undecided') continue;
+        return { type: 'unchanged', object: shown };
+      }
       const { type, object } = await this.#lock.run(storeKey(kind, key), () =>
         this.#write(kind, proposal, options),
       );
@@ -313,6 +322,18 @@ export class ObjectStore {
       splitKey(key).name,
       'the object was modified concurrently too many times; please try again',
     );
+  }
+
+  /** Ends a write that changes nothing. The other writes of its transaction depend on the object staying as it is. */
+  async #keep(kind: AnyKind, current: CachedObject, { dryRun }: ChangeOptions): Promise<Changed | Undecided> {
+    if (this.#isJoint && !dryRun) {
+      const { succeeded } = await this.#store.transact({
+        compares: compareObject(kind, current),
+        operations: [],
+      });
+      if (!succeeded) return { type: 'undecided', object: await this.#fetchExisting(kind, current.key) };
+    }
+    return { type: 'unchanged', object: current };
   }
 
   /** Queues for the tenant's share of the event loop again, because waiting for a lock or the store gave it up. */

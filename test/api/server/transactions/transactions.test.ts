@@ -1,7 +1,8 @@
 // @module-tag ci
 /** Transactions: writes to several objects are either all stored at one revision or not stored at all. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { allocationKey } from '../../../../api/server/objects/keys.ts';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { ConfigMap } from '../../../../api/kinds/resources.ts';
+import { allocationKey, storeKey } from '../../../../api/server/objects/keys.ts';
 import { readAllocation } from '../../../../api/server/writes/allocation.ts';
 import { type OpenedStore, stores } from '../../../kit/stores.ts';
 import { addNode, configMaps, TestServer, taskDraft, tasks } from '../test-server.ts';
@@ -56,6 +57,24 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     const versions = [task, changed, applied].map(({ metadata }) => metadata.resourceVersion);
     expect(new Set(versions).size).toBe(1);
     expect(await find('old')).toBe(404);
+  });
+
+  it('checks the resourceVersion of an update that changes nothing at the commit', async () => {
+    const { body } = await server.post(configMaps, configMap('guard'));
+    const guard = { method: 'PUT', path: `${configMaps}/guard`, body };
+    expect((await transact(guard)).body.objects).toEqual([body]);
+    expect((await transact(guard, creation('in-time'))).body.objects[0]).toEqual(body);
+
+    const { kv } = await opened.store.get(storeKey(ConfigMap, 'default/guard'));
+    const write = opened.store.transact.bind(opened.store);
+    const spy = vi.spyOn(opened.store, 'transact').mockImplementation(async (transaction) => {
+      if (transaction.operations.some(({ key }) => key.endsWith('/too-late')))
+        await write({ compares: [], operations: [{ type: 'put', key: kv!.key, value: kv!.value }] });
+      return write(transaction);
+    });
+    const { status } = await transact(guard, creation('too-late'));
+    spy.mockRestore();
+    expect([status, await find('too-late')]).toEqual([409, 404]);
   });
 
   it('returns as many warnings of its operations as clients accept', async () => {
