@@ -1,5 +1,6 @@
 /** Builds the write operations that controllers send, often combined in transactions. Pure functions. */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
+import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 
@@ -30,4 +31,10 @@ export function statusWrite<T extends KubeObject & { status: object }>(
 export function deletionOf({ metadata }: KubeObject, resource: Resource<KubeObject> = Task): Write {
   const { namespace, name, uid } = metadata;
   return { verb: 'delete', resource, key: { namespace, name }, options: { preconditions: { uid } } };
+}
+
+/** Rewords the error of a transaction for events and conditions, whose readers know nothing of the transaction. */
+export function withoutOperationIndex(error: unknown): ApiError {
+  const { reason, message, details } = asApiError(error);
+  return new ApiError(reason, message.replace(/^operations\[\d+\]: /, ''), details, error);
 }

@@ -56,6 +56,7 @@ import { byLabel } from '../../../client/object-cache.ts';
 import { statusWrite } from '../../toolkit/writes.ts';
 import { isOfFramework, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
+import { DepartedJobs } from './departed-jobs.ts';
 import { NodeCapacity } from './node-capacity.ts';
 import type { Placement } from './unschedulable.ts';
 
@@ -179,6 +180,13 @@ function placementOf({ cache }: Context): Placement {
   };
 }
 
+const departures = new WeakMap<object, DepartedJobs>();
+
+function departedJobsOf({ cache }: Context): DepartedJobs {
+  if (!departures.has(cache(Task))) departures.set(cache(Task), new DepartedJobs());
+  return departures.get(cache(Task))!;
+}
+
 async function reconcileQueues(context: Context): Promise<Result | undefined> {
   const { cache, client, clock, events } = context;
   const cached = cache(Queue).list();
@@ -193,6 +201,8 @@ async function reconcileQueues(context: Context): Promise<Result | undefined> {
   const facts = { priorityClasses, preexisting, nowMs: clock.now(), placement: placementOf(context) };
   const queuedTasks = tasksIn(cached);
   const expected = decideQueues({ ...facts, queues: cached, jobs, tasks: queuedTasks });
+  const departed = departedJobsOf(context);
+  departed.remember(expected);
   reportUnschedulable(expected, events);
   const waitsForNode =
     jobs.some(({ status }) => status.pending || status.admission?.unschedulable) ||
@@ -204,14 +214,17 @@ async function reconcileQueues(context: Context): Promise<Result | undefined> {
   // instead of overwriting that allocation.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
+  const uncached = await departed.uncachedTasks(items, context);
+  const known = new Map([...uncached, ...tasksIn(queues)].map((task) => [task.metadata.uid, task]));
   const tasks = [
-    ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
+    ...[...known.values()].filter((task) => !isOfFramework(task) && !isStandalone(task)),
     ...(await launchedTasks(client)),
     // Bypass the cache for standalone tasks (those that belong to no job). The cache may not yet show that a
     // queue has admitted some of them.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
   const everyQueue = decideQueues({ ...facts, queues, jobs: items, tasks });
+  departed.remember(everyQueue);
   const decisions = everyQueue.filter(needsWrite);
   // When one queue preempts tasks in another, both queues are written. Write the victim's queue first, and
   // then the queue that is promised the freed capacity. If a write fails in between, the capacity is then not

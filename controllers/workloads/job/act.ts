@@ -16,7 +16,7 @@ import { allDone } from '../../../lib/all-done.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { someNames } from '../../../lib/name-list.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
-import { statusWrite } from '../../toolkit/writes.ts';
+import { statusWrite, withoutOperationIndex } from '../../toolkit/writes.ts';
 import { type Events, taskEvents } from '../kubernetes/owner-events.ts';
 import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
@@ -306,7 +306,7 @@ async function createBatch(
   await createClaims(job, batch, client);
   if (batch.length > 1) {
     try {
-      await client.transact(batch.map((action) => creationOf(job, action)));
+      await createTogether(job, batch, client);
       return batch;
     } catch (error) {
       if (!hasReason(error, 'AlreadyExists', 'Forbidden', 'RequestEntityTooLarge')) throw error;
@@ -324,6 +324,18 @@ async function createBatch(
   return created;
 }
 
+/**
+ * Creates all tasks of the batch or none. The tasks of a queued job are created only while the job is unchanged,
+ * because the queue gives the capacity of a deleted job to others.
+ */
+async function createTogether(job: Job, batch: readonly CreateTask[], client: Client): Promise<unknown> {
+  const isQueued = job.spec.queue !== undefined;
+  if (!isQueued && batch.length === 1) return client.create(Task, draftOf(job, batch[0]!));
+  const writes = batch.map((action) => creationOf(job, action));
+  if (isQueued) writes.push(statusWrite(Job, job, job.status));
+  return client.transact(writes).catch((error: unknown) => Promise.reject(withoutOperationIndex(error)));
+}
+
 function creationOf(job: Job, action: CreateTask): Write {
   return { verb: 'create', resource: Task as Resource<KubeObject>, draft: draftOf(job, action) };
 }
@@ -331,7 +343,7 @@ function creationOf(job: Job, action: CreateTask): Write {
 /** Creates one task. Returns false if an earlier reconcile already created it. */
 async function createTask(job: Job, action: CreateTask, client: Client): Promise<boolean> {
   try {
-    await client.create(Task, draftOf(job, action));
+    await createTogether(job, [action], client);
     return true;
   } catch (error) {
     if (!hasReason(error, 'AlreadyExists')) throw error;

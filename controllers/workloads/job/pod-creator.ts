@@ -4,10 +4,10 @@
  * Invariant: both happen in one transaction, so neither a crash nor a stale copy of the job can reuse a name.
  */
 import { Job } from '../../../api/kinds/resources.ts';
-import { ApiError, asApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Client, Write } from '../../../client/client.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
-import { statusWrite } from '../../toolkit/writes.ts';
+import { statusWrite, withoutOperationIndex } from '../../toolkit/writes.ts';
 import type { CreateTask } from './plan.ts';
 import { usedAttempts } from './unused-names.ts';
 
@@ -48,9 +48,7 @@ export class PodCreator {
           batch.map((action) => ({ ...action, attempt: action.attempt + 1 })),
           creationOf,
         );
-      // Users read this message in events and conditions, and know nothing of the transaction.
-      const { reason, message, details } = asApiError(error);
-      throw new ApiError(reason, message.replace(/^operations\[\d+\]: /, ''), details, error);
+      throw withoutOperationIndex(error);
     }
   }
 }
