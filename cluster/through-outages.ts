@@ -1,4 +1,4 @@
-/** Lets `gantry server` and `gantry join` use their whole timeout. */
+/** Lets the commands that set up a cluster use their whole timeout. */
 import { hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
 import { poll } from '../lib/poll.ts';
@@ -19,5 +19,5 @@ export async function throughOutages<T>(
       return undefined;
     }
   };
-  return (await poll(attempt, { clock, intervalMs: 500, timeoutMs }))![0];
+  return (await poll(attempt, { clock, intervalMs: 200, timeoutMs }))![0];
 }

@@ -6,7 +6,7 @@
  *   … start etcd with memberArgs(member, { …, joining }) …
  *   await promoteLearners(store, clock);
  */
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import {
   type KnownMember,
@@ -17,11 +17,10 @@ import {
   removeById,
 } from '../../api/store/etcd-members.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { poll } from '../../lib/poll.ts';
+import { throughOutages } from '../through-outages.ts';
 import { decideJoining } from './decide-members.ts';
 import { peerUrl, type StoreMember } from './store-member.ts';
 
-const pauseMs = 200;
 /** The timeout for a membership change. It is long because a learner must first receive a copy of all data. */
 const changeTimeoutMs = 120_000;
 
@@ -108,14 +107,5 @@ export async function removeMember(store: EtcdEndpoints, name: string, clock: Cl
  * shortly after a previous change.
  */
 async function retryUntilAccepted(clock: Clock, change: () => Promise<unknown>): Promise<void> {
-  const isAccepted = async (isLast: boolean): Promise<boolean> => {
-    try {
-      await change();
-      return true;
-    } catch (error) {
-      if (isLast || !hasReason(error, 'ServiceUnavailable', 'Timeout')) throw error;
-      return false;
-    }
-  };
-  await poll(isAccepted, { clock, intervalMs: pauseMs, timeoutMs: changeTimeoutMs });
+  await throughOutages({ clock, timeoutMs: changeTimeoutMs }, change);
 }
