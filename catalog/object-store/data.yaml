@@ -106,8 +106,5 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [pods]
-    # CEL has no range of numbers, so the expression counts the characters of a text.
-    resourceNames: >-
-      ${{ "xxxxxxxxxx".replace("x", "xxxxxxxxxx").replace("x", "xxxxxxxxxx").split("")
-      .transformList(i, x, i).filter(i, i < parameters.servers).map(i, name + "-" + string(i)) }}
+    resourceNames: ${{ range(parameters.servers).map(i, name + "-" + string(i)) }}
     verbs: [patch]

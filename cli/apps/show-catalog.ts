@@ -2,7 +2,12 @@
 import type { TemplateParameter } from '../../api/kinds/applications/template-definition.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import { findTemplate, listTemplates, readClusterDefaults } from '../../operations/apps/templates/catalog.ts';
+import {
+  catalogEntryOf,
+  findTemplate,
+  listTemplates,
+  readClusterDefaults,
+} from '../../operations/apps/templates/catalog.ts';
 import type { CommandFunction } from '../command.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 
@@ -10,9 +15,10 @@ export const showCatalog: CommandFunction = async (context, [name]) => {
   const { io } = context;
   const { client } = await context.session();
   if (name !== undefined) {
-    const { description, parameters } = await findTemplate(client, name);
-    const defaults = (await readClusterDefaults(client))(name);
-    for (const parameter of parameters) parameter.default = defaults.get(parameter.name) ?? parameter.default;
+    const { description, parameters } = catalogEntryOf(
+      await findTemplate(client, name),
+      await readClusterDefaults(client),
+    );
     const usage = `gantry app create NAME --template ${name} [--set PARAMETER=VALUE]...`;
     io.out(printable(`${description}\n\n  ${usage}\n\n${parameters.map(parameterText).join('')}`, io));
     return 0;

@@ -51,6 +51,8 @@ export interface CelCompileOptions {
   result?: 'bool' | 'string';
   /** Whether the result may be null instead. */
   allowsNull?: boolean;
+  /** Registers further functions. `costOf` does not know their cost. */
+  extend?: (environment: Environment) => void;
 }
 
 /**
@@ -67,13 +69,14 @@ const maxExpressionLength = 10_000;
 /** Compiles a CEL expression. Throws an Error that describes the problem if it is invalid. */
 export function compileCel(
   expression: string,
-  { variables, schemas = {}, result, allowsNull }: CelCompileOptions,
+  { variables, schemas = {}, result, allowsNull, extend }: CelCompileOptions,
 ): CelProgram {
   if (expression.length > maxExpressionLength)
     throw new Error(`may not be longer than ${maxExpressionLength} characters`);
   const environment = base().clone();
   if (Object.values(variables).includes('Authorizer')) authorizerLibrary(environment);
   for (const [name, type] of Object.entries(variables)) environment.registerVariable(name, type);
+  extend?.(environment);
   limitTypeNesting(environment);
   const program = parseCel(environment, expression);
   const shape = readShape(program.ast, schemas);

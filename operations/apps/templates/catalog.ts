@@ -2,12 +2,13 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
-import type { CatalogListing } from '../../../api/kinds/applications/template-definition.ts';
+import type { CatalogEntry, CatalogListing } from '../../../api/kinds/applications/template-definition.ts';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { unknownName } from '../../../api/kinds/workflows/values.ts';
 import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { catalogDirectory } from '../../../lib/catalog-directory.ts';
+import type { Values } from './parameters.ts';
 import { definitionFile, parseTemplate, type Template, type TemplateFiles } from './template.ts';
 
 type Folders = Map<string, TemplateFiles>;
@@ -53,34 +54,48 @@ async function readableFolders(client: Client): Promise<Folders> {
   return new Map([...readTemplateFolders(catalogDirectory), ...(custom ?? [])]);
 }
 
-/** Returns a function that gives the administrators' values for a template. */
-export async function readClusterDefaults(
-  client: Client,
-): Promise<(template: string) => Map<string, string>> {
-  const { data = {} } =
-    (await client.get(ConfigMap, defaultsKey).catch(undefinedIf('NotFound', 'Forbidden'))) ?? {};
-  return (template) => {
-    const prefix = `${template.replace('/', '.')}.`;
-    const own = Object.entries(data).filter(([key]) => key.startsWith(prefix));
-    return new Map(own.map(([key, value]) => [key.slice(prefix.length), value.trim()]));
+export async function readClusterDefaults(client: Client): Promise<Values> {
+  return (await client.get(ConfigMap, defaultsKey).catch(undefinedIf('NotFound', 'Forbidden')))?.data ?? {};
+}
+
+const keyPrefixOf = (template: string): string => `${template.replace('/', '.')}.`;
+
+/** Returns the administrators' values for one template, by parameter. */
+export function defaultsOf(template: string, clusterDefaults: Values): Map<string, string> {
+  const prefix = keyPrefixOf(template);
+  const own = Object.entries(clusterDefaults).filter(([key]) => key.startsWith(prefix));
+  return new Map(own.map(([key, value]) => [key.slice(prefix.length), value.trim()]));
+}
+
+/** Describes a template with the administrators' values in place of its own defaults. */
+export function catalogEntryOf(
+  { name, description, parameters }: Template,
+  clusterDefaults: Values,
+): CatalogEntry {
+  const defaults = defaultsOf(name, clusterDefaults);
+  return {
+    name,
+    description,
+    parameters: parameters.map((each) => ({ ...each, default: defaults.get(each.name) ?? each.default })),
   };
 }
 
 export async function listTemplates(client: Client): Promise<CatalogListing> {
   const listing: CatalogListing = { templates: [], problems: [] };
-  const defaultsOf = await readClusterDefaults(client);
-  for (const [name, files] of await readableFolders(client))
+  const [defaults, folders] = await Promise.all([readClusterDefaults(client), readableFolders(client)]);
+  const reportDefault = (problem: string): number =>
+    listing.problems.push(`configmap/defaults in ${catalogNamespace}: ${problem}`);
+  const prefixes = [...folders.keys()].map(keyPrefixOf);
+  for (const key of Object.keys(defaults))
+    if (!prefixes.some((prefix) => key.startsWith(prefix)))
+      reportDefault(`"${key}" names no template; a key has the form TEMPLATE.PARAMETER`);
+  for (const [name, files] of folders)
     try {
-      const { description, parameters } = parseTemplate(name, files);
-      for (const [key, value] of defaultsOf(name)) {
-        const parameter = parameters.find((each) => each.name === key);
-        if (parameter) parameter.default = value;
-        else
-          listing.problems.push(
-            `configmap/defaults in ${catalogNamespace}: ${name} has no parameter "${key}"`,
-          );
-      }
-      listing.templates.push({ name, description, parameters });
+      const entry = catalogEntryOf(parseTemplate(name, files), defaults);
+      for (const key of defaultsOf(name, defaults).keys())
+        if (!entry.parameters.some((each) => each.name === key))
+          reportDefault(`${name} has no parameter "${key}"`);
+      listing.templates.push(entry);
     } catch (error) {
       if (!hasReason(error, 'BadRequest')) throw error;
       listing.problems.push(error.message);

@@ -4,6 +4,8 @@
  * Invariant: the YAML is parsed first, and a result is never searched for further expressions. A user's value
  * therefore cannot change the structure of an object, or read a password.
  */
+
+import type { Environment } from '@marcbachmann/cel-js';
 import type { TemplateParameter } from '../../../api/kinds/applications/template-definition.ts';
 import { CelBudget } from '../../../api/kinds/custom/cel-budget.ts';
 import { type CelProgram, compileCel } from '../../../api/kinds/custom/cel-program.ts';
@@ -33,6 +35,15 @@ interface Part {
 const conditionKey = '$if';
 const maxResultCharacters = 1024 ** 2;
 
+const maxRangeLength = 10_000n;
+
+function addRange(environment: Environment): void {
+  environment.registerFunction('range(int): list<int>', (length: bigint) => {
+    if (length > maxRangeLength) throw new Error(`range() returns at most ${maxRangeLength} numbers`);
+    return Array.from({ length: Number(length) }, (_, at) => BigInt(at));
+  });
+}
+
 /** Returns literal text at the even indexes, and expressions at the odd ones. */
 function split(text: string): string[] {
   const pieces = text.split(/\$\{\{(.*?)\}\}/s);
@@ -54,7 +65,9 @@ export function checkExpressions(part: Part, parameters: readonly TemplateParame
     parameters: { properties: Object.fromEntries(parameters.map(({ name }) => [name, {}])) },
   };
   const compileAll = (text: string): CelProgram[] =>
-    split(text).flatMap((piece, at) => (at % 2 === 1 ? compileCel(piece, { variables, schemas }) : []));
+    split(text).flatMap((piece, at) =>
+      at % 2 === 1 ? compileCel(piece, { variables, schemas, extend: addRange }) : [],
+    );
   const visit = (value: unknown, field: string): void => {
     if (typeof value === 'string') atField(part, field, () => compileAll(value));
     else
@@ -72,7 +85,7 @@ export function expand(part: Part, scope: Scope): unknown {
   const values = Object.fromEntries(Object.entries(scope).map(([name, value]) => [name, toCel(value)]));
   const evaluate = (source: string): unknown => {
     const budget = new CelBudget();
-    const result = compileCel(source, { variables }).run(values, budget);
+    const result = compileCel(source, { variables, extend: addRange }).run(values, budget);
     return JSON.parse(jsonText(plainValue(result, budget, maxResultCharacters)));
   };
   const expandText = (text: string): unknown => {

@@ -1,13 +1,18 @@
 /** The claims of an application from a template, and the passwords and state without which their data is unusable. */
-import { dataOfLabel, dataTemplateLabel } from '../../../api/kinds/applications/application-names.ts';
+import {
+  dataOfLabel,
+  dataTemplateLabel,
+  resourcePolicyAnnotation,
+} from '../../../api/kinds/applications/application-names.ts';
 import { ConfigMap, PersistentVolumeClaim, type Resource, Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
-import type { KubeObject, ObjectMeta } from '../../../api/meta/object-meta.ts';
+import type { AnyObject, KubeObject, ObjectMeta } from '../../../api/meta/object-meta.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
 import { waitForObject } from '../../objects/object-wait.ts';
 import { shownName } from '../../objects/resource-names.ts';
 import type { AppAccess } from '../app-access.ts';
 import type { Wait } from '../requests.ts';
+import type { Values } from './parameters.ts';
 
 export interface KeptObject {
   resource: Resource<KubeObject>;
@@ -29,6 +34,21 @@ export async function requireNoOtherData(access: AppAccess, template: string): P
       'AlreadyExists',
       `${other.shown} remains from an application "${access.name}" of another template; choose another name`,
     );
+}
+
+const minimumsName = (application: string): string => `${application}-minimums`;
+
+/** Records the parameters that only grow. With a lower value, a later application would use only part of the data. */
+export function minimumsConfigMap(application: string, data: Values): AnyObject {
+  const metadata = { name: minimumsName(application), annotations: { [resourcePolicyAnnotation]: 'keep' } };
+  return { apiVersion: 'v1', kind: ConfigMap.kind, metadata, data };
+}
+
+export async function readMinimums({ client, namespace, name }: AppAccess): Promise<Values> {
+  const found = await client
+    .get(ConfigMap, { namespace, name: minimumsName(name) })
+    .catch(undefinedIfNotFound);
+  return found?.metadata.labels?.[dataOfLabel] === name ? (found.data ?? {}) : {};
 }
 
 /** Lists the claims first, so that an interrupted deletion leaves no data without its password. */

@@ -2,13 +2,13 @@
 
 import type { Release } from '../../../api/kinds/applications/application-shapes.ts';
 import { appliedRelease } from '../../../api/kinds/applications/application-state.ts';
-import type { Application } from '../../../api/kinds/resources.ts';
+import { Application } from '../../../api/kinds/resources.ts';
 import { ApiError, undefinedIf } from '../../../api/meta/api-error.ts';
 import type { AppAccess } from '../app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
 import type { Wait } from '../requests.ts';
-import { findTemplate, readClusterDefaults } from './catalog.ts';
-import { requireNoOtherData } from './kept-data.ts';
+import { defaultsOf, findTemplate, readClusterDefaults } from './catalog.ts';
+import { readMinimums, requireNoOtherData } from './kept-data.ts';
 import { isLess, resolveValues, type Values } from './parameters.ts';
 import { choosePasswords } from './passwords.ts';
 import { renderTemplate } from './render-template.ts';
@@ -32,9 +32,23 @@ export async function createFromTemplate(access: AppAccess, request: TemplateReq
     );
   await requireNewApplication(access, request.template);
   await requireNoOtherData(access, request.template);
-  const defaults = (await readClusterDefaults(access.client))(request.template);
-  const values = { ...Object.fromEntries(defaults), ...request.values };
+  const defaults = defaultsOf(request.template, await readClusterDefaults(access.client));
+  const values = { ...Object.fromEntries(defaults), ...(await withMinimums(access, request.values)) };
   return releaseTemplate(access, undefined, { ...request, values });
+}
+
+/** Adds the values that the data of a deleted application needs. Throws ApiError Invalid if a given one is lower. */
+async function withMinimums(access: AppAccess, given: Values): Promise<Values> {
+  const { client, namespace, name } = access;
+  const minimums = await readMinimums(access);
+  const lowered = Object.keys(minimums).find((key) => isLess(given[key], minimums[key]));
+  // If the application exists, its first release has failed, perhaps because the value was too high.
+  if (lowered && !(await client.get(Application, { namespace, name }).catch(undefinedIf('NotFound'))))
+    throw new ApiError(
+      'Invalid',
+      `parameter ${lowered} cannot be lowered from ${minimums[lowered]}, because the data of the deleted application "${name}" remains`,
+    );
+  return { ...minimums, ...given };
 }
 
 /** The values of the application's last release stay, unless the request replaces them. */

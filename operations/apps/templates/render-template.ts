@@ -8,7 +8,7 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { generatedManifest, type Manifest } from '../../apply/manifest.ts';
 import { errorAt } from '../../apply/source-text.ts';
 import { expand, type Scope } from './expressions.ts';
-import { dataLabels } from './kept-data.ts';
+import { dataLabels, minimumsConfigMap } from './kept-data.ts';
 import type { Values } from './parameters.ts';
 import { passwordSecret } from './passwords.ts';
 import type { Template } from './template.ts';
@@ -54,6 +54,13 @@ export function renderTemplate(
       return object ? { ...manifest, object } : [];
     }),
   ];
+  const minimums = template.parameters
+    .filter(({ growsOnly }) => growsOnly)
+    .map((each) => [each.name, values[each.name]]);
+  if (minimums.length > 0)
+    manifests.unshift(
+      generatedManifest(minimumsConfigMap(name, Object.fromEntries(minimums)), place('parameters')),
+    );
   for (const { object } of manifests) labelData(object, dataLabels(name, template.name));
   return { manifests, notes: String(notes).trim() };
 }

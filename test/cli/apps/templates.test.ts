@@ -119,12 +119,13 @@ test("a new application starts with the administrators' defaults, and keeps them
   const metadata = { namespace: catalogNamespace, name: 'defaults' };
   await client.create(ConfigMap, {
     metadata,
-    data: { 'valkey.image': 'mirror/valkey:9\n', 'mariadb.sise': '1Gi' },
+    data: { 'valkey.image': 'mirror/valkey:9\n', 'mariadb.sise': '1Gi', 'postgres.size': '1Gi' },
   });
   const image = async (name: string) =>
     (await client.get(Job, key(name))).spec.template.spec.containers[0]!.image;
   expect((await line.gantry('app catalog valkey')).out).toContain('mirror/valkey:9');
   expect((await line.gantry('app catalog')).err).toContain('mariadb has no parameter "sise"');
+  expect((await line.gantry('app catalog')).err).toContain('"postgres.size" names no template');
   await app('create first --template valkey');
   await app('create second --template valkey --set image=own:1');
   await client.delete(ConfigMap, metadata);
@@ -230,6 +231,15 @@ test('data is deleted only on request, and never by a user of another namespace'
     expect(await app('create db --template mariadb')).toMatchObject(fails('of another template'));
     expect((await line.gantry('app delete db --delete-volumes')).out).toContain('secret/db-password deleted');
     expect(await line.gantry('app delete db --delete-volumes')).toMatchObject(fails('not found'));
+
+    await app('create store --template object-store --set servers=5');
+    await line.gantry('app delete store');
+    expect(await app('create store --template object-store --set servers=4')).toMatchObject(
+      fails('cannot be lowered from 5'),
+    );
+    expect(await app('create store --template object-store')).toMatchObject(succeeds);
+    expect((await client.get(Job, key('store'))).spec.replicas).toBe(5);
+    await line.gantry('app delete store --delete-volumes');
     expect(await everything()).toBe(before);
   } finally {
     await runtime.stop({ graceMs: 0 });
