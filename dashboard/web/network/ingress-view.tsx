@@ -2,6 +2,7 @@
 
 import type { Ingress } from '../../../api/kinds/resources.ts';
 import { groupBy } from '../../../lib/group-by.ts';
+import { OpenButton } from '../applications/open-button.tsx';
 import { Summary } from '../objects/generic-cards.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
 import { nameLink } from '../ui/object-link.tsx';
@@ -14,7 +15,10 @@ import { TrafficCard } from './traffic-card.tsx';
 /** Limits the request paths that are drawn, because each uses two of the tab's `maxSubscriptions`. */
 const maxDrawnPaths = 20;
 
-export const ingressView: KindView<Ingress> = { Overview };
+export const ingressView: KindView<Ingress> = {
+  Overview,
+  Actions: ({ object: { metadata } }) => <OpenButton namespace={metadata.namespace} name={metadata.name} />,
+};
 
 function Overview({ object, address }: ViewProps<Ingress>) {
   const { namespace } = address;
