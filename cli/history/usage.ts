@@ -11,6 +11,7 @@ import { Task } from '../../api/kinds/resources.ts';
 import { accountedResources } from '../../api/kinds/tasks/task-accounting.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { csvText } from '../../lib/csv-text.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -58,8 +59,20 @@ const groups: Readonly<Record<string, (task: Pick<JournalEntry, 'namespace' | 'j
   {
     namespace: ({ namespace = '' }) => namespace,
     queue: ({ queue = '<none>' }) => queue,
-    job: ({ job = '<none>' }) => job,
+    job: ({ namespace, job }) => (job ? `${namespace}/${job}` : '<none>'),
   };
+
+/** Sorts rows by their first column, and removes the namespace there from each job whose name is unique without it. */
+function withShortNames(rows: readonly string[][]): string[][] {
+  const shortOf = (group: string): string => group.slice(group.indexOf('/') + 1);
+  const namesakes = groupBy([...new Set(rows.map(([group = '']) => group))], shortOf);
+  return rows
+    .map(([group = '', ...rest]) => [
+      namesakes.get(shortOf(group))!.length > 1 ? group : shortOf(group),
+      ...rest,
+    ])
+    .sort(([left = ''], [right = '']) => Number(left > right) - Number(left < right));
+}
 
 export const usage: CommandFunction<UsageOptions> = async (context, _args, options) => {
   const { io, clock, signal } = context;
@@ -94,12 +107,12 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const sums = new Map<string, Sum>();
   for (const stay of stays)
     for (const [group, part] of partsOf(stay, { by, fromMs, toMs })) add(sums, group, part);
-  const rows = [...sums]
-    .sort(([left], [right]) => (left < right ? -1 : 1))
-    .map(([group, sum]) => [
+  const rows = withShortNames(
+    [...sums].map(([group, sum]) => [
       ...rowOf(group, sum),
       ...(prices ? [costOf(sum.reserved, prices).toFixed(2)] : []),
-    ]);
+    ]),
+  );
   const head = [by.toUpperCase(), 'TASKS', 'CPU-HOURS', 'USED', 'GIB-HOURS', 'USED', 'GPU-HOURS'];
   if (output === 'csv') {
     const named = [by, 'tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used', 'gpu_hours'];
@@ -113,7 +126,7 @@ async function terminationReport(
   { by, output }: UsageOptions,
 ): Promise<string> {
   const counts = await countTerminations(entries, groups[by] ?? (({ time }) => dayText(new Date(time))));
-  const rows = counts.map(({ group, cause, tasks }) => [group, cause, String(tasks)]);
+  const rows = withShortNames(counts.map(({ group, cause, tasks }) => [group, cause, String(tasks)]));
   return output === 'csv'
     ? csvText([[by, 'cause', 'tasks'], ...rows])
     : formatTable([[by.toUpperCase(), 'CAUSE', 'TASKS'], ...rows]);

@@ -17,15 +17,20 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-async function run(name: string, job: string, { cpu, ...limits }: Record<string, string>): Promise<void> {
+async function run(
+  name: string,
+  job: string,
+  { cpu, ...limits }: Record<string, string>,
+  namespace = 'default',
+): Promise<void> {
   const { client, clock } = line.cluster;
   const resources = { requests: { cpu, memory: '1Gi' }, limits };
   const labels = { 'gantry.dev/queue': 'research' };
   const spec = { job, index: 0, containers: [{ name: 'main', command: ['ls'], resources }] };
   await line.cluster
     .clientAs(controllers)
-    .create(Task, { metadata: { name, namespace: 'default', labels }, spec } as never);
-  await client.commit({ mode: 'Incremental', binds: [{ namespace: 'default', name, node: 'n1' }] });
+    .create(Task, { metadata: { name, namespace, labels }, spec } as never);
+  await client.commit({ mode: 'Incremental', binds: [{ namespace, name, node: 'n1' }] });
   const half = { cpu: '500m', memory: '512Mi' };
   const usage = {
     time: timestamp(clock.now()),
@@ -35,13 +40,13 @@ async function run(name: string, job: string, { cpu, ...limits }: Record<string,
     p99: half,
     peak: half,
   };
-  await report(name, { phase: 'Running', startTime: timestamp(clock.now()), usage });
+  await report(name, { phase: 'Running', startTime: timestamp(clock.now()), usage }, namespace);
 }
 
-const report = (name: string, status: object): Promise<Task> =>
+const report = (name: string, status: object, namespace = 'default'): Promise<Task> =>
   line.cluster.client.patch(
     Task,
-    { namespace: 'default', name },
+    { namespace, name },
     { type: 'merge', body: { status } },
     { subresource: 'status' },
   );
@@ -92,5 +97,13 @@ it('usage sums CPU, memory and GPU hours, as a table and as CSV', async () => {
     expect((await priced(prices)).err).toContain('--prices: cannot read');
   expect((await line.gantry('usage --by colour')).err).toContain(
     '--by: expected queue, job, namespace or day',
+  );
+});
+
+it('jobs of one name in two namespaces get separate rows', async () => {
+  await run('a-0-0', 'a', { cpu: '1' }, 'kube-public');
+  await line.cluster.clock.advance(60_000);
+  expect(Object.keys(await sums('-A --from 1d'))).toEqual(
+    expect.arrayContaining(['b', 'default/a', 'kube-public/a']),
   );
 });
