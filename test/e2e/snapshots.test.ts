@@ -30,7 +30,7 @@ import { LocalCluster } from './local-cluster.ts';
 
 /** Appends each number to `a` and then to `z`. At any one moment, `a` is therefore at most one line ahead. */
 const writer = `umask 077; mkdir -p /data/db; cd /data/db
-truncate -s 1G sparse; echo linked >first; ln first second; ln -s /etc/passwd outside
+truncate -s 64M sparse; echo linked >first; ln first second; ln -s /etc/passwd outside
 i=0; while :; do i=$((i+1)); echo $i >>a; echo $i >>z; usleep 2000; done`;
 
 function writerOf(name: string, storageClassName: string): object[] {
@@ -118,7 +118,7 @@ describe("a tenant's volume", () => {
     const [a = 0, z = 0] = ['a', 'z'].map((name) => readFileSync(file(name), 'utf8').split('\n').length);
     expect(z).toBeGreaterThan(1);
     expect([0, 1]).toContain(a - z);
-    expect(lstatSync(file('sparse'))).toMatchObject({ size: 2 ** 30, blocks: 0 });
+    expect(lstatSync(file('sparse'))).toMatchObject({ size: 2 ** 26, blocks: 0 });
     expect(lstatSync(file('first'))).toMatchObject({ nlink: 2, uid: 999, gid: 998, mode: 0o100600 });
     expect(readlinkSync(file('outside'))).toBe('/etc/passwd');
   }
