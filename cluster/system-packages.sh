@@ -12,9 +12,9 @@
 #   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
-#         an NFS server, a C compiler, Prometheus, PostgreSQL, Patroni, MariaDB
-#   release-test  further dependencies of the release tests: Buildbot, RabbitMQ, rsyslog,
-#         Open MPI, a Java compiler, and the tools that build a guest
+#         an NFS server, a C compiler, Prometheus
+#   release-test  further dependencies of the release tests: PostgreSQL, Patroni, MariaDB, Buildbot, RabbitMQ,
+#         rsyslog, Open MPI, a Java compiler, and the tools that build a guest
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
@@ -129,12 +129,12 @@ for set in "$@"; do
       # Only a guest runs the NFS server.
       need rpcbind rpcbind "rpcbind rpcbind.socket"
       need exportfs nfs-kernel-server "nfs-server nfs-kernel-server nfs-mountd nfs-blkmap nfsdcld"
+      ;;
+    release-test)
       need deb/postgresql postgresql postgresql
       need patroni "patroni python3-kubernetes" patroni
       need mariadbd mariadb-server mariadb
       need mariadb-backup mariadb-backup
-      ;;
-    release-test)
       need buildbot buildbot buildbot
       need buildbot-worker buildbot-worker buildbot-worker
       need rabbitmq-server rabbitmq-server "rabbitmq-server epmd epmd.socket"

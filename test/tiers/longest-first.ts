@@ -17,6 +17,11 @@ export class LongestFirst extends BaseSequencer {
       const result = results.get(path);
       return result?.failures.length ? Number.MAX_SAFE_INTEGER : (result?.seconds ?? durations[path] ?? 0);
     };
-    return (await super.sort(files)).sort((left, right) => urgency(right) - urgency(left));
+    // Vitest replaces a worker whenever the next file belongs to another project, and the new worker loads all
+    // modules again. In the other tiers, that is rare or cheap beside the tests.
+    const group = ({ project }: TestSpecification): number => Number(tier === 'ci' && project.name !== 'e2e');
+    return (await super.sort(files)).sort(
+      (left, right) => group(left) - group(right) || urgency(right) - urgency(left),
+    );
   }
 }

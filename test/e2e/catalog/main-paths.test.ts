@@ -1,14 +1,14 @@
 // @module-tag ci
-/** The main path of each template, with the real programs. */
+/** The life of an application from a template, with Valkey. The other templates have tests in the release tier. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { eventuallyPasses } from '../../kit/eventually.ts';
-import { needs, program } from '../../kit/prerequisites.ts';
+import { needs } from '../../kit/prerequisites.ts';
 import { IsolatedCluster } from '../programs/isolated-cluster.ts';
-import { imageNameOf, images, postgresqlVersion, valkey } from './images.ts';
+import { imageNameOf, images, valkey } from './images.ts';
 
-describe('a template', needs(valkey, program('patroni'), program('mariadb-backup')), () => {
+describe('a template', needs(valkey), () => {
   const cluster = new IsolatedCluster('catalog', () => ['--nodes', '2']);
   const gantry = (words: string) => cluster.gantry(...words.split(' '));
   const create = () => gantry('app create queue --template valkey --set memory=64Mi --set size=256Mi');
@@ -76,27 +76,4 @@ describe('a template', needs(valkey, program('patroni'), program('mariadb-backup
     await gantry('app delete queue --delete-volumes');
     expect(await gantry('get pvc,secrets -l gantry.dev/data-of -o name')).toBe('');
   });
-
-  it.each([
-    ['postgresql', 'sh /scripts/psql.sh -Atc'],
-    ['mariadb', 'mariadb app -Ne'],
-  ] as const)(
-    'runs %s with three members that serve the same rows',
-    async (template, shell) => {
-      await cluster.loadImage(imageNameOf(template), images[template]());
-      const own = template === 'postgresql' ? [`version=${postgresqlVersion()}`, 'archiveSize=512Mi'] : [];
-      const flags = ['size=1Gi', 'memory=512Mi', 'separateNodes=false', ...own].map(
-        (text) => `--set=${text}`,
-      );
-      await gantry(`app create db --template ${template} ${flags.join(' ')} --no-wait`);
-      // On a busy machine, copying the data to two members takes longer than the time limit of one command.
-      await eventuallyPasses(() => gantry('app sync db'), 500_000);
-      const sql = (member: string, query: string) =>
-        cluster.gantry('exec', member, '--', ...shell.split(' '), query);
-      await sql('db-1', 'create table orders (id int primary key); insert into orders values (7)');
-      expect(await sql('db-2', 'select id from orders')).toBe('7');
-      await gantry('app delete db --delete-volumes');
-    },
-    900_000,
-  );
 });
