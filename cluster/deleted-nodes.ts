@@ -6,6 +6,7 @@ import type { Clock } from '../lib/clock.ts';
 import { agentComponentName } from './component.ts';
 import { terminate } from './host/process-identity.ts';
 import type { ComponentsRecord } from './supervisor.ts';
+import { throughOutages } from './through-outages.ts';
 
 const graceMs = 10_000;
 
@@ -19,12 +20,12 @@ const graceMs = 10_000;
 export async function reregisterNodes(
   client: Pick<Client, 'get'>,
   nodes: readonly string[],
-  { before, clock }: { before: ComponentsRecord; clock: Clock },
+  { before, clock, timeoutMs }: { before: ComponentsRecord; clock: Clock; timeoutMs: number },
 ): Promise<void> {
   const reregister = async (name: string): Promise<void> => {
     const agent = before.parts[agentComponentName(name)];
     if (agent && !(await client.get(Node, { name }).catch(undefinedIfNotFound)))
       await terminate(agent, graceMs, clock);
   };
-  await Promise.all(nodes.map(reregister));
+  await throughOutages({ clock, timeoutMs }, () => Promise.all(nodes.map(reregister)));
 }

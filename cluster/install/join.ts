@@ -18,7 +18,6 @@ import { writeJson } from '../host/json-file.ts';
 import { waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
-import { throughOutages } from '../through-outages.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
 import { type JoinCredentials, joinCredentialsFor } from './join-credentials.ts';
 import { joinAsServer } from './join-server.ts';
@@ -89,9 +88,7 @@ export async function joinCluster(
   });
   await steps.run('node', async (note) => {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
-    await throughOutages({ clock, timeoutMs }, () =>
-      reregisterNodes(client, [machine.name], { before, clock }),
-    );
+    await reregisterNodes(client, [machine.name], { before, clock, timeoutMs });
     await waitForNodes(client, [machine.name], {
       home: { ...home, name: machine.cluster },
       clock,

@@ -78,7 +78,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   });
   await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
     const nodes = machine.agent ? [machine.name] : [];
-    await throughOutages(waiting, () => reregisterNodes(client, nodes, { before, clock }));
+    await reregisterNodes(client, nodes, { ...waiting, before });
     const agent = expectedAgent(machine, { known, before, ...context });
     await waitForNodes(client, nodes, { ...waiting, agent });
     if (machine.agent) note(`${machine.name} is Ready`);

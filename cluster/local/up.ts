@@ -32,7 +32,6 @@ import {
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
 import { reloadSupervisor, spawnSupervisor } from '../supervisor-control.ts';
-import { throughOutages } from '../through-outages.ts';
 import { prepareImages } from './cached-images.ts';
 import { ensureCertificates } from './certificates.ts';
 import { type ClusterHome, type ClusterRecord, createHome, ownNodes, readRecord } from './cluster-home.ts';
@@ -112,7 +111,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   await steps.run(`controllers, scheduler, ${nodes.length} nodes${also}`, async (note) => {
     await createSimulatedNodes(client, simulated);
     const names = ownNodes(record).map(({ name }) => name);
-    await throughOutages(waiting, () => reregisterNodes(client, names, { before, clock }));
+    await reregisterNodes(client, names, { ...waiting, before });
     await waitForNodes(client, names, waiting);
     await waitForMesos(record, waiting);
     note('Ready');

@@ -7,7 +7,7 @@ export interface TerminationCount {
   tasks: number;
 }
 
-/** Sorts the result by group, and then with the most frequent cause first. */
+/** Sorts the result with the most frequent cause first. */
 export async function countTerminations(
   entries: AsyncIterable<JournalEntry>,
   groupOf: (entry: JournalEntry) => string,
@@ -20,9 +20,6 @@ export async function countTerminations(
     counts.set(key, { group, cause, tasks: (counts.get(key)?.tasks ?? 0) + 1 });
   }
   return [...counts.values()].sort(
-    (left, right) =>
-      left.group.localeCompare(right.group) ||
-      right.tasks - left.tasks ||
-      left.cause.localeCompare(right.cause),
+    (left, right) => right.tasks - left.tasks || left.cause.localeCompare(right.cause),
   );
 }

@@ -2,9 +2,9 @@
 
 import type { Release } from '../../../api/kinds/applications/application-shapes.ts';
 import { appliedRelease } from '../../../api/kinds/applications/application-state.ts';
-import { Application } from '../../../api/kinds/resources.ts';
-import { ApiError, undefinedIf } from '../../../api/meta/api-error.ts';
-import type { AppAccess } from '../app-access.ts';
+import type { Application } from '../../../api/kinds/resources.ts';
+import { ApiError, undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
+import { type AppAccess, readApplication } from '../app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
 import type { Wait } from '../requests.ts';
 import { defaultsOf, findTemplate, readClusterDefaults } from './catalog.ts';
@@ -39,14 +39,13 @@ export async function createFromTemplate(access: AppAccess, request: TemplateReq
 
 /** Adds the values that the data of a deleted application needs. Throws ApiError Invalid if a given one is lower. */
 async function withMinimums(access: AppAccess, given: Values): Promise<Values> {
-  const { client, namespace, name } = access;
   const minimums = await readMinimums(access);
   const lowered = Object.keys(minimums).find((key) => isLess(given[key], minimums[key]));
   // If the application exists, its first release has failed, perhaps because the value was too high.
-  if (lowered && !(await client.get(Application, { namespace, name }).catch(undefinedIf('NotFound'))))
+  if (lowered && !(await readApplication(access).catch(undefinedIfNotFound)))
     throw new ApiError(
       'Invalid',
-      `parameter ${lowered} cannot be lowered from ${minimums[lowered]}, because the data of the deleted application "${name}" remains`,
+      `parameter ${lowered} cannot be lowered from ${minimums[lowered]}, because the data of the deleted application "${access.name}" remains`,
     );
   return { ...minimums, ...given };
 }
