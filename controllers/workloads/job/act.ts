@@ -312,6 +312,12 @@ async function createBatch(
       if (!hasReason(error, 'AlreadyExists', 'Forbidden', 'RequestEntityTooLarge')) throw error;
     }
   }
+  // Concurrent transactions would conflict over a ResourceQuota, and a queued job needs one even for a single task.
+  if (job.spec.queue !== undefined && batch.length > 1) {
+    const half = batch.length / 2;
+    const first = await createBatch(job, batch.slice(0, half), client);
+    return [...first, ...(await createBatch(job, batch.slice(half), client))];
+  }
   // Create the tasks individually. This point is reached if the batch has only one task, or if the
   // transaction for the whole batch failed. The transaction fails if a task already exists, the quota does
   // not cover all of the tasks, or the request is too large.
