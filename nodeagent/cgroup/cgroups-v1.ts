@@ -91,12 +91,20 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
     return join(this.root, 'cpuset', path);
   }
 
+  setCpuShares(path: string, shares: number): void {
+    writeSettings([['cpu.shares', `${shares}`, 'if there']], () => join(this.root, 'cpu', path));
+  }
+
+  cpuNanos(path: string): number {
+    return readNumber(join(this.root, 'cpuacct', path, 'cpuacct.usage'));
+  }
+
   usage(path: string): GroupUsage {
     const file = (controller: string, name: string): string => join(this.root, controller, path, name);
     const memoryBytes = readNumber(file('memory', 'memory.usage_in_bytes'));
     const memory = readFields(file('memory', 'memory.stat'), ['total_inactive_file', 'total_rss']);
     return {
-      cpuNanos: readNumber(file('cpuacct', 'cpuacct.usage')),
+      cpuNanos: this.cpuNanos(path),
       throttledPeriods: readFields(file('cpu', 'cpu.stat'), ['nr_throttled']).nr_throttled ?? 0,
       memoryBytes,
       workingSetBytes: Math.max(0, memoryBytes - (memory.total_inactive_file ?? 0)),

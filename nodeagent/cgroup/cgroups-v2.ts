@@ -91,6 +91,14 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
     return this.directory(path);
   }
 
+  setCpuShares(path: string, shares: number): void {
+    writeSettings([['cpu.weight', `${cpuWeight(shares)}`, 'if there']], () => join(this.root, path));
+  }
+
+  cpuNanos(path: string): number {
+    return (readFields(join(this.root, path, 'cpu.stat'), ['usage_usec']).usage_usec ?? 0) * 1000;
+  }
+
   usage(path: string): GroupUsage {
     const file = (name: string): string => join(this.root, path, name);
     const cpu = readFields(file('cpu.stat'), ['usage_usec', 'nr_throttled']);

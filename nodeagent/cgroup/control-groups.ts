@@ -82,6 +82,8 @@ export interface Cgroups {
    */
   createBelow(path: string): Promise<void>;
   limit(path: string, limits: GroupLimits): Promise<void>;
+  /** Changes only the CPU weight. Does nothing if the cgroup does not exist. */
+  setCpuShares(path: string, shares: number): void;
   /**
    * Limits the cgroup's bandwidth to a disk (such as `254:0`), in bytes per second. Reads and writes are
    * limited separately. Throws if the kernel rejects the limit.
@@ -95,6 +97,8 @@ export interface Cgroups {
   setCpus(path: string, cpus: string): Promise<void>;
   /** Returns the cgroup's resource usage, or zeros if the cgroup does not exist. */
   usage(path: string): GroupUsage;
+  /** Returns only the `cpuNanos` of `usage`, which is cheaper. */
+  cpuNanos(path: string): number;
   details(path: string): GroupDetails;
   freezer(path: string): Freezer;
   /**

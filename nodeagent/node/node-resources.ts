@@ -8,6 +8,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
+import { CpuBoost } from '../cgroup/cpu-boost.ts';
 import { Evictor } from '../eviction/evictor.ts';
 import { observe } from '../eviction/observations.ts';
 import type { AgentFlags } from '../flags.ts';
@@ -86,7 +87,8 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
   const usage = usageSampler(options);
   const evictor = createEvictor(options, usage, limits);
   const overcommit = flags.lending === 'on' ? await createLender(options, usage, limits) : undefined;
-  const parts = [usage, evictor, ...(overcommit ? [overcommit] : [])];
+  const boost = new CpuBoost({ ...options, cgroupParent: flags.cgroupParent });
+  const parts = [usage, evictor, boost, ...(overcommit ? [overcommit] : [])];
   return {
     usage,
     evictor,
