@@ -30,7 +30,7 @@ import {
  * the synthetic workloads. By default, the comparison runs every synthetic workload. It then repeats the
  * workload named `mixed`, with simulated machine failures.
  */
-export interface PolicyOptions extends ProfileFlags, LoadChoice {
+export interface PolicyOptions extends ProfileFlags, LoadChoice, Pick<StudyOptions, 'only'> {
   /**
    * The path of a file that lists the node types for the simulated node pools. If unset, there is one pool of
    * up to 10,000 machines, each with 16 cores and 64 GiB.
@@ -62,7 +62,7 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
     { ...defaultPoolSettings, name: 'machines', node: defaultMachine(chosen?.tasks), cost: 1, max: 10_000 },
   ];
   const pools = nodes ? poolsOf(nodes) : usual;
-  const shared = { pools, profile, arrivalSeconds, seed };
+  const shared = { pools, profile, arrivalSeconds, seed, only: options.only };
   const studies: LoadStudy[] = [];
   for (const one of chosen ? [{ ...chosen, fails }] : allSyntheticLoads(options)) {
     const named = one.fails

@@ -171,7 +171,13 @@ export class PoolScaler {
     pools: readonly Pool[],
     { provisioning, emptying, growth, nowMs }: DecisionContext,
   ): Map<string, PoolDecision> {
-    const scaleDowns = this.#unneeded.find(pools, { fork: this.#fork, trial: this.#trial, emptying, nowMs });
+    const scaleDowns = this.#unneeded.find(pools, {
+      fork: this.#fork,
+      trial: this.#trial,
+      provisioningIn: (pool) => this.#arrivals.count(pool),
+      emptying,
+      nowMs,
+    });
     const decisions = new Map<string, PoolDecision>();
     for (const pool of pools) {
       const { name, min, max, warm } = pool;

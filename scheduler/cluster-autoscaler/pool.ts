@@ -22,7 +22,9 @@ export interface Pool {
   /** The number of machines to keep empty as headroom for bursts. */
   warm: number;
   /** How long a machine must be unneeded before it is removed. */
-  idleAfterMs: number;
+  idleAfterMs: number | 'Auto';
+  /** How long the pool's machines usually take to join. */
+  arrivalSeconds?: number | undefined;
   /** The provisioning timeout. A machine that has not joined by then is considered failed. */
   arrivesWithinMs: number;
   /**
@@ -102,7 +104,8 @@ export function poolOf(
     min: spec.min,
     max: spec.max,
     warm: spec.warm,
-    idleAfterMs: durationMs(spec.idleAfter) ?? 0,
+    idleAfterMs: spec.idleAfter === 'Auto' ? 'Auto' : (durationMs(spec.idleAfter) ?? 0),
+    arrivalSeconds: status.arrivalSeconds,
     arrivesWithinMs: durationMs(spec.arrivesWithin) ?? 0,
     ...(spec.balancedBy === undefined ? {} : { balancedBy: spec.balancedBy }),
     wanted: lastDecision?.wanted ?? status.wanted ?? spec.min,

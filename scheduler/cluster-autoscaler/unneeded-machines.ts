@@ -7,6 +7,7 @@ import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { countByKey } from '../../lib/group-by.ts';
 import type { ClusterCopy } from './cluster-copy.ts';
 import type { DrainSimulation } from './drain-simulation.ts';
+import { LearnedIdleTime } from './learned-idle-time.ts';
 import type { PlacementSimulation } from './placement-simulation.ts';
 import type { Pool, PoolNode } from './pool.ts';
 import { couldHold, RecentDemand } from './recent-demand.ts';
@@ -19,6 +20,8 @@ interface ScaleDownContext {
    * they are expected to run.
    */
   trial: PlacementSimulation;
+  /** Returns the number of a pool's machines that were requested, but have not joined yet. */
+  provisioningIn: (pool: string) => number;
   nowMs: number;
 }
 
@@ -35,6 +38,7 @@ interface Candidate extends PoolNode {
 
 export class UnneededMachines {
   readonly #sinceMs = new Map<string, number>();
+  readonly #learned = new Map<string, LearnedIdleTime>();
   readonly #demand = new RecentDemand();
   /** The result of the last drain simulation, and a fingerprint of its inputs. */
   #last: { basis: string | undefined; names: readonly string[] } = { basis: undefined, names: [] };
@@ -59,7 +63,7 @@ export class UnneededMachines {
         emptying.close(name);
         unneeded.add(name);
       }
-      const mayEmpty = Number.isFinite(pool.idleAfterMs) && idle.length >= pool.warm;
+      const mayEmpty = pool.idleAfterMs !== Number.POSITIVE_INFINITY && idle.length >= pool.warm;
       if (mayEmpty && there.length - pool.min > Math.max(0, spare))
         held.push(
           ...there.filter(
@@ -69,14 +73,25 @@ export class UnneededMachines {
     }
     for (const name of this.#emptied(held, { ...context, pools, idle: unneeded })) unneeded.add(name);
     this.#remember(unneeded, nowMs);
+    for (const name of this.#learned.keys()) if (!scaleDowns.has(name)) this.#learned.delete(name);
     for (const pool of pools) {
       const own = scaleDowns.get(pool.name)!;
+      const idleAfterMs = pool.idleAfterMs === 'Auto' ? this.#learn(pool, context) : pool.idleAfterMs;
       own.leaving = pool.nodes
         .map(({ name }) => name)
-        .filter((name) => nowMs - (this.#sinceMs.get(name) ?? Number.POSITIVE_INFINITY) >= pool.idleAfterMs);
+        .filter((name) => nowMs - (this.#sinceMs.get(name) ?? Number.POSITIVE_INFINITY) >= idleAfterMs);
       own.empty -= own.leaving.filter((name) => emptying.heldBy(name).length === 0).length;
     }
     return scaleDowns;
+  }
+
+  /** Records the pool's present demand, and returns its idle time. */
+  #learn(pool: Pool, { provisioningIn, nowMs }: ScaleDownContext): number {
+    const learned = this.#learned.get(pool.name) ?? new LearnedIdleTime();
+    this.#learned.set(pool.name, learned);
+    const needed = pool.nodes.filter(({ name }) => !this.#sinceMs.has(name) && !pool.leaving.includes(name));
+    learned.observe(needed.length + provisioningIn(pool.name), nowMs);
+    return learned.idleAfterMs(pool.arrivalSeconds);
   }
 
   /**

@@ -26,10 +26,16 @@ export function nodePoolCauses({ spec }: NodePool): Cause[] {
     ...templateCauses(template),
     ...callCauses(spec.provision, 'spec.provision'),
     ...callCauses(spec.release, 'spec.release'),
-    ...periodCauses('spec.idleAfter', spec.idleAfter, 0, 30 * dayMs),
+    ...idleAfterCauses(spec.idleAfter),
     ...periodCauses('spec.arrivesWithin', spec.arrivesWithin, 1000, dayMs),
     ...periodCauses('spec.lostAfter', spec.lostAfter, 60_000, 30 * dayMs),
   ];
+}
+
+function idleAfterCauses(text: string): Cause[] {
+  if (text === 'Auto') return [];
+  if (durationMs(text) === undefined) return causeIf('spec.idleAfter', `${durationError(text)}, or Auto`);
+  return periodCauses('spec.idleAfter', text, 0, 30 * dayMs);
 }
 
 function templateCauses({ cpu, memory, resources, labels, taints }: NodePool['spec']['template']): Cause[] {

@@ -115,7 +115,9 @@ const nodePoolSpecShape = closedObject(
       'The command or webhook that deprovisions a machine. It must succeed even if the machine was already deleted or never existed.',
     ),
     idleAfter: withDefault(
-      durationText('How long a machine must be idle before it is deprovisioned, such as 10m.'),
+      durationText(
+        'How long a machine must be idle before it is deprovisioned, such as 10m. With Auto, the autoscaler learns the time from recent demand.',
+      ),
       '10m',
     ),
     moveVolumes: optional(

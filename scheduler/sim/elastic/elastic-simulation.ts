@@ -87,11 +87,6 @@ interface ElasticPool extends Pool {
   node: Node;
   /** The machines being provisioned, each with the time at which it was requested. */
   provisioning: Set<{ since: number }>;
-  /**
-   * The observed time that the pool takes to provision a machine. A real NodePool reports the same value in
-   * its status.
-   */
-  arrivalSeconds?: number;
 }
 
 interface Machine {

@@ -7,6 +7,7 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { sumBy } from '../../../lib/sum.ts';
 import type { ClusterCopy } from '../../cluster-autoscaler/cluster-copy.ts';
 import { PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
 import { Profile } from '../../core/profile.ts';
@@ -25,7 +26,7 @@ export interface PolicyRow {
   machineHours: number;
   /** How far the policy's cost exceeds the theoretical minimum, as a fraction: 0.1 means 10% more. */
   above: number;
-  waitingSeconds: { p50: number; p95: number };
+  waitingSeconds: { mean: number; p50: number; p95: number };
   /**
    * The number of long-running tasks that were evicted by a scale-down and continued on another node. Evicted
    * batch tasks have to start over, and are counted separately in the field below.
@@ -62,6 +63,8 @@ export interface StudyOptions
   untilSeconds?: number;
   /** The scheduling profile. If unset, the default profile is used. */
   profile?: Profile;
+  /** The names of the policies to run. Defaults to all. */
+  only?: readonly string[] | undefined;
 }
 
 type MakePolicy = (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
@@ -70,7 +73,7 @@ type MakePolicy = (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
  * Creates a scaling policy that runs Gantry's real autoscaler. `idleAfterMs` is how long a machine must be
  * idle before the autoscaler removes it, and applies to all node pools.
  */
-function gantry(idleAfterMs: number): MakePolicy {
+function gantry(idleAfterMs: number | 'Auto'): MakePolicy {
   return (fork, profile) => {
     const scaler = new PoolScaler(fork, profile);
     return {
@@ -87,6 +90,7 @@ const policies: Readonly<Record<string, MakePolicy>> = {
   [`${ownName}, idleAfter 10m`]: gantry(600_000),
   [`${ownName}, idleAfter 1m`]: gantry(60_000),
   [`${ownName}, idleAfter 0s`]: gantry(0),
+  [`${ownName}, idleAfter Auto`]: gantry('Auto'),
   Fenzo: (fork, profile) => new FenzoPolicy(fork, profile),
   'Cluster Autoscaler': (fork, profile) => new ClusterAutoscalerPolicy(fork, profile),
   Karpenter: (fork, profile) => new KarpenterPolicy(fork, profile),
@@ -107,12 +111,14 @@ export function studyPolicies(all: readonly SimTask[], options: StudyOptions): L
     );
   const least = leastMachineSeconds(trace, pools, untilSeconds);
   const ofOthers = trace.map(withoutBatchJob);
-  const rows = Object.entries(policies).map(([name, policy]) => {
-    const areUnmarked = !name.startsWith(ownName);
-    const options = { ...rest, pools, profile, policy, areUnmarked, untilSeconds };
-    const result = simulateElastic(areUnmarked ? ofOthers : trace, options);
-    return rowOf(name, result, { least, untilSeconds });
-  });
+  const rows = Object.entries(policies)
+    .filter(([name]) => rest.only?.includes(name) ?? true)
+    .map(([name, policy]) => {
+      const areUnmarked = !name.startsWith(ownName);
+      const options = { ...rest, pools, profile, policy, areUnmarked, untilSeconds };
+      const result = simulateElastic(areUnmarked ? ofOthers : trace, options);
+      return rowOf(name, result, { least, untilSeconds });
+    });
   const [only, ...others] = pools;
   const isOneKind = only !== undefined && others.length === 0;
   return {
@@ -153,7 +159,11 @@ function rowOf(
     policy,
     machineHours: machineSeconds / 3600,
     above: least > 0 ? machineSeconds / least - 1 : 0,
-    waitingSeconds: { p50: quantile(waits, 0.5), p95: quantile(waits, 0.95) },
+    waitingSeconds: {
+      mean: sumBy(waits, (wait) => wait) / waits.length,
+      p50: quantile(waits, 0.5),
+      p95: quantile(waits, 0.95),
+    },
     moved: moves.length - ended.length,
     ended: ended.length,
     lostCpuHours: lost.reduce((sum, one) => sum + one, 0) / 3600,

@@ -218,3 +218,24 @@ describe('a machine that holds a volume', () => {
     expect([...left]).toEqual([other]);
   });
 });
+
+it('with idleAfter: Auto, a machine is kept once the pool has needed it again after a short pause', () => {
+  world = new PoolWorld(newPool({ max: 6, idleAfter: 'Auto' }));
+  const keptAfter = (name: string): number => {
+    const task = batchTaskOf(name, { requests: { cpu: '4' } });
+    waiting = [task];
+    turns(3);
+    const [node = ''] = world.nodes.keys();
+    run(task, node);
+    turns(3);
+    fork.removeTask(task.metadata.uid!);
+    world.tasks.delete(node);
+    turns(3);
+    return world.nodes.size;
+  };
+  expect(keptAfter('first')).toBe(0);
+  world.pool.status.arrivalSeconds = 120;
+  expect(['second', 'third'].map(keptAfter)).toEqual([1, 1]);
+  turns(6);
+  expect(world.nodes.size).toBe(0);
+});

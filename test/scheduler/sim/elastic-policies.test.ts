@@ -32,6 +32,7 @@ describe('a study of policies', () => {
       'Gantry, idleAfter 10m',
       'Gantry, idleAfter 1m',
       'Gantry, idleAfter 0s',
+      'Gantry, idleAfter Auto',
       'Fenzo',
       'Cluster Autoscaler',
       'Karpenter',

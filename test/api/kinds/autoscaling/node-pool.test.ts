@@ -68,7 +68,7 @@ describe('a node pool', () => {
     ],
     [
       { idleAfter: 'soon' },
-      'spec.idleAfter: "soon" is not a duration; expected a value such as 30s, 5m or 1h30m',
+      'spec.idleAfter: "soon" is not a duration; expected a value such as 30s, 5m or 1h30m, or Auto',
     ],
     [{ lostAfter: '1s' }, 'spec.lostAfter: must be at least 60s'],
   ])('with %j is rejected', (spec, cause) => {
