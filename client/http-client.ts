@@ -37,6 +37,7 @@ import { type ClientNodeObject, wireObject } from './client-node-objects.ts';
 import { listAllPages } from './list-pages.ts';
 import { collectionPath, objectPath, type Query, withQuery } from './resource-path.ts';
 import { type FailoverOptions, FailoverTransport } from './transport/failover-transport.ts';
+import { GroupingTransport } from './transport/grouping-transport.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
 import { RetryAfterTransport } from './transport/retry-after-transport.ts';
 import type { Transport, TransportAnswer, TransportHead } from './transport/transport.ts';
@@ -69,7 +70,10 @@ export function connect(
   source: ClusterConfig | ClientNodeConfig,
   options: Omit<HttpsTransportOptions, 'config'> &
     Omit<HttpClientOptions, 'transport'> &
-    Pick<FailoverOptions, 'openTransport'> = {},
+    Pick<FailoverOptions, 'openTransport'> & {
+      /** Whether concurrent writes share a request. The API server allows that only for Gantry's controllers. */
+      groupsWrites?: boolean;
+    } = {},
 ): HttpClient {
   const config = 'exportConfig' in source ? fromClientNodeConfig(source) : source;
   const { openTransport = (each) => new HttpsTransport(each) } = options;
@@ -79,7 +83,10 @@ export function connect(
   return new HttpClient({
     ...options,
     spreadMs: () => knownServers(config).spreadMs,
-    transport: new RetryAfterTransport(transport, options.clock ?? systemClock),
+    transport: new RetryAfterTransport(
+      options.groupsWrites ? new GroupingTransport(transport, options.clock) : transport,
+      options.clock ?? systemClock,
+    ),
   });
 }
 

@@ -70,7 +70,7 @@ async function main(): Promise<void> {
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
   const { caFile } = config;
-  const client = connect(config, { openTransport: multiplexed });
+  const client = connect(config, { openTransport: multiplexed, groupsWrites: true });
   const guard = new Quarantine({ client, component, tracer: startHeartbeat(process.env), logger });
   const shared = new SharedInformers({ client, logger, guard });
   // A renewal must not need a new connection, which can wait long for a server that agents are failing over to.

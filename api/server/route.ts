@@ -30,10 +30,13 @@ export interface RouteOptions {
 }
 
 /** The gantry.dev/v1 endpoints that perform many writes in one request. */
-const bulkVerbs: Record<string, (options: RouteOptions, request: ApiRequest) => Promise<ApiResponse>> = {
+const bulkVerbs: Record<
+  string,
+  (options: RouteOptions, request: ApiRequest, user: Call['user']) => Promise<ApiResponse>
+> = {
   plans: ({ backend }, request) => postPlan(backend, jsonBody({ request })),
-  transactions: ({ backend, handleSubRequest }, request) =>
-    postTransaction(backend, request, { body: jsonBody({ request }), handle: handleSubRequest }),
+  transactions: ({ backend, handleSubRequest }, request, user) =>
+    postTransaction(backend, request, { body: jsonBody({ request }), user, handle: handleSubRequest }),
 };
 
 /** Returns the handler for a request. Throws ApiError NotFound or MethodNotAllowed if there is none. */
@@ -47,7 +50,7 @@ export function route(
     if (verb !== 'create' || path.namespace !== undefined || path.name !== undefined)
       throw methodNotAllowed(request.method);
     rejectDryRun(query);
-    return () => bulkVerbs[path.resource]!(options, request);
+    return () => bulkVerbs[path.resource]!(options, request, details.user);
   }
   if (isMetricsPath(path)) return () => handleResourceMetrics({ backend, path, verb, query });
   const isBinding = path.group === '' && path.resource === 'bindings';

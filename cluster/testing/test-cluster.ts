@@ -128,7 +128,7 @@ function refuse(): never {
   );
 }
 
-class InProcessTransport implements Transport {
+export class InProcessTransport implements Transport {
   readonly #server: ApiServer;
   readonly #user: User;
 

@@ -4,16 +4,19 @@
  * audit:
  *
  *   {"operations": [{"method": "POST", "path": "/apis/gantry.dev/v1/namespaces/default/tasks", "body": {…}}, …]}
+ *
+ * The controllers can send `requests` instead, with each body as `text`. These succeed or fail separately (design 0089).
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { ApiError, type Status } from '../../meta/api-error.ts';
 import type { Backend } from '../call.ts';
-import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
+import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
 import { parseRequestPath } from '../http/request-path.ts';
 import { limitedWarningHeaders } from '../responses/object-response.ts';
 import { JointTransaction } from '../transactions/joint-transaction.ts';
+import { componentNames, type User } from '../user.ts';
 
 type Handle = (backend: Backend, request: ApiRequest) => Promise<ApiResponse>;
 type Operation = Pick<ApiRequest, 'method' | 'url' | 'headers' | 'body' | 'json'>;
@@ -33,8 +36,17 @@ const parts = [undefined, 'status', 'scale'];
 export async function postTransaction(
   backend: Backend,
   request: ApiRequest,
-  { body, handle }: { body: unknown; handle: Handle },
+  { body, user, handle }: { body: unknown; user: User; handle: Handle },
 ): Promise<ApiResponse> {
+  if (user.name === componentNames.controllers && isJsonObject(body) && Array.isArray(body['requests'])) {
+    const given = body['requests'];
+    const responses = operationsOf({ operations: given }).map(async (operation, at) => {
+      const part = partOf(request, { ...operation, body: Buffer.from(String(given[at].text)) });
+      const { status, headers, body: bytes } = await handle(backend, part);
+      return { status, headers, text: String(bytes) };
+    });
+    return jsonResponse(200, { responses: await Promise.all(responses) });
+  }
   const operations = operationsOf(body);
   const joint = new JointTransaction(backend.writes, operations.length);
   const within = {
@@ -46,12 +58,7 @@ export async function postTransaction(
   let failure: ApiError | undefined;
   const answers = await Promise.all(
     operations.map(async (operation, index) => {
-      const headers = { ...request.headers, ...operation.headers };
-      // Copy `signal` and `remoteAddress` explicitly. If the request arrived over a socket, these properties
-      // are getters, and spread syntax does not copy them.
-      const { signal, remoteAddress } = request;
-      const connection = { signal, ...(remoteAddress === undefined ? {} : { remoteAddress }) };
-      const answer = await handle(within, { ...request, ...connection, ...operation, headers });
+      const answer = await handle(within, partOf(request, operation));
       if (answer.status >= 300) failure ??= failureOf(answer, index);
       joint.end(answer.status < 300 ? 'done' : 'failed');
       return answer;
@@ -62,6 +69,15 @@ export async function postTransaction(
   const objects = answers.flatMap((answer) => [comma, answer.body as Buffer]).slice(1);
   const warnings = limitedWarningHeaders(answers.flatMap(({ headers }) => headers['warning'] ?? []));
   return bytesResponse(200, Buffer.concat([Buffer.from(head), ...objects, Buffer.from(']}')]), warnings);
+}
+
+function partOf(request: ApiRequest, operation: Operation): ApiRequest {
+  const headers = { ...request.headers, ...operation.headers };
+  // Copy `signal` and `remoteAddress` explicitly. If the request arrived over a socket, these properties
+  // are getters, and spread syntax does not copy them.
+  const { signal, remoteAddress } = request;
+  const connection = { signal, ...(remoteAddress === undefined ? {} : { remoteAddress }) };
+  return { ...request, ...connection, ...operation, headers };
 }
 
 const comma = Buffer.from(',');
