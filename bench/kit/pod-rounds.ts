@@ -94,16 +94,10 @@ export async function runRounds(contenders: readonly Contender[], sizes: Sizes):
 async function runRound(contender: Running, app: string, { pods, gets }: Sizes): Promise<Round> {
   const { cluster, client, config, processes } = contender;
   const target = { servers: [config], connections: inFlight };
-  const pod = (index: number): object => ({
-    apiVersion: 'v1',
-    kind: 'Pod',
-    metadata: { name: `${app}-${index}`, labels: { app } },
-    spec: { containers },
-  });
   const create = await prepareLoad({
     ...target,
     count: pods,
-    request: (index) => ({ path, body: pod(index) }),
+    request: (index) => ({ path, body: podOf(app, index) }),
   });
   const resourceVersion = await currentVersion(client, path);
   const cpuSoFar = meterCpu(contender, pods);
@@ -120,6 +114,15 @@ async function runRound(contender: Running, app: string, { pods, gets }: Sizes):
   });
   const residentBytes = cluster.apiServerBytes(processes.apiServer);
   return { boundPerSecond, cpuUntilBound, cpuUntilIdle, getsPerSecond, residentBytes };
+}
+
+export function podOf(app: string, index: number): object {
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: `${app}-${index}`, labels: { app } },
+    spec: { containers },
+  };
 }
 
 function meterCpu({ cluster, processes }: Running, pods: number): () => CpuTime {
@@ -148,7 +151,7 @@ async function waitForDeferredWrites({ client, name }: Running): Promise<void> {
   console.error(`${name} still writes after ${maxDeferredSeconds} s, which may distort the results`);
 }
 
-async function currentVersion(client: HttpClient, collection: string): Promise<string> {
+export async function currentVersion(client: HttpClient, collection: string): Promise<string> {
   const list = await client.raw(withQuery(collection, { limit: 1 }));
   return (list as { metadata: { resourceVersion: string } }).metadata.resourceVersion;
 }

@@ -1,167 +1,167 @@
 /**
- * Runs the same Deployments, Services and Jobs through the whole control plane of Gantry, and then of
- * Kubernetes, each over a new etcd.
+ * Runs the same Pods, Deployments and Jobs through Gantry as installed, and through Kubernetes' whole control plane.
  *
- *   npm run bench -- workloads [--deployments 1000] [--jobs 10000] [--nodes 100] [--alone] [--requests]
+ *   npm run bench -- workloads [--pods 12000] [--deployments 1000] [--jobs 10000] [--nodes 1000] [--alone] [--requests]
  *
  * `--alone` leaves Kubernetes out. `--requests` also lists the requests by verb and resource.
  */
 import { parseArgs } from 'node:util';
-import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
-import { Lease, Namespace } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
-import type { HttpClient } from '../../client/http-client.ts';
+import { Event, Namespace, Pod } from '../../api/kinds/resources.ts';
+import { collectionPath } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { BenchCluster, createNodes, parallel } from '../kit/control-plane.ts';
+import { allBound, inFlight } from '../kit/bound-tasks.ts';
 import {
-  kubernetesApiServer,
-  kubernetesControllers,
-  kubernetesScheduler,
-  startKubernetes,
-  startKubernetesControllers,
-} from '../kit/kubernetes-programs.ts';
+  componentTitles,
+  installedGantry,
+  installedKubernetes,
+  type RunningSystem,
+} from '../kit/installed-systems.ts';
+import { currentVersion, podOf } from '../kit/pod-rounds.ts';
+import { cpuSeconds } from '../kit/process-usage.ts';
+import { requestRate } from '../kit/raw-load.ts';
 import { isWrite, requestCounts } from '../kit/request-counts.ts';
 import type { Table } from '../kit/table.ts';
-import { replicas, runDeployments, runJobs, startObserver } from '../kit/workload-lifecycles.ts';
+import { type Round, replicas, runDeployments, runJobs, startObserver } from '../kit/workload-lifecycles.ts';
 
-const components = ['API server', 'controllers', 'scheduler', 'etcd'];
-const warmUpShare = 0.1;
-/** A control plane that uses less CPU time than this in a second has finished its work. Profilers add some. */
-const idleCpuMs = process.env['GANTRY_PROFILES'] === undefined ? 80 : 350;
-
-interface System {
-  name: string;
-  /** The process names, in the order of `components`. */
-  processes: readonly string[];
-  start(cell: BenchCluster, nodes: number): Promise<{ client: HttpClient; kubelet: Client }>;
-}
-
-const gantry: System = {
-  name: 'Gantry',
-  processes: ['apiserver', 'controllers', 'scheduler', 'etcd-0'],
-  async start(cell, nodes) {
-    await createNodes(cell.client, nodes);
-    // Simulated nodes send no heartbeats, so their leases must outlast the benchmark.
-    await parallel(nodes, 32, (index) =>
-      cell.client.create(Lease, {
-        metadata: { namespace: nodeLeaseNamespace, name: `sim-${index}` },
-        spec: { leaseDurationSeconds: 86_400 },
-      }),
-    );
-    cell.startPart('scheduler');
-    cell.startPart('controllers');
-    // An administrator may not remove a terminating Pod.
-    return { client: cell.client, kubelet: await cell.clientOf('controllers') };
-  },
-};
-
-const kubernetes: System = {
-  name: 'Kubernetes',
-  processes: [kubernetesApiServer, kubernetesControllers, kubernetesScheduler, 'etcd-0'],
-  async start(cell, nodes) {
-    const { client } = await startKubernetes(cell);
-    await createNodes(client, nodes);
-    startKubernetesControllers(cell);
-    return { client, kubelet: client };
-  },
-};
+const warmUpShare = 0.25;
+const gets = { count: 10_000, pods: 3000 };
 
 interface Scenario {
   title: string;
   count: number;
-  run: typeof runJobs;
+  podsForEach: number;
+  /** If unset, the scenario only creates Pods and waits until they are bound. It runs no kubelet. */
+  lifecycle?: typeof runJobs;
 }
 
-/** CPU time and requests are per Deployment or Job. */
+/** CPU time and requests are per Pod, Deployment or Job. */
 interface Figures {
   system: string;
   cpuMs: number[];
   requests: Map<string, number>;
   seconds: number;
+  /** The share of Pods that got no Event with the reason Scheduled. */
+  droppedEvents: number;
+  getsPerSecond?: number;
 }
 
 export async function run(args: string[]): Promise<Table[]> {
   const { values } = parseArgs({
     args,
     options: {
+      pods: { type: 'string', default: '12000' },
       deployments: { type: 'string', default: '1000' },
       jobs: { type: 'string', default: '10000' },
-      nodes: { type: 'string', default: '100' },
+      nodes: { type: 'string', default: '1000' },
       alone: { type: 'boolean' },
       requests: { type: 'boolean' },
     },
   });
-  const size = (flag: 'deployments' | 'jobs' | 'nodes'): number => {
+  const size = (flag: 'pods' | 'deployments' | 'jobs' | 'nodes'): number => {
     if (!/^\d+$/.test(values[flag]))
       throw new Error(`--${flag} must be a whole number, not "${values[flag]}"`);
     return Number(values[flag]);
   };
   const scenarios: Scenario[] = [
+    { title: 'Pods: created and bound without a pause', count: size('pods'), podsForEach: 1 },
     {
       title: `Deployments of ${replicas} Pods, with a Service each: created, rolled and deleted`,
       count: size('deployments'),
-      run: runDeployments,
+      podsForEach: 2 * replicas,
+      lifecycle: runDeployments,
     },
-    { title: 'Jobs of one Pod: created and completed', count: size('jobs'), run: runJobs },
+    {
+      title: 'Jobs of one Pod: created and completed',
+      count: size('jobs'),
+      podsForEach: 1,
+      lifecycle: runJobs,
+    },
   ].filter(({ count }) => count > 0);
-  const results: Figures[][] = [];
-  for (const system of values.alone ? [gantry] : [gantry, kubernetes])
-    results.push(await measure(system, scenarios, size('nodes')));
-  return scenarios.flatMap((scenario, at) => {
-    const figures = results.map((ofSystem) => ofSystem[at]!);
-    return [costTable(scenario, figures), ...(values.requests ? figures.map(requestTable) : [])];
-  });
-}
-
-async function measure(system: System, scenarios: readonly Scenario[], nodes: number): Promise<Figures[]> {
-  const cell = await BenchCluster.start('etcd');
-  try {
-    const { client, kubelet } = await system.start(cell, nodes);
-    const observer = await startObserver(kubelet);
-    let rounds = 0;
-    const round = async ({ title, run, count }: Scenario): Promise<Figures> => {
-      const namespace = `round-${rounds++}`;
-      await client.create(Namespace, { metadata: { name: namespace } });
-      const before = { requests: await requestCounts(client), cpuMs: cpuMsOf(cell, system) };
-      const startMs = performance.now();
-      await run(observer, { client, namespace, count });
-      const seconds = (performance.now() - startMs) / 1000;
-      await untilIdle(cell, system);
-      const cpuMs = cpuMsOf(cell, system).map((ms, at) => (ms - before.cpuMs[at]!) / count);
-      const requests = await requestCounts(client);
-      for (const [key, total] of requests)
-        requests.set(key, (total - (before.requests.get(key) ?? 0)) / count);
-      console.error(`${system.name}, ${count} ${title}: ${sum(cpuMs).toFixed(1)} ms each`);
-      return { system: system.name, cpuMs, requests, seconds };
-    };
+  const tables: Table[] = [];
+  for (const scenario of scenarios) {
     const figures: Figures[] = [];
-    for (const scenario of scenarios) {
-      await round({ ...scenario, count: Math.ceil(scenario.count * warmUpShare) });
-      figures.push(await round(scenario));
-    }
-    await observer.stop();
-    client.close();
-    return figures;
+    for (const { name, use } of values.alone ? [installedGantry] : [installedGantry, installedKubernetes])
+      figures.push(await use(size('nodes'), (system) => measure(name, system, scenario)));
+    tables.push(costTable(scenario, figures), ...(values.requests ? figures.map(requestTable) : []));
+  }
+  return tables;
+}
+
+async function measure(name: string, system: RunningSystem, scenario: Scenario): Promise<Figures> {
+  const { client, kubelet, config, pids } = system;
+  const { title, count, podsForEach, lifecycle } = scenario;
+  const observer = lifecycle && (await startObserver(kubelet));
+  const load = async (round: Round): Promise<void> => {
+    await client.create(Namespace, { metadata: { name: round.namespace } });
+    await (observer ? lifecycle(observer, round) : runPods(system, round));
+  };
+  try {
+    await load({ client, namespace: 'warm-up', count: Math.ceil(count * warmUpShare) });
+    await untilIdle(system);
+    const namespace = 'measured';
+    const before = { requests: await requestCounts(client), cpuSeconds: pids.map(cpuSeconds) };
+    console.error(`${name}, ${count} ${title}`);
+    const startMs = performance.now();
+    await load({ client, namespace, count });
+    const seconds = (performance.now() - startMs) / 1000;
+    await untilIdle(system);
+    const cpuMs = pids.map((pid, at) => (1000 * (cpuSeconds(pid) - before.cpuSeconds[at]!)) / count);
+    console.error(`  ${seconds.toFixed(1)} s, ${sum(cpuMs).toFixed(1)} ms of CPU time for each`);
+    const requests = await requestCounts(client);
+    for (const [key, total] of requests) requests.set(key, (total - (before.requests.get(key) ?? 0)) / count);
+    const { items } = await client.list(Event, { namespace, fieldSelector: 'reason=Scheduled' });
+    const figures = {
+      system: name,
+      cpuMs,
+      requests,
+      seconds,
+      droppedEvents: 1 - items.length / (count * podsForEach),
+    };
+    if (lifecycle) return figures;
+    const getsPerSecond = await requestRate({
+      servers: [config],
+      connections: inFlight,
+      count: gets.count,
+      request: (index) => ({
+        path: `${collectionPath(Pod, namespace)}/${namespace}-${index % Math.min(count, gets.pods)}`,
+      }),
+    });
+    return { ...figures, getsPerSecond };
   } finally {
-    await cell.stop();
+    await observer?.stop();
   }
 }
 
-function cpuMsOf(cell: BenchCluster, { processes }: System): number[] {
-  const all = cell.cpuMs();
-  return processes.map((name) => all.get(name) ?? 0);
+async function runPods({ client, config }: RunningSystem, { namespace, count }: Round): Promise<void> {
+  const path = collectionPath(Pod, namespace);
+  const resourceVersion = await currentVersion(client, path);
+  await Promise.all([
+    allBound(client, { path, app: namespace, count, resourceVersion }),
+    requestRate({
+      servers: [config],
+      connections: inFlight,
+      count,
+      request: (index) => ({ path, body: podOf(namespace, index) }),
+    }),
+  ]);
 }
 
-/** Waits up to 30 seconds for deferred work, such as writing events, so that it is counted too. */
-async function untilIdle(cell: BenchCluster, system: System): Promise<void> {
-  for (let seconds = 0; seconds < 30; seconds++) {
-    const before = sum(cpuMsOf(cell, system));
-    await sleep(systemClock, 1000);
-    if (sum(cpuMsOf(cell, system)) - before < idleCpuMs) return;
+/** Waits until no more Events are written, so that this deferred work is counted too. */
+async function untilIdle({ client }: RunningSystem): Promise<void> {
+  for (let isBusy = true; isBusy; await sleep(systemClock, isBusy ? 2000 : 0)) {
+    const resourceVersion = await currentVersion(client, collectionPath(Event, 'kube-public'));
+    isBusy = false;
+    for await (const { type } of client.watch(Event, {
+      resourceVersion,
+      signal: AbortSignal.timeout(1500),
+    })) {
+      isBusy = type === 'ADDED';
+      if (isBusy) break;
+    }
   }
 }
 
-function costTable({ title, count }: Scenario, figures: readonly Figures[]): Table {
+function costTable({ title, count, lifecycle }: Scenario, figures: readonly Figures[]): Table {
   const row = (what: string, read: (figures: Figures) => number): (string | number)[] => {
     const [ours = 0, theirs] = figures.map(read);
     return theirs === undefined ? [what, ours] : [what, ours, theirs, `${(theirs / ours).toFixed(1)} ×`];
@@ -171,13 +171,22 @@ function costTable({ title, count }: Scenario, figures: readonly Figures[]): Tab
     columns: ['', ...figures.map(({ system }) => system), ...(figures.length > 1 ? [''] : [])],
     rows: [
       row('CPU time for each, ms', ({ cpuMs }) => sum(cpuMs)),
-      ...components.map((name, at) => row(`  ${name}`, ({ cpuMs }) => cpuMs[at]!)),
+      ...componentTitles.map((name, at) => row(`  ${name}`, ({ cpuMs }) => cpuMs[at]!)),
       row('requests for each', ({ requests }) => sum([...requests.values()])),
       row('  writes', ({ requests }) => sum([...requests].map(([key, each]) => (isWrite(key) ? each : 0)))),
       row('wall time, s', ({ seconds }) => seconds),
+      ...(lifecycle
+        ? []
+        : [
+            row(`wall time for ${gets.count} GETs, s`, ({ getsPerSecond = 0 }) => gets.count / getsPerSecond),
+          ]),
+      [
+        'Pods without a Scheduled Event afterwards, %',
+        ...figures.map(({ droppedEvents }) => 100 * droppedEvents),
+      ],
     ],
     notes: [
-      'One round after a warm-up round of a tenth of the size. Each operation of a transaction counts as a request.',
+      'One round after a warm-up round of a quarter of the size. Each operation of a transaction counts as a request.',
       "The simulated kubelet's requests are counted, but not its own CPU time.",
     ],
   };
