@@ -43,6 +43,7 @@ const entries = {
   'nodeagent/main': 'nodeagent/main.ts',
   'nodeagent/distributed/mpi/main': 'nodeagent/distributed/mpi/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',
+  'nodeagent/layers/main': 'nodeagent/images/layers/main.ts',
   'nodeagent/simulated/main': 'nodeagent/simulated/main.ts',
   'operations/builder/main': 'operations/build/cluster/main.ts',
   'frameworks/main': 'mesos/main.ts',

@@ -12,6 +12,9 @@ export const toolEnvironment = {
   LC_ALL: 'C',
 };
 
+/** Keeps mount(8) from using the kernel's newer mount API, which limits an option such as `lowerdir` to 256 bytes. */
+export const overlayEnvironment = { ...toolEnvironment, LIBMOUNT_FORCE_MOUNT2: 'always' };
+
 /**
  * The execa options for running system tools. With `cleanup: false`, execa installs no signal handlers, so a
  * tool finishes its work even if the agent exits.

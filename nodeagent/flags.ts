@@ -165,11 +165,10 @@ const rows = {
     'none',
     'CPU management policy: none, or static to give exclusive CPUs to containers of Guaranteed tasks that request whole CPUs',
   ),
-  leaseDurationSeconds: flag(
+  leaseDurationSeconds: optional(
     '--lease-duration-seconds <n>',
     read.wholeNumber,
-    '20',
-    "duration of the node's lease; the node is considered unreachable if it does not renew the lease within this time",
+    "duration of the node's lease; the node is considered unreachable if it does not renew the lease within this time (default: 20, or more above 1,250 nodes)",
   ),
   shutdownGraceSeconds: flag(
     '--shutdown-grace-period-seconds <n>',

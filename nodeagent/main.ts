@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeComponent } from '../api/kinds/names.ts';
 import { cpuPolicyLabel } from '../api/kinds/nodes/node-labels.ts';
+import { knownServers } from '../client/access/known-servers.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { EventRecorder } from '../client/event-recorder.ts';
 import { connect } from '../client/http-client.ts';
@@ -85,13 +86,13 @@ async function main(): Promise<void> {
   const { agent, images, server, shutdown, loops, registration, events } = parts;
   const { network, facts } = parts.setup;
   const { fence } = facts;
-  const onRenewal = fence && { onRenewal: () => renewal(fence, agent) };
+  const onRenewal = fence && { onRenewal: (seconds: number) => renewal(fence, agent, seconds) };
   const place = { node, agent: `${address}:${port}` };
   const { announcer } = network;
   const lease = new NodeLease({
     client: leaseClient,
     ...place,
-    leaseDurationSeconds,
+    leaseDurationSeconds: leaseDurationSeconds ?? (() => knownServers(config).leaseSeconds),
     announcer,
     logger,
     ...onRenewal,
@@ -169,6 +170,8 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     records,
     peers,
     cluster: config,
+    layerUnpacker:
+      setup.driver === 'oci' ? [programs.node, `${programs.directory}nodeagent/layers/main.js`] : undefined,
     onChange,
     onEvent: (event) => registration.recordEvent(event),
     clock: systemClock,
@@ -388,9 +391,9 @@ async function createRegistration(
  * function just before sending a renewal, and call the returned function when the renewal succeeds. That
  * extends the deadline, counting from the time at which the renewal was sent.
  */
-function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
+function renewal(fence: Fence, agent: NodeAgent, leaseSeconds: number): () => Promise<void> {
   const sentAtSeconds = fence.now();
-  return () => fence.renew(sentAtSeconds, () => agent.fence(fence.message));
+  return () => fence.renew(sentAtSeconds, leaseSeconds, () => agent.fence(fence.message));
 }
 
 startHeartbeat(process.env);

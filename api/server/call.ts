@@ -22,6 +22,7 @@ import type { ServiceAccountTokens } from './access/service-account-tokens.ts';
 import type { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import type { NodeSummaries } from './agents/node-summary.ts';
+import type { PullOrder } from './agents/pull-order.ts';
 import type { SecretKeys } from './encryption/secret-keys.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import type { ResourcePath } from './http/request-path.ts';
@@ -57,6 +58,7 @@ export interface Backend {
   quotaUsage: QuotaUsage;
   storage: StorageLimits;
   leaders: LeaderLeases;
+  pulls: PullOrder;
   totals: NamespaceTotals;
   objects: ObjectStore;
   /** A background loop that prunes old object versions from the history. */

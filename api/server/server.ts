@@ -14,6 +14,7 @@ import { type Random, systemRandom } from '../../lib/random.ts';
 import type { AnyKind } from '../kinds/define-kind.ts';
 import { names } from '../kinds/names.ts';
 import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
+import { formatLeaseSeconds, leaseHeader } from '../kinds/nodes/lease-duration.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
 import type { DropReason } from '../meta/dropped-connection.ts';
@@ -37,6 +38,7 @@ import { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import { NodeSummaries } from './agents/node-summary.ts';
 import { convertObjects } from './agents/object-conversion.ts';
+import { PullOrder } from './agents/pull-order.ts';
 import { ApiServices } from './aggregation/api-services.ts';
 import type { Backend } from './call.ts';
 import { ApiDocuments } from './discovery/api-documents.ts';
@@ -195,7 +197,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     const response = await handleRequest(pipeline, request);
     tokenStreams.add(request, response);
     setServersHeader(request, response, kubernetesService?.servers ?? []);
-    setSpreadHeader(request, response, backend.cache);
+    setPaceHeaders(request, response, backend.cache);
     return response;
   };
   return {
@@ -279,9 +281,11 @@ function setServersHeader({ headers }: ApiRequest, response: ApiResponse, server
   response.headers[serversHeader] = text;
 }
 
-function setSpreadHeader({ certificate }: ApiRequest, response: ApiResponse, cache: WatchCache): void {
+function setPaceHeaders({ certificate }: ApiRequest, response: ApiResponse, cache: WatchCache): void {
   if (!certificate?.organizations.includes(groupNames.nodes)) return;
-  const spread = formatSpread(cache.kind(names.Node).size);
+  const nodes = cache.kind(names.Node).size;
+  const [spread, leaseSeconds] = [formatSpread(nodes), formatLeaseSeconds(nodes)];
+  if (leaseSeconds) response.headers[leaseHeader] = leaseSeconds;
   if (spread) response.headers[spreadHeader] = spread;
 }
 
@@ -346,6 +350,7 @@ function createBackend(options: ApiServerOptions): Backend {
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
     storage,
+    pulls: new PullOrder(),
     leaders: new LeaderLeases(cache, clock),
     totals: new NamespaceTotals(cache, clock),
     history,

@@ -3,9 +3,10 @@
  * servers. Progress and the results of each phase go to stderr at once.
  *
  *   npm run bench -- scale [--nodes 5000] [--pods-per-node 30] [--seconds 60] [--churn 10]
- *                          [--lease-seconds 20] [--watches 8]
+ *                          [--lease-seconds N] [--watches 8]
  */
 import { parseArgs } from 'node:util';
+import { formatLeaseSeconds, parseLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
 import { Deployment, Node, Pod } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
@@ -81,7 +82,7 @@ function settingsOf(args: string[]): Settings {
     podsPerNode: count('pods-per-node', 30, 100),
     seconds: count('seconds', 60),
     churn: count('churn', 10),
-    leaseSeconds: count('lease-seconds', 20),
+    leaseSeconds: values['lease-seconds'] === undefined ? undefined : count('lease-seconds', 0),
     watches: count('watches', agentWatches, agentWatches),
   };
 }
@@ -112,7 +113,7 @@ async function measure(scene: Scene, settings: Settings): Promise<Table[]> {
   await cell.kill([...cell.processes.keys()].find((name) => name.startsWith('apiserver-'))!);
   const failover = await phase(scene, 'Failover', async () => {
     // A node becomes NotReady only after its lease has expired.
-    const expiry = sleep(systemClock, (settings.leaseSeconds + 2) * 1000);
+    const expiry = sleep(systemClock, (leaseSecondsOf(settings) + 2) * 1000);
     rows.push(['seconds until all have moved', await fleet.moveToFirstServer().catch(messageOf)]);
     await expiry;
   });
@@ -146,9 +147,14 @@ function watchNotReady(client: Client): Set<string> {
   return names;
 }
 
-function notesOf({ watches, leaseSeconds, churn }: Settings): string[] {
+function leaseSecondsOf({ leaseSeconds, nodes }: Settings): number {
+  return leaseSeconds ?? parseLeaseSeconds(formatLeaseSeconds(nodes));
+}
+
+function notesOf(settings: Settings): string[] {
+  const { watches, churn } = settings;
   return [
-    `Each node has its own certificate and TLS connections (X25519), and renews its lease every ${leaseSeconds / 4} s (a real agent: 5 s).`,
+    `Each node has its own certificate and TLS connections (X25519), and renews its lease every ${leaseSecondsOf(settings) / 4} s.`,
     `Each node opens ${watches} of a real agent's ${agentWatches} watches.`,
     `Users delete ${churn} Pods per second. Users, controllers and the scheduler use the server that survives.`,
     'The real components built the first namespace and its nodes. The others were copied in etcd, which has one member.',

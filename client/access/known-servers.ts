@@ -3,6 +3,8 @@
  * servers report changes to the list in a response header. The client saves the list to the kubeconfig. The
  * kubeconfig therefore keeps working even after all the original servers have been replaced.
  */
+
+import { defaultLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
@@ -21,6 +23,8 @@ export function knownServers(config: ClusterConfig): KnownServers {
 export class KnownServers {
   /** The latest value of the servers' `spreadHeader`. It is 0 except for the agents of a large cluster. */
   spreadMs = 0;
+  /** The latest value of the servers' `leaseHeader`. */
+  leaseSeconds: number = defaultLeaseSeconds;
   readonly #config: ClusterConfig;
   /**
    * The URLs of the API servers, as the cluster reports them. The URL in the kubeconfig may not be among

@@ -8,6 +8,7 @@
 
 import { Readable } from 'node:stream';
 import { parseSpread, spreadHeader, timeoutExtensionMs } from '../../api/kinds/nodes/agent-spread.ts';
+import { leaseHeader, parseLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
@@ -93,6 +94,7 @@ export class FailoverTransport implements Transport {
         if (!isAble) this.#servers.leave(server);
         if (isAble || !mayRepeat || server === servers.at(-1)) {
           this.#servers.spreadMs = parseSpread(answer.headers[spreadHeader]);
+          this.#servers.leaseSeconds = parseLeaseSeconds(answer.headers[leaseHeader]);
           await this.#servers.learn(answer.headers[serversHeader]);
           return answer;
         }

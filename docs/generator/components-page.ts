@@ -30,6 +30,7 @@ export const internalPrograms = {
   'cluster/host-ports/main': 'Forwards published ports of the machine to the Services of a local cluster.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
+  'nodeagent/layers/main': 'Unpacks one layer of an image for the node agent.',
   'controllers/volumes/block-copy/main':
     'Copies the changed blocks of large files at the end of a volume move.',
   'controllers/workflow/expressions/main':

@@ -14,8 +14,12 @@ import { blockBytes, withSizesChecked } from './tar-size-check.ts';
 
 const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-device', 'block-device', 'fifo'];
 
+export interface TarEntry extends ArchiveEntry {
+  header: Header;
+}
+
 /** Throws ArchiveError for a malformed or truncated archive. Errors of `source` are passed on unchanged. */
-export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<ArchiveEntry> {
+export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   // tar-stream's type declarations lack the `allowUnknownFormat` option. The option makes the parser accept
   // the V7 tar format, whose headers have no magic number.
   const parser = extract({ allowUnknownFormat: true } as object);
@@ -45,6 +49,7 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
       lastBodyEnd = offset + blockBytes + size;
       const { name: path, linkname, mode } = header;
       yield {
+        header,
         path,
         type: typeOf(header),
         mode: mode & 0o777,

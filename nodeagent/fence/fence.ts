@@ -27,7 +27,6 @@ import { ensureGuard } from './guard.ts';
 
 export interface FenceOptions {
   directory: string;
-  leaseDurationSeconds: number;
   client: Pick<Client, 'get' | 'updateStatus'>;
   clock: Clock;
 }
@@ -93,12 +92,16 @@ export class Fence {
    * `sentAtSeconds` is when that renewal was sent. If the previous deadline has already passed, first calls
    * `fenceAll` to stop the AtMostOnce tasks permanently.
    */
-  async renew(sentAtSeconds: number, fenceAll: () => Promise<void>): Promise<void> {
+  async renew(
+    sentAtSeconds: number,
+    leaseDurationSeconds: number,
+    fenceAll: () => Promise<void>,
+  ): Promise<void> {
     if (this.hasPassed()) {
       this.#lateRenewals++;
       await fenceAll();
     }
-    const { leaseDurationSeconds, clock } = this.#options;
+    const { clock } = this.#options;
     const deadline = {
       atSeconds: deadlineSeconds(sentAtSeconds, leaseDurationSeconds),
       bootId: this.#bootId,

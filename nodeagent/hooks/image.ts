@@ -7,6 +7,8 @@ import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Credential } from '../../api/registry/credentials.ts';
 import { dockerConfigKeys, loginsInSecret } from '../../api/registry/docker-config.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { flattenImage } from '../images/layers/flatten.ts';
+import { readableRootfs } from '../images/layers/merged-view.ts';
 import { storedSourceOf } from '../images/registry/cluster-registry.ts';
 import type { Start, StartHook } from './hook.ts';
 
@@ -30,8 +32,12 @@ export const imageHook: StartHook = async (start) => {
     onEvent,
   });
   if (answer.state === 'waiting') return answer;
-  const { rootfs, digest, config } = answer.image;
-  start.root = { from: 'image', rootfs, digest, volumes: Object.keys(config.Volumes ?? {}) };
+  const { digest, config, layers } = answer.image;
+  // The image has layers if the node pulled it with the oci driver. Plain processes cannot mount those.
+  const needsFlat = start.driver === 'unconfined';
+  if (needsFlat) await flattenImage(node.imageDirectory, answer.image);
+  const rootfs = needsFlat ? answer.image.rootfs : await readableRootfs(answer.image);
+  start.root = { from: 'image', rootfs, layers, digest, volumes: Object.keys(config.Volumes ?? {}) };
   start.imageConfig = config;
   start.imageID = answer.imageID;
   return undefined;

@@ -28,6 +28,7 @@ function toolsFor({ name, directory }: TaskVolume, start: Start): PrepareTools {
     pullImage: (request) =>
       images.ensure({
         ...request,
+        isVolume: true,
         owner: volumeImageOwner(record.uid, name),
         stored: storedSourceOf(record.task, request.image),
         logins: () => loginsOf(start),

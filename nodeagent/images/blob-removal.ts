@@ -1,13 +1,15 @@
 /**
  * Deletes the blobs that nothing needs. A pull or load needs blobs before its image exists, so it pins them in its
- * temporary directory. Pins are files, because several processes can share an image store.
+ * temporary directory. Pins are files, because several processes can share an image store. The ID of an
+ * unpacked layer can stand in place of any blob's digest.
  *
  * Invariant: a blob that exists after it was pinned stays until the pin's directory is deleted.
  */
 import { randomUUID } from 'node:crypto';
 import { appendFile, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { blobPath, blobsOf } from './image-store.ts';
+import { blobPath, blobsOf, readMeta } from './image-store.ts';
+import { layersDirectory } from './layers/layer-store.ts';
 
 const pinFile = 'pinned-blobs';
 
@@ -23,7 +25,7 @@ export async function removeUnusedBlobs(directory: string, digests: readonly str
   const moved = new Map<string, string>();
   for (const digest of digests.filter((each) => !needed.has(each))) {
     const trash = join(directory, 'tmp', randomUUID());
-    await rename(blobPath(directory, digest), trash).then(
+    await rename(pathOf(directory, digest), trash).then(
       () => moved.set(digest, trash),
       // The blob was never stored, or another process has already removed it.
       () => {},
@@ -33,8 +35,17 @@ export async function removeUnusedBlobs(directory: string, digests: readonly str
   // Check again and move needed blobs back. Since the first check, a pull may have pinned a blob and found it present.
   const neededNow = await neededBlobs(directory);
   for (const [digest, trash] of moved)
-    if (neededNow.has(digest)) await rename(trash, blobPath(directory, digest)).catch(() => {});
-  for (const trash of moved.values()) await rm(trash, { force: true });
+    if (neededNow.has(digest)) await rename(trash, pathOf(directory, digest)).catch(() => {});
+  for (const trash of moved.values()) await rm(trash, { recursive: true, force: true });
+}
+
+/** Returns the digests of an image's blobs, and the IDs of its unpacked layers. */
+export async function partsOf(directory: string, digest: string): Promise<string[]> {
+  return [...(await blobsOf(directory, digest)), ...((await readMeta(directory, digest))?.layers ?? [])];
+}
+
+function pathOf(directory: string, part: string): string {
+  return part.includes(':') ? blobPath(directory, part) : join(layersDirectory(directory), part);
 }
 
 async function neededBlobs(directory: string): Promise<Set<string>> {
@@ -44,7 +55,7 @@ async function neededBlobs(directory: string): Promise<Set<string>> {
   // Pins are read first, because a pull stores its image before it drops its pins.
   const pinned = await Promise.all((await namesIn('tmp')).map(pinsIn));
   const stored = await Promise.all(
-    (await namesIn('images')).map((hex) => blobsOf(directory, `sha256:${hex}`)),
+    (await namesIn('images')).map((hex) => partsOf(directory, `sha256:${hex}`)),
   );
   return new Set([...pinned, ...stored].flat());
 }

@@ -7,21 +7,23 @@ import { stat } from 'node:fs/promises';
 import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, sendAll } from '../../client/transport/http-server.ts';
-import { readAccess } from './image-access.ts';
-import { blobPath, blobsOf, listImages } from './image-store.ts';
+import { reusableBlobs } from './blob-access.ts';
+import { blobPath } from './image-store.ts';
+import type { ImagePeers } from './registry/image-peers.ts';
 
 /**
  * The maximum number of blobs that this node sends to other nodes concurrently. The limit protects this
- * node's own workloads. Further requests are rejected, and the requesting node downloads the blob from
- * another source.
+ * node's own workloads. Further requests are rejected, and the requesting node tries another node or waits.
  */
 const uploadsAtOnce = 4;
 
 export class BlobUploads {
   readonly #directory: string;
+  readonly #peers: Pick<ImagePeers, 'isPulling'> | undefined;
   #inFlight = 0;
 
-  constructor(directory: string) {
+  constructor(directory: string, peers?: Pick<ImagePeers, 'isPulling'>) {
+    this.#peers = peers;
     this.#directory = directory;
   }
 
@@ -41,7 +43,14 @@ export class BlobUploads {
     this.#inFlight++;
     try {
       const path = blobPath(this.#directory, digest);
-      const file = (await this.#isOpen(digest)) ? await stat(path).catch(() => undefined) : undefined;
+      const isPulling = this.#peers?.isPulling(digest);
+      const isPublic = (await reusableBlobs({ directory: this.#directory })).has(digest);
+      const file = isPublic ? await stat(path).catch(() => undefined) : undefined;
+      if (!file && isPulling)
+        throw new ApiError(
+          'TooManyRequests',
+          `this node is still downloading blob ${digest}; try again later`,
+        );
       if (!file)
         throw new ApiError(
           'NotFound',
@@ -52,13 +61,5 @@ export class BlobUploads {
     } finally {
       this.#inFlight--;
     }
-  }
-
-  async #isOpen(digest: string): Promise<boolean> {
-    for (const image of await listImages(this.#directory)) {
-      if (!(await blobsOf(this.#directory, image.digest)).includes(digest)) continue;
-      if ((await readAccess(this.#directory, image.digest)) === 'everybody') return true;
-    }
-    return false;
   }
 }

@@ -14,6 +14,9 @@ const magics = {
   bzip2: '425a68',
 } as const;
 
+/** Each chunk costs a round trip through the thread pool, so Node's default sizes are slow. */
+const chunkBytes = 512 * 1024;
+
 export type Compression = keyof typeof magics;
 
 /** Returns the file's compression format, or undefined if it is not compressed. */
@@ -31,14 +34,14 @@ export async function compressionOf(path: string): Promise<Compression | undefin
 /** Streams the decompressed contents of a file. Throws ApiError BadRequest if the file is corrupt. */
 export async function* decompressedBytes(path: string): AsyncGenerator<Buffer> {
   const compression = await compressionOf(path);
-  if (compression === undefined) yield* createReadStream(path);
+  if (compression === undefined) yield* createReadStream(path, { highWaterMark: chunkBytes });
   else if (compression === 'gzip') yield* unzipped(path);
   else yield* unpackedBy(compression, path);
 }
 
 async function* unzipped(path: string): AsyncGenerator<Buffer> {
-  const file = createReadStream(path);
-  const gunzip = createGunzip();
+  const file = createReadStream(path, { highWaterMark: chunkBytes });
+  const gunzip = createGunzip({ chunkSize: chunkBytes });
   file.once('error', (error) => gunzip.destroy(error));
   try {
     yield* file.pipe(gunzip);

@@ -5,7 +5,8 @@
 import { join } from 'node:path';
 import { runCommand } from '../command.ts';
 import { readJson, writeStoreFile } from './atomic-file.ts';
-import { imageDirectory } from './image-store.ts';
+import { imageAt, imageDirectory, readMeta } from './image-store.ts';
+import { readableRootfs } from './layers/merged-view.ts';
 
 const highestMappedId = 65_535;
 const searchTimeoutMs = 600_000;
@@ -16,10 +17,12 @@ export async function fileWithHighOwner(directory: string, digest: string): Prom
   const resultFile = join(home, 'high-owner.json');
   const saved = await readJson<{ path?: string }>(resultFile);
   if (saved) return saved.path;
+  if (((await readMeta(directory, digest))?.highestOwner ?? Infinity) <= highestMappedId) return undefined;
+  const image = await imageAt(directory, digest);
+  const rootfs = image ? await readableRootfs(image) : join(home, 'rootfs');
   const above = `+${highestMappedId}`;
   const test = ['(', '-uid', above, '-o', '-gid', above, ')', '-printf', '/%P', '-quit'];
-  const path =
-    (await runCommand('find', [join(home, 'rootfs'), ...test], { timeoutMs: searchTimeoutMs })) || undefined;
+  const path = (await runCommand('find', [rootfs, ...test], { timeoutMs: searchTimeoutMs })) || undefined;
   // Ignore a failed write, such as on a full disk. The next container start then searches again.
   await writeStoreFile(directory, resultFile, JSON.stringify({ path })).catch(() => {});
   return path;

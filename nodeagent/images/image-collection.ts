@@ -13,11 +13,12 @@ import { lstat, mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promi
 import { join } from 'node:path';
 import { hasCode } from '../../lib/errors.ts';
 import { readPreloaded } from './archives/preload.ts';
-import { removeBases } from './base-cache.ts';
 import { downloadRecords } from './blob-access.ts';
-import { removeUnusedBlobs } from './blob-removal.ts';
+import { partsOf, removeUnusedBlobs } from './blob-removal.ts';
 import { readNames, removeName } from './image-names.ts';
-import { blobPath, blobsOf, imageDirectory, imageSizeBytes } from './image-store.ts';
+import { blobPath, imageDirectory, imageSizeBytes, readMeta } from './image-store.ts';
+import { layersDirectory, readLayerMeta } from './layers/layer-store.ts';
+import { closeStaleViews } from './layers/merged-view.ts';
 
 export interface ImageGcOptions {
   nowMs: number;
@@ -46,19 +47,22 @@ const leftoverMs = 3_600_000;
 
 export async function collectImages(directory: string, collection: ImageGcOptions): Promise<ImageGcResult> {
   const { nowMs, bytes = Number.POSITIVE_INFINITY } = collection;
-  const collected: ImageGcResult = { removed: [], freedBytes: await removeBases(directory) };
+  const collected: ImageGcResult = { removed: [], freedBytes: 0 };
   for (const digest of await byLastUse(directory)) {
     if (collected.freedBytes >= bytes) break;
     // Check whether each image is in use just before removing it. Earlier removals may have taken a long
     // time, so an earlier check could be out of date.
     if (await isUsed(directory, digest, collection)) continue;
-    const sizeBytes = (await imageSizeBytes(directory, digest)) ?? 0;
+    const { sizeBytes = 0, layers = [] } = (await readMeta(directory, digest)) ?? {};
     const names = await removeImage(directory, digest);
     if (!names) continue;
     collected.removed.push({ digest, names, sizeBytes });
     collected.freedBytes += sizeBytes;
+    // The layers that another image shares are still there.
+    for (const id of layers) collected.freedBytes -= (await readLayerMeta(directory, id))?.bytes ?? 0;
   }
   await removeLeftovers(directory, nowMs);
+  await closeStaleViews();
   return collected;
 }
 
@@ -79,7 +83,7 @@ async function isUsed(
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
   if (!removesLoaded && (await isLoaded(directory, digest))) return true;
   // An image is in use if its directory appears in /proc/self/mountinfo. That file lists both the lower
-  // directories of overlay mounts and the sources of idmapped mounts.
+  // directories of overlay mounts and the sources of idmapped mounts. An overlay of layers has it as its name.
   const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
   if (mounts.includes(`${imageDirectory('/', digest)}/`)) return true;
   const preloaded = Object.values(await readPreloaded(directory)).flat();
@@ -102,7 +106,7 @@ async function usedAtMs(directory: string, digest: string): Promise<number> {
 async function removeImage(directory: string, digest: string): Promise<string[] | undefined> {
   const named = [...(await readNames(directory))].filter(([, image]) => image.digest === digest);
   const names = named.map(([name]) => name).sort();
-  const blobs = await blobsOf(directory, digest);
+  const blobs = await partsOf(directory, digest);
   const trashPath = join(directory, 'tmp', randomUUID());
   await mkdir(join(directory, 'tmp'), { recursive: true });
   try {
@@ -142,5 +146,10 @@ async function removeLeftovers(directory: string, nowMs: number): Promise<void> 
   const old: string[] = [];
   for (const hex of await readdir(join(directory, 'blobs', 'sha256')).catch(() => []))
     if (await isOld(blobPath(directory, `sha256:${hex}`))) old.push(`sha256:${hex}`);
-  await removeUnusedBlobs(directory, old);
+  await removeUnusedBlobs(directory, [
+    ...old,
+    ...(await readdir(layersDirectory(directory)).catch(() => [])),
+  ]);
+  // Earlier releases cached copies of shared layers here.
+  await rm(join(directory, 'bases'), { recursive: true, force: true });
 }

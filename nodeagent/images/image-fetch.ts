@@ -41,6 +41,7 @@ export interface FetchOptions extends BlobUser {
   fromPeers?: PeerFetch;
   /** Tries to free disk space for the image. */
   freeDiskSpace?: FreeDiskSpace;
+  layerUnpacker?: readonly string[] | undefined;
 }
 
 /**
@@ -79,7 +80,7 @@ export async function fetchImage(
       // Grant access after the download has proved the credential, and before unpacking, or the image would be public.
       if (fingerprint !== undefined) await grantPrivateAccess(directory, manifest.digest, fingerprint);
       report(`unpacking ${formatMebibytes(sizeOf(layers))}`);
-      await unpackImage(directory, manifest.digest, scratch);
+      await unpackImage(directory, manifest.digest, scratch, options.layerUnpacker);
       await forgetDownloads(options, digests);
     } catch (error) {
       isFull = hasCode(error, 'ENOSPC') || (await freeBytes(directory)) < bytes;

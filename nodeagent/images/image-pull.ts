@@ -20,7 +20,7 @@ import { imageAt } from './image-store.ts';
 import type { ProgressReporter } from './progress-report.ts';
 import { namespaceFingerprint, resolveStoredImage, type StoredSource } from './registry/cluster-registry.ts';
 import { Connections } from './registry/connections.ts';
-import type { ImagePeers } from './registry/image-peers.ts';
+import type { ImagePeers, PeerFetch } from './registry/image-peers.ts';
 import { nodeRegistryCredentials } from './registry/node-credentials.ts';
 import { noRegistries, type Registries } from './registry/registries.ts';
 
@@ -31,9 +31,11 @@ export interface PullOptions {
   authFile?: string;
   freeDiskSpace?: FreeDiskSpace;
   /** Peer nodes that may have the image. If unset, only registries are used. */
-  peers?: Pick<ImagePeers, 'fetcherFor'>;
+  peers?: Pick<ImagePeers, 'during'>;
   /** The connection through which stored images are pulled. */
   cluster?: ClusterConfig;
+  /** The command that runs layers/main.ts. If unset, each image is unpacked into one directory. */
+  layerUnpacker?: readonly string[] | undefined;
 }
 
 export interface PullParams {
@@ -42,6 +44,8 @@ export interface PullParams {
   logins: readonly Credential[];
   /** Set for an image in the cluster's registry. */
   stored?: StoredSource;
+  /** Whether the image is for a volume, which needs it as one directory. */
+  isVolume?: boolean | undefined;
   signal: AbortSignal;
   report: ProgressReporter;
 }
@@ -119,13 +123,16 @@ export class ImagePulls {
     throw problem;
   }
 
-  async #pullFrom({ resolved, print }: Source, { name, signal, report }: PullParams): Promise<PulledImage> {
+  async #pullFrom(
+    { resolved, print }: Source,
+    { name, signal, report, isVolume }: PullParams,
+  ): Promise<PulledImage> {
     const { directory } = this.#options;
     const normal = formatReference(name);
     const { namedDigest } = resolved;
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
-      (await this.#ensureLocal(resolved, { signal, report, print }));
+      (await this.#ensureLocal(resolved, { signal, report, print, isVolume }));
     // Make the image public only after the download. Access is recorded by manifest digest, and a registry could
     // serve a private image's manifest without having its layers.
     if (print === undefined) await makePublic(directory, digest);
@@ -183,20 +190,23 @@ export class ImagePulls {
   async #fetch(
     image: ResolvedImage,
     manifest: FoundManifest,
-    { signal, print, report }: FetchParams,
+    { signal, print, report, isVolume }: FetchParams,
   ): Promise<void> {
     const { directory, freeDiskSpace, peers } = this.#options;
+    const layerUnpacker = isVolume ? undefined : this.#options.layerUnpacker;
+    const fetch = (fromPeers?: PeerFetch): Promise<void> =>
+      fetchImage(image, manifest, {
+        directory,
+        signal,
+        report,
+        fingerprint: print,
+        layerUnpacker,
+        freeDiskSpace,
+        fromPeers,
+      });
     // Download from peer nodes only if the image is public, because nodes do not serve private images to each
     // other.
-    const fromPeers = print === undefined ? await peers?.fetcherFor(manifest.digest, signal) : undefined;
-    await fetchImage(image, manifest, {
-      directory,
-      signal,
-      report,
-      fingerprint: print,
-      ...(freeDiskSpace ? { freeDiskSpace } : {}),
-      ...(fromPeers ? { fromPeers } : {}),
-    });
+    await (peers && print === undefined ? peers.during(manifest, signal, fetch) : fetch());
   }
 }
 
@@ -217,7 +227,7 @@ function sourcesOf(resolved: ResolvedImage, { name, logins }: Pick<PullParams, '
   });
 }
 
-interface FetchParams extends Pick<PullParams, 'signal' | 'report'> {
+interface FetchParams extends Pick<PullParams, 'signal' | 'report' | 'isVolume'> {
   /**
    * The fingerprint of the task's registry credential. It restricts the downloaded image to tasks that have
    * the same credential. Undefined for a pull that is anonymous or uses the node's own credentials; any task

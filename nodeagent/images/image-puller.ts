@@ -40,6 +40,8 @@ export interface ImageRequest {
   policy?: PullPolicy;
   /** Set if the task's namespace stores images of this name. `policy` then does not apply. */
   stored?: StoredSource;
+  /** Whether the image is for a volume, which needs it as one directory. */
+  isVolume?: boolean;
   /** Returns the task's registry credentials. Called only when they are needed. */
   logins: () => Promise<Credential[]>;
   /** Called when the pull finishes, whether it succeeded or failed. */
@@ -233,13 +235,18 @@ export class ImagePuller {
 
   async #queuePull(
     name: ImageName,
-    { logins, stored, report }: Pick<ImageRequest, 'logins' | 'stored'> & { report: ProgressReporter },
+    {
+      logins,
+      stored,
+      isVolume,
+      report,
+    }: Pick<ImageRequest, 'logins' | 'stored' | 'isVolume'> & { report: ProgressReporter },
   ): Promise<PulledImage> {
     const { signal } = this.#stopped;
     report('waiting for other image pulls to finish');
     const pulling = this.#slots.run(async () => {
       signal.throwIfAborted();
-      return this.#work.pull({ name, logins: await logins(), stored, signal, report });
+      return this.#work.pull({ name, logins: await logins(), stored, isVolume, signal, report });
     });
     this.#inFlight.add(pulling);
     try {

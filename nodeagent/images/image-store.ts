@@ -2,8 +2,8 @@
  * The on-disk store of unpacked images. Several agents and the CLI can share it without a lock, because
  * entries appear atomically by a rename:
  *
- *   images/<sha256 hex>/  rootfs/ (unpacked once), meta.json and high-owner.json (file-owners.ts)
- *   bases/<hex>/          a cache of unpacked layers that images share (base-cache.ts)
+ *   images/<sha256 hex>/  meta.json, high-owner.json (file-owners.ts), and rootfs/ or layers.json
+ *   layers/<id>/          the unpacked layers that images with a layers.json share (layers/layer-store.ts)
  *   blobs/sha256/<hex>    verified manifests, configurations and layers, as downloaded
  *   names/<escaped name>  the digest that a name refers to (image-names.ts)
  *   access/<hex>.json     the credentials that may use a private image (image-access.ts)
@@ -21,6 +21,7 @@ import { readJson, writeStoreFile } from './atomic-file.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';
 import { lookUpImageName, readNames } from './image-names.ts';
+import { type LayerStack, layersDirectory } from './layers/layer-store.ts';
 
 export interface Image {
   /** The image's normalized names, sorted. */
@@ -33,7 +34,9 @@ export interface Image {
 /** An unpacked image that a container can be started from. */
 export interface ReadyImage {
   digest: string;
+  /** If the image has `layers`, this directory exists only after `flattenImage`. */
   rootfs: string;
+  layers?: LayerStack;
   config: ImageConfig;
 }
 
@@ -90,7 +93,8 @@ export async function findImage(directory: string, reference: string): Promise<R
 export async function imageAt(directory: string, digest: string): Promise<ReadyImage | undefined> {
   const meta = await readMeta(directory, digest);
   const rootfs = join(imageDirectory(directory, digest), 'rootfs');
-  return meta && { digest, rootfs, config: meta.config };
+  const layers = meta?.layers && { directory: layersDirectory(directory), ids: meta.layers };
+  return meta && { digest, rootfs, config: meta.config, ...(layers && { layers }) };
 }
 
 async function digestNamed(directory: string, name: ImageName): Promise<string | undefined> {
@@ -127,11 +131,15 @@ export function addBlob(directory: string, bytes: Buffer, digest: string): Promi
 interface Meta {
   config: ImageConfig;
   sizeBytes: number;
+  layers?: string[];
+  /** No file has a higher user or group ID than this. */
+  highestOwner?: number;
 }
 
 /** Reads an image's metadata. Returns undefined if the image is missing, being removed or corrupt. */
-export function readMeta(directory: string, digest: string): Promise<Meta | undefined> {
-  return readJson(join(imageDirectory(directory, digest), 'meta.json'));
+export async function readMeta(directory: string, digest: string): Promise<Meta | undefined> {
+  const home = imageDirectory(directory, digest);
+  return (await readJson<Meta>(join(home, 'meta.json'))) ?? readJson(join(home, 'layers.json'));
 }
 
 export function imageDirectory(directory: string, digest: string): string {

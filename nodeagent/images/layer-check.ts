@@ -26,18 +26,15 @@ export interface UnpackedSize {
 
 const defaultLimits: LayerLimits = { maxBytes: 64 * 1024 ** 3, maxEntries: 2_000_000 };
 /** The estimated disk overhead of a file, in addition to its content. */
-const entryBytes = 512;
+export const entryBytes = 512;
 
-/** Validates the layers and returns their size, added to that of the layers `below`. Throws ApiError BadRequest. */
+/** Validates the layers and returns their size. Throws ApiError BadRequest. */
 export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
-  {
-    limits = defaultLimits,
-    below = { bytes: 0, entries: 0 },
-  }: { limits?: LayerLimits; below?: UnpackedSize } = {},
+  { limits = defaultLimits }: { limits?: LayerLimits } = {},
 ): Promise<UnpackedSize> {
   const { readTar } = await import('../../lib/archive/tar-reader.ts');
-  let { bytes, entries } = below;
+  let [bytes, entries] = [0, 0];
   for (const { digest, path } of layers) {
     try {
       for await (const entry of readTar(decompressedBytes(path))) {
@@ -45,11 +42,7 @@ export async function checkLayers(
         if (problem !== undefined) throw refused(`${JSON.stringify(entry.path)} ${problem}`);
         bytes += entryBytes + (isFile(entry) ? entry.size : 0);
         entries++;
-        if (bytes > limits.maxBytes)
-          throw refused(
-            `the image unpacks to more than ${formatBytes(limits.maxBytes)}, which is the maximum image size that Gantry supports`,
-          );
-        if (entries > limits.maxEntries) throw refused(`the image has more than ${limits.maxEntries} files`);
+        requireWithinLimits({ bytes, entries }, limits);
       }
     } catch (error) {
       const { message } = asApiError(error);
@@ -57,6 +50,14 @@ export async function checkLayers(
     }
   }
   return { bytes, entries };
+}
+
+export function requireWithinLimits({ bytes, entries }: UnpackedSize, limits = defaultLimits): void {
+  if (bytes > limits.maxBytes)
+    throw refused(
+      `the image unpacks to more than ${formatBytes(limits.maxBytes)}, which is the maximum image size that Gantry supports`,
+    );
+  if (entries > limits.maxEntries) throw refused(`the image has more than ${limits.maxEntries} files`);
 }
 
 function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefined {

@@ -28,7 +28,7 @@ export interface NodeImagesOptions {
   imageGcMinAgeSeconds: number;
 }
 
-export interface NodeImagesDependencies {
+export interface NodeImagesDependencies extends Pick<PullerOptions, 'layerUnpacker'> {
   records: () => TaskRecord[];
   peers: ImagePeers;
   cluster: ClusterConfig;
@@ -66,7 +66,7 @@ export class NodeImages {
     });
     const { collector } = this;
     this.puller = new ImagePuller({ ...pulling, freeDiskSpace: (bytes) => collector.freeSpace(bytes) });
-    this.uploads = new BlobUploads(directory);
+    this.uploads = new BlobUploads(directory, parts.peers);
     this.requests = new ImageRequests({ directory, puller: this.puller, collector, uses, onChange, clock });
   }
 
@@ -77,7 +77,7 @@ export class NodeImages {
   static async open(options: NodeImagesOptions, parts: NodeImagesDependencies): Promise<NodeImages> {
     const { imageDirectory: directory, registriesFile, registryAuthFile: authFile } = options;
     const registries = await readRegistries(registriesFile);
-    const { clock, peers, cluster, logger } = parts;
+    const { clock, peers, cluster, layerUnpacker, logger } = parts;
     for (const warning of registries.warnings) logger.warn({ file: registriesFile }, warning);
     return new NodeImages(options, parts, {
       directory,
@@ -85,6 +85,7 @@ export class NodeImages {
       peers,
       cluster,
       registries,
+      layerUnpacker,
       ...(authFile ? { authFile } : {}),
     });
   }

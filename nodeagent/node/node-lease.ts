@@ -33,7 +33,8 @@ export interface NodeLeaseOptions {
   node: string;
   /** The `address:port` of this agent, which identifies it uniquely. */
   agent: string;
-  leaseDurationSeconds: number;
+  /** A function gives a duration that changes with the size of the cluster. */
+  leaseDurationSeconds: number | (() => number);
   /**
    * The component that announces load balancer IPs through ARP and NDP. The agent renews the node's lease
    * more often while at least one IP is being announced.
@@ -44,7 +45,7 @@ export interface NodeLeaseOptions {
    * renewal extends. The hook is called just before a renewal is sent, to note the time. The function that it
    * returns is called if the renewal succeeds, to extend the deadline from that time.
    */
-  onRenewal?: () => () => Promise<void>;
+  onRenewal?: (leaseDurationSeconds: number) => () => Promise<void>;
   logger: Logger;
   clock?: Clock;
 }
@@ -88,10 +89,11 @@ export class NodeLease {
   readonly #loop: Loop;
   /** The Lease as this agent last wrote it. */
   #lease: Lease | undefined;
+  #renewedAtMs = 0;
   #otherHolder: OtherHolder | undefined;
 
   constructor(options: NodeLeaseOptions) {
-    const { leaseDurationSeconds, logger, clock = systemClock } = options;
+    const { logger, clock = systemClock } = options;
     this.#options = options;
     this.#clock = clock;
     this.settled = new Promise((resolve) => {
@@ -101,10 +103,10 @@ export class NodeLease {
       this.#take = resolve;
     });
     // Renew four times per lease duration.
-    const intervalMs = (leaseDurationSeconds * 1000) / 4;
+    const intervalMs = (): number => (this.#wantedSeconds * 1000) / 4;
     const { announcer } = options;
     const step = async (): Promise<number> => {
-      const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
+      const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs()) : intervalMs();
       const late = new AbortController();
       // An attempt times out when the next one is due. In a large cluster, the timeout must also cover the backlog of
       // TLS handshakes after a failover, or every agent would give up before the server completes its handshake.
@@ -115,10 +117,10 @@ export class NodeLease {
       );
       const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
-      return pauseMs;
+      return Math.min(pauseMs, intervalMs());
     };
     const backoff = { baseMs: 200, maxMs: 2000 };
-    this.#loop = new Loop({ name: 'node-lease', step, intervalMs, backoff, clock, logger });
+    this.#loop = new Loop({ name: 'node-lease', step, intervalMs: intervalMs(), backoff, clock, logger });
     announcer?.onChange(() => this.#loop.wake());
   }
 
@@ -154,7 +156,7 @@ export class NodeLease {
   }
 
   #mayRenew(lease: Lease | undefined): boolean {
-    const { agent, node, leaseDurationSeconds, logger } = this.#options;
+    const { agent, node, logger } = this.#options;
     const holder = lease?.metadata.annotations?.[agentAnnotation] ?? agent;
     if (holder === agent) {
       this.#otherHolder = undefined;
@@ -168,7 +170,7 @@ export class NodeLease {
         "another agent with the same node name holds this node's lease; waiting for the lease to expire; if that agent is still running, give this machine its own node name",
       );
     } else if (this.#otherHolder.renewTime !== renewTime) this.#take(holder);
-    const durationMs = 1000 * (lease?.spec.leaseDurationSeconds ?? leaseDurationSeconds);
+    const durationMs = 1000 * (lease?.spec.leaseDurationSeconds ?? this.#wantedSeconds);
     return (
       this.#clock.monotonicMs() - this.#otherHolder.seenMs >= durationMs &&
       this.#otherHolder.renewTime === renewTime
@@ -190,9 +192,24 @@ export class NodeLease {
     };
   }
 
+  get #wantedSeconds(): number {
+    const { leaseDurationSeconds: seconds } = this.#options;
+    return typeof seconds === 'number' ? seconds : seconds();
+  }
+
+  /**
+   * Returns the time that is left of the previous renewal. A new one must not end sooner: if its response were lost,
+   * AtMostOnce tasks would still run until the previous deadline, after the control plane has replaced them.
+   */
+  #promisedSeconds(known: Lease | undefined): number {
+    const elapsedMs = this.#lease ? this.#clock.monotonicMs() - this.#renewedAtMs : 0;
+    return Math.ceil((known?.spec.leaseDurationSeconds ?? 0) - elapsedMs / 1000);
+  }
+
   async #renew(known: Lease | undefined, signal: AbortSignal): Promise<void> {
-    const { client, node, agent, leaseDurationSeconds, onRenewal } = this.#options;
-    const confirmed = onRenewal?.();
+    const { client, node, agent, onRenewal } = this.#options;
+    const leaseDurationSeconds = Math.max(this.#wantedSeconds, onRenewal ? this.#promisedSeconds(known) : 0);
+    const confirmed = onRenewal?.(leaseDurationSeconds);
     const annotations = { ...this.#annotationsOf(known), [agentAnnotation]: agent };
     const metadata = { ...(known?.metadata ?? { namespace: nodeLeaseNamespace, name: node }), annotations };
     const renewTime = microTimestamp(this.#clock.now());
@@ -200,6 +217,7 @@ export class NodeLease {
     this.#lease = known
       ? await client.update(Lease, { ...known, metadata, spec }, { signal })
       : await client.create(Lease, { metadata, spec }, { signal });
+    this.#renewedAtMs = this.#clock.monotonicMs();
     this.#options.announcer?.recordApiContact();
     await confirmed?.();
   }

@@ -200,7 +200,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
   const clock = systemClock;
   const directory = fenceDirectory(runDirectory);
   const disk = cgroups && (await diskDeviceOf(rootDirectory));
-  const { leaseDurationSeconds, allowedHostPaths, sharedDirectories, hostRoot } = flags;
+  const { allowedHostPaths, sharedDirectories, hostRoot } = flags;
   const staysOnLogDisk = resolve(logDirectory) !== resolve(rootDirectory, 'logs');
   return {
     name,
@@ -259,9 +259,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
         network.data.services().filter(({ metadata }) => metadata.namespace === namespace),
     }),
     ...(cpus ? { cpus } : {}),
-    ...(cgroups
-      ? { cgroups, fence: await Fence.open({ directory, leaseDurationSeconds, client, clock }) }
-      : {}),
+    ...(cgroups ? { cgroups, fence: await Fence.open({ directory, client, clock }) } : {}),
     ...(disk === undefined ? {} : { disk }),
     ...(network.resolution ? { resolution: network.resolution } : {}),
     ...(hasTaskNetworks

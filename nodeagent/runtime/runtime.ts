@@ -9,6 +9,7 @@ import type { Ulimit } from '../../api/kinds/tasks/container-settings.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { BoundedOutcome } from '../bounded-command.ts';
 import type { ContainerEdits } from '../cpus-and-devices/cdi-spec.ts';
+import type { LayerStack } from '../images/layers/layer-store.ts';
 import type { ContainerSecurity } from '../task/container-security.ts';
 import type { ContainerLimits } from '../task/limits.ts';
 import type { Attachment, Command } from './command.ts';
@@ -123,11 +124,11 @@ export interface UserRange {
 /**
  * The source of a container's root file system. With `host`, the machine's /usr is mounted read-only. With
  * `image`, the root is based on an unpacked image, which is never modified. `volumes` lists the paths that
- * the image declares with VOLUME.
+ * the image declares with VOLUME. If the image has `layers`, those are mounted, and `rootfs` is only for reading.
  */
 export type ContainerRoot =
   | { from: 'host' }
-  | { from: 'image'; rootfs: string; digest: string; volumes?: string[] };
+  | { from: 'image'; rootfs: string; layers?: LayerStack | undefined; digest: string; volumes?: string[] };
 
 export type ContainerState =
   | { status: 'created' }

@@ -4,20 +4,23 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { CpuBoost } from '../../nodeagent/cgroup/cpu-boost.ts';
 
-async function runningTask(band, cpu = '500m') {
+async function runningTask(band: string, cpu = '500m') {
   const clock = new VirtualClock();
-  const group = { nanos: 0, shares: undefined };
-  const priority = bands.find(({ name }) => name === band).priority;
+  const group = { nanos: 0, shares: undefined as number | undefined };
+  const priority = bands.find(({ name }) => name === band)!.priority;
   const record = {
     uid: 'web',
     task: { metadata: {}, spec: { priority, containers: [{ resources: { requests: { cpu } } }] } },
     containers: [{ life: { state: 'running', cid: 'main' } }],
   };
-  const cgroups = { cpuNanos: () => group.nanos, setCpuShares: (_path, shares) => (group.shares = shares) };
+  const cgroups = {
+    cpuNanos: () => group.nanos,
+    setCpuShares: (_path: string, shares: number) => (group.shares = shares),
+  };
   const boost = new CpuBoost({
     cgroups,
     cgroupParent: '',
-    records: () => [record],
+    records: () => [record as never],
     logger: silentLogger,
     clock,
   });
@@ -25,7 +28,7 @@ async function runningTask(band, cpu = '500m') {
   onTestFinished(() => boost.stop());
   await clock.advance(0);
   /** Uses the given cores for one second each, and returns the weight after each second. */
-  const use = async (...seconds) => {
+  const use = async (...seconds: number[]) => {
     const weights = [];
     for (const cores of seconds) {
       group.nanos += cores * 1e9;

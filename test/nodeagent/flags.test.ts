@@ -13,7 +13,6 @@ describe("the agent's flags", () => {
       logDirectory: '/r/logs',
       imageDirectory: '/r/images',
       cgroupParent: '/gantry/n1',
-      leaseDurationSeconds: 20,
       streamsPerTask: 32,
       streamsPerNode: 256,
       allowedHostPaths: [],

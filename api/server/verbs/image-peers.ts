@@ -1,6 +1,7 @@
 /**
  * Handles GET nodes/{name}/imagepeers?digest=sha256:…, which lets a node find peers to pull an image from.
- * Returns a few random nodes that have the image, with only the fields needed to reach their agents.
+ * Returns a few random nodes that have the image, and a few that began to pull it earlier, with only the fields needed
+ * to reach their agents.
  *
  * Invariant: a node learns only the location of an image whose digest it already knows, and nothing else
  * about other nodes.
@@ -14,14 +15,17 @@ import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
+import { nodeNameOf } from '../user.ts';
 
 const mostPeers = 4;
+/** A node's parent in the tree, and the next ancestor in case the parent fails. */
+const mostPulling = 2;
 
 /**
  * Responds with a few other nodes that have the image with the requested digest. Throws ApiError BadRequest
  * if the digest is malformed.
  */
-export async function imagePeers({ backend, path, query }: Call): Promise<ApiResponse> {
+export async function imagePeers({ backend, path, query, user }: Call): Promise<ApiResponse> {
   const digest = query.get('digest') ?? '';
   if (!isDigest(digest))
     throw new ApiError('BadRequest', `digest: must be sha256:<64 hex digits>, not ${JSON.stringify(digest)}`);
@@ -30,10 +34,16 @@ export async function imagePeers({ backend, path, query }: Call): Promise<ApiRes
     const { digests, peer } = object.fact(peerFacts);
     if (peer && object.key !== path.name && digests.has(digest)) peers.push(peer);
   }
-  const items = Array.from({ length: Math.min(mostPeers, peers.length) }, () => {
+  const holders = Array.from({ length: Math.min(mostPeers, peers.length) }, () => {
     const [one] = peers.splice(Math.floor(backend.random.next() * peers.length), 1);
     return one;
   });
+  const node = nodeNameOf(user);
+  const earlier = node === undefined ? [] : backend.pulls.join(digest, node, backend.clock.monotonicMs());
+  const pulling = earlier.flatMap(
+    (name) => backend.cache.kind(names.Node).get(name)?.fact(peerFacts).peer ?? [],
+  );
+  const items = [...new Set([...holders, ...pulling.slice(0, mostPulling)])];
   return jsonResponse(200, { kind: 'NodeList', apiVersion: 'v1', metadata: {}, items });
 }
 

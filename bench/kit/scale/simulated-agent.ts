@@ -14,6 +14,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
+import { knownServers } from '../../../client/access/known-servers.ts';
 import type { Client } from '../../../client/client.ts';
 import { connect } from '../../../client/http-client.ts';
 import { Informer } from '../../../client/informer.ts';
@@ -26,7 +27,8 @@ import { NodeLease } from '../../../nodeagent/node/node-lease.ts';
 import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
 
 export interface AgentSettings {
-  leaseSeconds: number;
+  /** By default, the API servers choose the duration. */
+  leaseSeconds?: number | undefined;
   /** How many of a real agent's watches to open. The first is that of the node's tasks. */
   watches: number;
 }
@@ -70,7 +72,7 @@ export function startAgent(
       client: leaseClient,
       node,
       agent: node,
-      leaseDurationSeconds: settings.leaseSeconds,
+      leaseDurationSeconds: settings.leaseSeconds ?? (() => knownServers(config).leaseSeconds),
       logger,
     }),
     tasks,

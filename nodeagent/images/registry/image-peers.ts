@@ -1,20 +1,24 @@
 /**
  * Downloads image blobs from other nodes instead of the registry. The API server lists the nodes that have
- * the image, and their agents serve blobs by digest. If a peer fails or is slow, the next peer is tried, and
- * finally the registry.
+ * the image or are pulling it, and their agents serve blobs by digest. The agent waits for a peer that is busy or still
+ * downloading. If a peer fails or is slow, the next peer is tried, and finally the registry.
  *
  * Invariant: data from a peer is accepted only if it matches its digest. The registry has already supplied
  * that digest and authorized this pull.
  */
 import { rm } from 'node:fs/promises';
 import { Node } from '../../../api/kinds/resources.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
+import type { FoundManifest } from '../../../api/registry/registry-client.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import type { Client } from '../../../client/client.ts';
 import { objectPath, withQuery } from '../../../client/resource-path.ts';
 import { type AgentEndpoint, requestNode } from '../../../client/transport/node-request.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import type { Descriptor } from '../image-manifest.ts';
+import { poll } from '../../../lib/poll.ts';
+import { sumBy } from '../../../lib/sum.ts';
+import { type Descriptor, parseManifest } from '../image-manifest.ts';
 import { type Download, downloadBlob } from './download.ts';
 
 export interface ImagePeersOptions {
@@ -31,49 +35,93 @@ export interface ImagePeersOptions {
 
 /** The timeout for a peer's response headers, and for each later chunk of data. */
 const peerTimeoutMs = 5000;
+const retryMs = 250;
+/** A pull waits for busy peers for a fixed time, plus the time that the image would take at 2 MB/s. */
+const patience = { baseMs: 20_000, bytesPerMs: 2000 };
 
 /** Downloads a blob from peers into a file that must not exist yet. Returns false if no peer provided it. */
 export type PeerFetch = (blob: Descriptor, download: Download) => Promise<boolean>;
 
 export class ImagePeers {
   readonly #options: ImagePeersOptions;
+  /** The blobs of each public image that this node is pulling. */
+  readonly #pulls = new Set<readonly Descriptor[]>();
 
   constructor(options: ImagePeersOptions) {
     this.#options = options;
   }
 
-  /**
-   * Looks up the other nodes that have this image, and returns a function that downloads blobs from them.
-   * Never throws. If the lookup fails, the function behaves as if no node had the image.
-   */
-  async fetcherFor(digest: string, signal: AbortSignal): Promise<PeerFetch> {
+  isPulling(digest: string): boolean {
+    return [...this.#pulls].some((blobs) => blobs.some((blob) => blob.digest === digest));
+  }
+
+  /** Runs the pull of a public image, and gives it a function that downloads blobs from other nodes. */
+  async during(
+    manifest: FoundManifest,
+    signal: AbortSignal,
+    pull: (fromPeers: PeerFetch) => Promise<void>,
+  ): Promise<void> {
+    const { clock = systemClock } = this.#options;
+    const { config, layers } = parseManifest(manifest.bytes);
+    const blobs = [config, ...layers];
+    // Record the pull first. After the lookup, the API server sends other nodes here.
+    this.#pulls.add(blobs);
+    try {
+      const peers = await this.#lookUp(manifest.digest, signal);
+      const untilMs =
+        clock.monotonicMs() + patience.baseMs + sumBy(blobs, ({ size }) => size) / patience.bytesPerMs;
+      await pull(async (blob, download) => {
+        let left = peers;
+        const attempt = async (): Promise<'done' | 'failed' | undefined> => {
+          const result = await this.#fetch(left, blob, download);
+          if (result === 'done') return result;
+          left = result;
+          return left.length === 0 ? 'failed' : undefined;
+        };
+        const timeoutMs = Math.max(0, untilMs - clock.monotonicMs());
+        return (await poll(attempt, { clock, intervalMs: retryMs, timeoutMs })) === 'done';
+      });
+    } finally {
+      this.#pulls.delete(blobs);
+    }
+  }
+
+  /** Returns no nodes if the lookup fails. */
+  async #lookUp(digest: string, signal: AbortSignal): Promise<AgentEndpoint[]> {
     const { client, node, logger } = this.#options;
     const path = withQuery(objectPath(Node, { name: node }, 'imagepeers'), { digest });
     try {
       const { items } = (await client.raw(path, { signal })) as { items: AgentEndpoint[] };
-      return (blob, download) => this.#fetch(items, blob, download);
+      return items;
     } catch (error) {
       logger.debug(
         { digest, err: error },
         'failed to look up other nodes from which to download the image; using the registry instead',
       );
-      return async () => false;
+      return [];
     }
   }
 
-  async #fetch(peers: readonly AgentEndpoint[], blob: Descriptor, download: Download): Promise<boolean> {
+  /** Tries each peer once. If none provides the blob, returns those that may do so later. */
+  async #fetch(
+    peers: readonly AgentEndpoint[],
+    blob: Descriptor,
+    download: Download,
+  ): Promise<'done' | AgentEndpoint[]> {
+    const busy: AgentEndpoint[] = [];
     for (const peer of peers) {
       try {
         await this.#fetchFrom(peer, blob, download);
-        return true;
+        return 'done';
       } catch (error) {
         download.signal.throwIfAborted();
         const about = { peer: peer.metadata.name, digest: blob.digest, err: error };
-        this.#options.logger.info(about, 'failed to download image blob from peer node');
+        if (hasReason(error, 'TooManyRequests')) busy.push(peer);
+        else this.#options.logger.info(about, 'failed to download image blob from peer node');
         await rm(download.path, { force: true });
       }
     }
-    return false;
+    return busy;
   }
 
   async #fetchFrom(peer: AgentEndpoint, blob: Descriptor, download: Download): Promise<void> {

@@ -6,7 +6,9 @@
  */
 import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { overlayEnvironment } from '../../command.ts';
+import { imageDirectory } from '../../images/image-store.ts';
 import { runStartCommand } from '../../start-command.ts';
 import { defaultAccountFiles } from '../account-files.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
@@ -70,8 +72,8 @@ export async function prepareContainerFiles(
     return { rootPath, mounts: mapped, ...sysfs };
   }
   const image = await directoryIn(places.mounts, 'image');
-  await mountMapped(userRange, [{ source: root.rootfs, target: image }, ...pairs]);
-  return { rootPath: await mountOverlay(image, places), mounts: mapped, ...sysfs };
+  await mountMapped(userRange, [{ source: root.layers?.directory ?? root.rootfs, target: image }, ...pairs]);
+  return { rootPath: await mountOverlay(root, image, places), mounts: mapped, ...sysfs };
 }
 
 /**
@@ -92,7 +94,7 @@ async function directoryIn(place: string, name: string): Promise<string> {
 
 async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<string> {
   return root.from === 'image'
-    ? mountOverlay(root.rootfs, places)
+    ? mountOverlay(root, root.layers?.directory ?? root.rootfs, places)
     : makeSkeleton(join(places.bundle, 'rootfs'));
 }
 
@@ -113,13 +115,23 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
   return points;
 }
 
-/** Mounts the container's root overlay. `image` is the lower directory, already idmapped if necessary. */
-async function mountOverlay(image: string, { bundle, mounts, userRange }: RootfsOptions): Promise<string> {
-  const [upper, work, merged] = [join(bundle, 'upper'), join(bundle, 'work'), join(mounts, 'root')];
+/** Mounts the container's root overlay. `image` holds the image's files or layers, idmapped if necessary. */
+async function mountOverlay(
+  { layers, digest }: Extract<ContainerRoot, { from: 'image' }>,
+  image: string,
+  { bundle, mounts, userRange }: RootfsOptions,
+): Promise<string> {
+  const [upper, work, merged] = [resolve(bundle, 'upper'), resolve(bundle, 'work'), resolve(mounts, 'root')];
   for (const directory of [upper, work, merged]) await mkdir(directory, { recursive: true, mode: 0o755 });
   if (userRange) await chown(upper, userRange.base, userRange.base);
-  const options = `lowerdir=${image},upperdir=${upper},workdir=${work}`;
-  await runStartCommand('mount', ['-t', 'overlay', 'overlay', '-o', options, merged]);
+  const lower = layers?.ids.map((id) => `${id}/rootfs`).reverse() ?? [resolve(image)];
+  const options = `lowerdir=${lower.join(':')},upperdir=${upper},workdir=${work}`;
+  // Image garbage collection finds the images in use by their directories in the mount table.
+  const name = layers ? `${imageDirectory('/', digest)}/layers` : 'overlay';
+  await runStartCommand('mount', ['-t', 'overlay', name, '-o', options, merged], {
+    cwd: image,
+    env: overlayEnvironment,
+  });
   return merged;
 }
 

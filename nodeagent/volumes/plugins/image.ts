@@ -3,6 +3,7 @@
  * so all containers and their restarts see the same files.
  */
 import { imageAt, type ReadyImage } from '../../images/image-store.ts';
+import { flattenImage } from '../../images/layers/flatten.ts';
 import { openBelow } from '../safe-path.ts';
 import { bindOpened } from './mount-sources.ts';
 import type { TaskVolume, VolumePlugin } from './volume-plugin.ts';
@@ -23,6 +24,7 @@ export const image: VolumePlugin<'image'> = {
     async open(volume, request) {
       const pulled = await pulledImage(volume);
       if (!pulled) throw new Error(`volume ${volume.name}: its image is no longer on the node`);
+      await flattenImage(volume.node.imageDirectory, pulled);
       return {
         ...(await bindOpened(await openBelow(pulled.rootfs, request.subPath ?? ''), request)),
         readOnly: true,

@@ -19,8 +19,7 @@ import { LocalAgent } from './local-agent.ts';
 
 let directory: string;
 const { client } = new FakeCluster(systemClock);
-const open = (): Promise<Fence> =>
-  Fence.open({ directory, leaseDurationSeconds: 20, client, clock: systemClock });
+const open = (): Promise<Fence> => Fence.open({ directory, client, clock: systemClock });
 const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 
 beforeEach(() => {
@@ -35,7 +34,7 @@ describe('the fencing deadline', () => {
   it('has passed until the node renews its lease', async () => {
     const fence = await open();
     expect(fence.hasPassed()).toBe(true);
-    await fence.renew(fence.now(), async () => {});
+    await fence.renew(fence.now(), 20, async () => {});
     expect(fence.hasPassed()).toBe(false);
     expect((await open()).hasPassed()).toBe(false);
   });
@@ -47,8 +46,8 @@ describe('the fencing deadline', () => {
     const fenceAll = async (): Promise<void> => {
       seen.push(readFileSync(join(directory, 'deadline'), 'utf8').split(' ')[0] ?? '');
     };
-    await fence.renew(fence.now(), fenceAll);
-    await fence.renew(fence.now(), fenceAll);
+    await fence.renew(fence.now(), 20, fenceAll);
+    await fence.renew(fence.now(), 20, fenceAll);
     expect(seen).toEqual(['5']);
   });
 
@@ -59,7 +58,7 @@ describe('the fencing deadline', () => {
 
   it('counts from when a renewal was sent, however late the response arrives', async () => {
     const fence = await open();
-    await fence.renew(fence.now() - 15, async () => {});
+    await fence.renew(fence.now() - 15, 20, async () => {});
     expect(fence.hasPassed()).toBe(true);
   });
 });
@@ -76,7 +75,7 @@ describe('a claim', () => {
 
   it('of a pending task updates it, so that a write based on an older version conflicts', async () => {
     const fence = await open();
-    await fence.renew(fence.now(), async () => {});
+    await fence.renew(fence.now(), 20, async () => {});
     const task = await created('pending', { phase: 'Pending' });
     expect(await fence.claim(task)).toBe(true);
     const stale = client.updateStatus(Task, { ...task, status: { phase: 'Unknown' } });
@@ -85,7 +84,7 @@ describe('a claim', () => {
 
   it.each(['Unknown', 'Failed', 'Succeeded'] as const)('of a task that is %s is rejected', async (phase) => {
     const fence = await open();
-    await fence.renew(fence.now(), async () => {});
+    await fence.renew(fence.now(), 20, async () => {});
     expect(await fence.claim(await created(`is-${phase.toLowerCase()}`, { phase }))).toBe(false);
   });
 
@@ -97,7 +96,7 @@ describe('a claim', () => {
 
 it('removes deleted tasks from the list of tasks to fence', async () => {
   const fence = await open();
-  await fence.renew(fence.now(), async () => {});
+  await fence.renew(fence.now(), 20, async () => {});
   await fence.list('uid-1', '/nowhere/1');
   await fence.list('uid-2', '/nowhere/2');
   await fence.keepOnly(new Set(['uid-2']));
@@ -112,16 +111,15 @@ describe('a running task that may run at most once', () => {
   it('is killed with its whole cgroup when the lease expires while the agent is down, and is not restarted', async () => {
     const fence = await Fence.open({
       directory: fenceDirectory(agent.runDirectory),
-      leaseDurationSeconds: 10,
       client: agent.client,
       clock: systemClock,
     });
     await agent.up({ fence });
-    await fence.renew(fence.now(), async () => {});
+    await fence.renew(fence.now(), 10, async () => {});
     await agent.create('once', { command: ['sh', '-c', 'sleep 1000 & wait'] }, { runPolicy: 'AtMostOnce' });
     const { metadata } = await agent.running('once');
     // Renew again, so that the agent can stop before the deadline however long the start took.
-    await fence.renew(fence.now(), async () => {});
+    await fence.renew(fence.now(), 10, async () => {});
     const group = ((await detectCgroups()) as Cgroups).directory(`/${agent.marker}/${metadata.uid}`);
     await agent.stop();
     expect(await processesIn(group)).toHaveLength(2);

@@ -93,11 +93,12 @@ class Peer {
     const user = { name: identity.commonName, groups: ['system:nodes', 'system:authenticated'] };
     const client = cluster.clientAs(user);
     const registries = registriesOf({ configs: { ...open.configs, ...closed.configs } });
+    const others = new ImagePeers({ client, config, node: name, logger: silentLogger });
     const puller = new ImagePuller({
       directory,
       clock: systemClock,
       registries,
-      peers: new ImagePeers({ client, config, node: name, logger: silentLogger }),
+      peers: others,
     });
     const server = new AgentServer({
       nodeName: name,
@@ -105,7 +106,7 @@ class Peer {
       runtime: { logRotation: 'reopen' },
       records: () => [],
       logDirectory: directory,
-      parts: [new BlobUploads(directory)],
+      parts: [new BlobUploads(directory, others)],
       logger: silentLogger,
     });
     const port = await server.listen('127.0.0.1', 0);
@@ -169,6 +170,13 @@ it('the registry serves each blob once, however many nodes run the image', async
   await eventually('the registry has written its log', () => open.blobsServed > 0);
   expect(open.blobsServed).toBe((await blobsOf(peer(0))).length);
   expect(await listImages(peer(2).directory)).toEqual(await listImages(peer(0).directory));
+});
+
+it('the registry serves each blob once if 20 nodes pull at the same time', async () => {
+  while (peers.length < 20) peers.push(await Peer.start(`n${peers.length + 1}`));
+  await Promise.all(peers.map((each) => each.pull(`${open.host}/team/app:1`)));
+  await eventually('the registry has written its log', () => open.blobsServed > 0);
+  expect(open.blobsServed).toBe((await blobsOf(peer(0))).length);
 });
 
 it('a corrupt blob or an unreachable peer causes a fallback to the registry', async () => {

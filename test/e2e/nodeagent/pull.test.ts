@@ -253,7 +253,11 @@ describe('pulling', () => {
       removed.push(...(await collectImages(at, all)).removed);
       return false;
     };
-    const puller = pullerFor({ directory: at, authFile, peers: { fetcherFor: async () => fromPeers } });
+    const puller = pullerFor({
+      directory: at,
+      authFile,
+      peers: { during: (_manifest, _signal, pull) => pull(fromPeers) },
+    });
     expect(await puller.pull(app('2'))).toMatchObject({ name: app('2') });
     expect(removed).toHaveLength(1);
   });

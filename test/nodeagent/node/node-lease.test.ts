@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { formatLeaseSeconds, parseLeaseSeconds } from '../../../api/kinds/nodes/lease-duration.ts';
 import { Lease } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
@@ -117,4 +118,31 @@ it('an agent that cannot reach the API server still manages its tasks', async ()
   const agent = new Agent('10.0.0.11:10250', faulty.client);
   await cluster.until(() => agent.isSettled);
   await agent.lease.stop();
+});
+
+it('the lease follows the size of the cluster, and never ends before the previous one', async () => {
+  const { client, clock } = cluster;
+  let nodes = 5000;
+  const ends: number[] = [];
+  const start = () =>
+    new NodeLease({
+      client,
+      clock,
+      node: 'n1',
+      agent: 'one',
+      logger: silentLogger,
+      leaseDurationSeconds: () => parseLeaseSeconds(formatLeaseSeconds(nodes)),
+      onRenewal: (seconds) => async () => void ends.push(clock.now() + seconds * 1000),
+    }).start();
+  const duration = async () => (await client.get(Lease, key)).spec.leaseDurationSeconds;
+  const first = start();
+  await clock.advance(30_000);
+  expect([await duration(), ends.length]).toEqual([80, 2]);
+  await first.stop();
+  nodes = 1250;
+  const second = start();
+  await clock.advance(100_000);
+  await second.stop();
+  expect(await duration()).toBe(20);
+  expect(ends).toEqual(ends.toSorted((left, right) => left - right));
 });

@@ -101,9 +101,9 @@ export class Machine extends SupervisedHost {
       cluster: new KnownCluster(client, rootDirectory),
       records: new TaskRecords(rootDirectory, logger),
     });
-    const onRenewal = () => {
+    const onRenewal = (seconds: number) => {
       const sentAtSeconds = fence.now();
-      return () => fence.renew(sentAtSeconds, () => agent.fence(fence.message));
+      return () => fence.renew(sentAtSeconds, seconds, () => agent.fence(fence.message));
     };
     await new NodeLease({ ...common, agent: `${address}:${port}`, leaseDurationSeconds, onRenewal }).start()
       .settled;
@@ -168,7 +168,7 @@ export class Machine extends SupervisedHost {
         ...common,
         mounters: [hostPath, local].flatMap((plugin) => plugin.mounter?.(common) ?? []),
       }),
-      fence: await Fence.open({ ...common, directory: '/run/fence', leaseDurationSeconds }),
+      fence: await Fence.open({ ...common, directory: '/run/fence' }),
     };
   }
 }

@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { names } from '../../../../api/kinds/names.ts';
 import { spreadHeader } from '../../../../api/kinds/nodes/agent-spread.ts';
+import { leaseHeader } from '../../../../api/kinds/nodes/lease-duration.ts';
 import { CachedObject, encodeWrite } from '../../../../api/server/objects/cached-object.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import type { Operation } from '../../../../api/store/store.ts';
@@ -82,18 +83,20 @@ it.each([`${root}?`, `${root}?labelSelector=app&`, '/api/v1/configmaps?'])(
   },
 );
 
-it('the server sends the reconnect period only to agents, and only in a large cluster', async () => {
-  const spreadFor = async (group: string): Promise<unknown> => {
+it('the server sends the reconnect period and the lease duration only to agents, and only in a large cluster', async () => {
+  const spreadFor = async (group: string, header = spreadHeader): Promise<unknown> => {
     const certificate = { commonName: 'system:node:n1', organizations: [group] };
     const request = { method: 'GET', url: '/livez', headers: {}, body: Buffer.alloc(0), certificate };
-    return (await server.server.handle({ ...request, signal: new AbortController().signal })).headers[
-      spreadHeader
-    ];
+    return (await server.server.handle({ ...request, signal: new AbortController().signal })).headers[header];
   };
   expect(await spreadFor('system:nodes')).toBeUndefined();
   for (let at = 0; at < 101; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
   expect([await spreadFor('system:nodes'), await spreadFor('tenants')]).toEqual(['6060', undefined]);
+  expect(await spreadFor('system:nodes', leaseHeader)).toBeUndefined();
+  for (let at = 101; at < 1300; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
+  await server.get('/api/v1/nodes?limit=1');
+  expect(await spreadFor('system:nodes', leaseHeader)).toBe('21');
 });
 
 it("a node's first read of a ConfigMap parses the tasks over several turns of the event loop", async () => {
