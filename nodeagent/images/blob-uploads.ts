@@ -44,8 +44,10 @@ export class BlobUploads {
     try {
       const path = blobPath(this.#directory, digest);
       const isPulling = this.#peers?.isPulling(digest);
-      const isPublic = (await reusableBlobs({ directory: this.#directory })).has(digest);
-      const file = isPublic ? await stat(path).catch(() => undefined) : undefined;
+      // Look for the file first. Peers poll for a missing blob, and the access check reads every image.
+      const found = await stat(path).catch(() => undefined);
+      const file =
+        found && (await reusableBlobs({ directory: this.#directory })).has(digest) ? found : undefined;
       if (!file && isPulling)
         throw new ApiError(
           'TooManyRequests',

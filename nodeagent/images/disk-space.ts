@@ -2,7 +2,6 @@
 import { statfs } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
-import { runStartCommand } from '../start-command.ts';
 
 /** Tries to free this many bytes on the disk that stores container images. */
 export type FreeDiskSpace = (bytes: number) => Promise<unknown>;
@@ -41,9 +40,4 @@ const leastTimeoutMs = 600_000;
 /** Returns the timeout for an external tool that reads or writes this many bytes. */
 export function timeoutFor(bytes: number): number {
   return leastTimeoutMs + Math.ceil(bytes / slowestBytesPerMs);
-}
-
-/** Call this before a directory is renamed into the store. Otherwise a power failure could leave its files empty. */
-export async function flushToDisk(path: string, bytes: number): Promise<void> {
-  await runStartCommand('sync', ['--file-system', path], { timeoutMs: timeoutFor(bytes) });
 }

@@ -2,10 +2,10 @@
  * Unpacks an image from its blobs: validates the layers, applies them in order and publishes the result
  * atomically with a rename.
  */
-import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { applyLayers } from './apply-layers.ts';
-import { flushToDisk } from './disk-space.ts';
+import { publishDirectory } from './atomic-file.ts';
 import { parseManifest } from './image-manifest.ts';
 import { blobPath, imageDirectory, readMeta } from './image-store.ts';
 import { type LayerMeta, maxStackedLayers } from './layers/layer-store.ts';
@@ -43,11 +43,6 @@ export async function unpackImage(
   // After a rollback, an agent that cannot mount layers takes the empty meta.json for damage, and pulls the image again.
   await writeFile(join(staged, 'meta.json'), ids ? '' : meta);
   if (ids) await writeFile(join(staged, 'layers.json'), meta);
-  await flushToDisk(staged, bytes);
   await mkdir(join(directory, 'images'), { recursive: true, mode: 0o755 });
-  // The rename fails if a concurrent unpack of the same image finished first. That is fine, because images
-  // with the same digest have the same content.
-  await rename(staged, home).catch(async (error: unknown) => {
-    if (!(await stat(home).catch(() => undefined))) throw error;
-  });
+  await publishDirectory(staged, home, { bytes });
 }

@@ -1,10 +1,10 @@
 /** Gives an image that is stored as layers a single directory too, for the uses that cannot mount an overlay. */
 import { existsSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyedQueue } from '../../../lib/keyed-queue.ts';
 import { runStartCommand } from '../../start-command.ts';
-import { flushToDisk, requireSpace, timeoutFor } from '../disk-space.ts';
+import { publishDirectory } from '../atomic-file.ts';
+import { requireSpace, timeoutFor } from '../disk-space.ts';
 import { imageSizeBytes, inScratch, type ReadyImage } from '../image-store.ts';
 import { readableRootfs } from './merged-view.ts';
 
@@ -23,11 +23,7 @@ export function flattenImage(directory: string, image: ReadyImage): Promise<void
       await runStartCommand('cp', ['--archive', '--reflink=auto', '--', from, staged], {
         timeoutMs: timeoutFor(bytes),
       });
-      await flushToDisk(staged, bytes);
-      await rename(staged, rootfs).catch((error: unknown) => {
-        // Another agent that shares the store may have been faster.
-        if (!existsSync(rootfs)) throw error;
-      });
+      await publishDirectory(staged, rootfs, { bytes });
     });
   });
 }

@@ -3,14 +3,15 @@
  *
  * Invariant: a layer appears in the store by a rename, after its files are on disk.
  */
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { runStartCommand } from '../../start-command.ts';
 import { applyLayers } from '../apply-layers.ts';
+import { publishDirectory } from '../atomic-file.ts';
 import { pinBlobs } from '../blob-removal.ts';
-import { flushToDisk, freeBytes, timeoutFor } from '../disk-space.ts';
+import { freeBytes, timeoutFor } from '../disk-space.ts';
 import { blobPath } from '../image-store.ts';
 import { requireWithinLimits } from '../layer-check.ts';
 import { type Layer, type LayerMeta, layerIds, layersDirectory, readLayerMeta } from './layer-store.ts';
@@ -110,10 +111,9 @@ async function publish(
 ): Promise<LayerMeta> {
   const staged = join(scratch, id);
   await writeFile(join(staged, 'layer.json'), JSON.stringify(meta));
-  await flushToDisk(staged, meta.bytes);
-  await rename(staged, join(layersDirectory(directory), id)).catch(async (error: unknown) => {
-    // A concurrent pull may have stored the same layer first.
-    if (!(await readLayerMeta(directory, id))) throw error;
+  await publishDirectory(staged, join(layersDirectory(directory), id), {
+    bytes: meta.bytes,
+    isStored: () => readLayerMeta(directory, id),
   });
   return meta;
 }

@@ -109,6 +109,13 @@ it('a layer writes nothing outside the image', async () => {
   expect(readdirSync(outside)).toEqual([]);
 });
 
+it('the top directory of an image without separate layers keeps the owner that a lower layer gives it', async () => {
+  const store = fresh();
+  const owned = layer(entry('pax', '10 uid=70\n', { type: 'x' }), folder('./', 0o751));
+  const { rootfs } = await unpack(store, await add(store, owned, layer(entry('top'))));
+  expect(await runCommand('stat', ['--format', '%A %u', rootfs])).toContain('drwxr-x--x 70');
+});
+
 it('images share a layer, which is removed with the last of them', async () => {
   const store = fresh();
   await unpack(store, await add(store, base, layer(entry('first'))), unpacker);
