@@ -73,9 +73,10 @@ fail() { echo "$1" >&2; exit 1; }
 call() { { echo "$1"; cat; } | socat -b 262144 -t 86400 - "$ADDRESS"; }
 request() { [ "$(call "$1")" = done ]; }
 flush() { request sync < /dev/null || fail "the target node could not write the copy to its disk"; }
+# Without --whole-file, rsync 3.2 with --inplace and --sparse keeps the old bytes where a file now ends in zeros.
 copy() {
   status=0
-  rsync -aAXH --sparse --delete-before --numeric-ids --inplace --no-whole-file --no-human-readable \
+  rsync -aAXH --sparse --delete-before --numeric-ids --inplace --whole-file --no-human-readable \
     --filter='-x security.selinux' --filter='-x system.*' -e "sh $WORK/connect" "$@" -- * peer:. 2> "$WORK/error" ||
     status=$?
   # When the receiver's rsync cannot write, it often closes the connection before its message arrives.
@@ -159,8 +160,8 @@ while :; do
 done
 
 update_changed
-# rsync verifies the checksum of each file that it updates.
-copy
+# rsync sends holes as zeros, so compression shortens the downtime for sparse files.
+copy --compress --compress-level=1
 flush
 copy --dry-run --itemize-changes > "$WORK/differences"
 [ ! -s "$WORK/differences" ] || fail "the copy differs from the source: $(head -n 3 "$WORK/differences")"

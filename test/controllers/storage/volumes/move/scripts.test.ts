@@ -114,6 +114,14 @@ it('the copy equals the source, including changes that keep size and time', asyn
   expect(readFileSync(at('outside/file')).equals(outside)).toBe(true);
 });
 
+it('files whose end is overwritten with zeros are copied', async () => {
+  await inVolume('source', 'seq 9000 > small; seq 400000 > large; truncate -s 9M sparse; seq 9000 >> sparse');
+  const { finish } = await copyUntilReady();
+  await inVolume('source', 'truncate -s -5000 *; truncate -s +5000 *');
+  expect(await finish()).toMatchObject({ exitCode: 0, stderr: '' });
+  expect(inSeconds(await listing('target'))).toBe(inSeconds(await listing('source')));
+});
+
 it('a large file that changes during every pass is copied', async () => {
   await inVolume('source', `head -c 3M /dev/urandom > 'a[1]*'; echo small > a1`);
   const writer = inVolume(
