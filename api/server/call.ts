@@ -22,7 +22,6 @@ import type { ServiceAccountTokens } from './access/service-account-tokens.ts';
 import type { ExtensionClient } from './agents/extension-client.ts';
 import type { NodeClient } from './agents/node-client.ts';
 import type { NodeSummaries } from './agents/node-summary.ts';
-import type { PullOrder } from './agents/pull-order.ts';
 import type { SecretKeys } from './encryption/secret-keys.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import type { ResourcePath } from './http/request-path.ts';
@@ -58,11 +57,11 @@ export interface Backend {
   quotaUsage: QuotaUsage;
   storage: StorageLimits;
   leaders: LeaderLeases;
-  pulls: PullOrder;
+  pulls: { join(digest: string, node: string, nowMs: number): string[] | Promise<string[]> };
   totals: NamespaceTotals;
   objects: ObjectStore;
   /** A background loop that prunes old object versions from the history. */
-  history: { start(): void; stop(): Promise<void> };
+  history: { start(): void; noteVersion(key: string, bytes: number): void; stop(): Promise<void> };
   /** A background loop that writes the cluster journal, which is a long-term record of changes and events. */
   journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;

@@ -35,6 +35,7 @@ import {
   type AuthenticatedRequest,
   nonResourceRouteOf,
   type ProtectedRoute,
+  type RouteRelay,
   type RouteServices,
 } from './non-resource-routes.ts';
 import { hasMessage } from './protobuf/message-table.ts';
@@ -53,6 +54,8 @@ export interface Pipeline extends RouteServices {
   authenticator: Authenticator;
   limits: Pick<RequestLimits, 'run' | 'runDashboard'>;
   auditor: Auditor | undefined;
+  /** Set in a worker process. */
+  relay?: RouteRelay | undefined;
 }
 
 /**
@@ -116,6 +119,7 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const pathRoute = path.type === 'other' ? nonResourceRouteOf(path.path) : undefined;
   if (path.type === 'other' && pathRoute?.permission === 'public') {
     auditor?.received(facts);
+    if (pathRoute.needsPrimary && pipeline.relay) return pipeline.relay({ request, path: path.path, query });
     const handle = async (): Promise<ApiResponse> =>
       pathRoute.handle(pipeline, { request, path: path.path, query });
     return pathRoute.lane === 'dashboard' ? limits.runDashboard(request, handle) : handle();
@@ -200,7 +204,7 @@ async function handleProtectedRoute(
 ): Promise<ApiResponse> {
   const permission = pathRoute.permission(asked, pipeline);
   if (permission !== 'granted') requireAuthorized(permission, pipeline.backend.grants);
-  return pathRoute.handle(pipeline, asked);
+  return pathRoute.needsPrimary && pipeline.relay ? pipeline.relay(asked) : pathRoute.handle(pipeline, asked);
 }
 
 function beingRestored(): ApiError {

@@ -54,6 +54,11 @@ const rows = {
     'maximum sustained rate, in bytes per second, at which all users together may write API objects in one namespace; further writes get status 429; cluster administrators and system components are exempt',
     formatBytes(defaultStorageSettings.writeBytesPerSecond),
   ],
+  processes: [
+    'n',
+    'number of processes that serve requests, each with its own limits on concurrent requests; auto follows the load; more than 1 requires etcd and Linux',
+    'auto',
+  ],
 } satisfies Record<string, [unit: string, description: string, byDefault: string | number]>;
 
 export type LimitFlag = keyof typeof rows;
@@ -65,6 +70,8 @@ export interface ServerLimits {
   capacities: Capacities;
   streams: StreamLimits;
   storage: StorageSettings;
+  /** Undefined if the number follows the load. */
+  processes: number | undefined;
 }
 
 /**
@@ -103,7 +110,11 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
   // Reject a `--max-stream-message` value above the default, because node agents do not accept larger messages.
   if (messageBytes > defaultStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
+  const processes = textOf('processes');
+  if (!/^(auto|[1-9]|[12]\d|3[0-2])$/.test(processes))
+    throw invalid('processes', 'auto or a number from 1 to 32');
   return {
+    processes: processes === 'auto' ? undefined : Number(processes),
     auditLog: { maxBytes: count('audit-log-maxsize') * 1024 ** 2, backups: count('audit-log-maxbackup') },
     capacities: {
       reads: count('max-requests-inflight'),

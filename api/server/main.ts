@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
 import { FairTurns } from '../../lib/fair-turns.ts';
@@ -35,13 +36,16 @@ import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
 import { diskOnlyPrefixes } from './objects/keys.ts';
 import { createApiServer } from './server.ts';
 import { addTokenFlags } from './token-flags.ts';
+import { processLimit } from './workers/load.ts';
+import { linkToPrimary } from './workers/primary-link.ts';
 
 const command = apiServerCommand();
 const readTokenSettings = addTokenFlags(command);
 const readLimits = addLimitFlags(command);
 const flags = command.parse().opts<ApiServerFlags>();
 
-const logger = processLogger('apiserver');
+const primary = linkToPrimary();
+const logger = processLogger(primary ? 'apiserver-worker' : 'apiserver');
 
 async function main(): Promise<void> {
   validateAdvertiseAddress(flags);
@@ -53,6 +57,7 @@ async function main(): Promise<void> {
   const etcd = await connectToEtcd(flags.store, systemClock);
   if (dataDirectory !== undefined && !etcd)
     throw new RangeError('--etcd-data-dir requires an etcd store (--store etcd://…)');
+  const hasWorkers = mayHaveWorkers(limits);
   const parts = { clock: systemClock, logger };
   const store = await openStore(flags.store, {
     ...parts,
@@ -61,7 +66,7 @@ async function main(): Promise<void> {
     dataDirectory,
     outageAdvice: outageAdvice(),
   });
-  const secretKeys = new KeyRing({ file: join(flags.pkiDir, 'secrets.keys') });
+  const secretKeys = new KeyRing({ file: join(flags.pkiDir, 'secrets.keys'), isCopy: primary !== undefined });
   await secretKeys.read().catch((error: unknown) => {
     logger.error({ err: error }, 'failed to load the encryption keys; Secrets cannot be read');
   });
@@ -90,11 +95,13 @@ async function main(): Promise<void> {
     capacities: limits.capacities,
     turns: new FairTurns(systemClock),
     storage: limits.storage,
+    primary,
   });
   await server.start();
   const listener = await server.listen({
     addresses: flags.bind ?? ['127.0.0.1'],
     port: Number(flags.port),
+    descriptors: primary?.descriptors,
     tls: listenerIdentity(files),
     streams: limits.streams,
   });
@@ -104,11 +111,15 @@ async function main(): Promise<void> {
     nodeClient.renew(callerIdentity(renewed));
     files = renewed;
   }).start();
-  if (flags.advertiseAddress !== undefined)
-    server.advertise({ address: flags.advertiseAddress, port }, () => files['ca.crt']);
-  server.aggregate(files['ca.crt']);
+  if (primary) primary.offer(listener);
+  else {
+    if (flags.advertiseAddress !== undefined)
+      server.advertise({ address: flags.advertiseAddress, port }, () => files['ca.crt']);
+    server.aggregate(files['ca.crt']);
+    if (hasWorkers) server.startWorkers(listener, limits.processes);
+  }
   const maintenance =
-    etcd && dataDirectory !== undefined
+    etcd && dataDirectory !== undefined && !primary
       ? new EtcdMaintenance({ ...parts, store, etcd, dataDirectory }).start()
       : undefined;
   logger.info({ port, store: flags.store }, 'listening');
@@ -127,6 +138,14 @@ async function main(): Promise<void> {
     etcd?.close();
     await store.close();
   });
+}
+
+/** Throws if --processes asks for workers where they cannot run. */
+function mayHaveWorkers({ processes }: ServerLimits): boolean {
+  const isSupported = flags.store.startsWith('etcd://') && process.platform === 'linux';
+  if (!isSupported && (processes ?? 1) > 1)
+    throw new RangeError(`--processes ${processes} requires Linux and an etcd store (--store etcd://…)`);
+  return isSupported && (processes ?? processLimit(availableParallelism())) > 1;
 }
 
 /**
@@ -197,6 +216,7 @@ async function tokenIssuers(): Promise<{ issuers: TokenIssuers; following?: Loop
 
 function auditLog(limits: ServerLimits): { audit?: AuditLog } {
   if (!flags.auditLog) return {};
+  if (primary) return { audit: primary.auditLog() };
   return {
     audit: fileAuditLog(flags.auditLog, {
       ...limits.auditLog,
@@ -232,6 +252,8 @@ async function auditPolicyOfFlags(): Promise<{ auditPolicy?: () => AuditPolicy; 
 function stopOnSignal(stop: () => Promise<void>): void {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.once(signal, () => {
+      // A worker can get the signal twice: from the primary, and with its process group.
+      if (primary) process.on(signal, () => {});
       logger.info({ signal }, 'stopping');
       stop().then(
         () => process.exit(0),

@@ -59,7 +59,12 @@ export interface AuthenticatedRequest extends PathRequest {
   user: User;
 }
 
+/** Has the primary process serve a request that a worker has received (design 0123). */
+export type RouteRelay = (request: PathRequest & { user?: User }) => Promise<ApiResponse>;
+
 interface Route<Request> {
+  /** Whether the handler needs state that only the primary process has. Such a route must not stream its bodies. */
+  needsPrimary?: true;
   /** The URL paths that this route handles. A trailing `*` matches any suffix, as in RBAC's nonResourceURLs. */
   paths: readonly string[];
   handle(services: RouteServices, request: Request): ApiResponse | Promise<ApiResponse>;
@@ -109,6 +114,10 @@ function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): P
   };
 }
 
+function inPrimary(route: ProtectedRoute): ProtectedRoute {
+  return { ...route, needsPrimary: true };
+}
+
 const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
 
 /**
@@ -116,13 +125,14 @@ const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf
  * matches. Discovery paths such as `/apis/example.com/v1` cannot be listed in advance, because API groups are
  * added and removed at run time.
  */
-const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], handleDiscovery);
+const discovery = inPrimary(readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], handleDiscovery));
 
 export const nonResourceRoutes: readonly NonResourceRoute[] = [
   {
     paths: ['/healthz', '/livez', '/readyz'].flatMap((root) => [root, `${root}/*`]),
     permission: 'public',
     lane: 'unlimited',
+    needsPrimary: true,
     handle: handleHealth,
   },
   {
@@ -149,6 +159,7 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
   {
     paths: [secretKeysPath, secretKeysContentPath],
     permission: secretKeysPermission,
+    needsPrimary: true,
     handle: ({ backend }, authenticated) => handleSecretKeys(backend, authenticated),
   },
   {
@@ -181,10 +192,16 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
   readOnly([controllersStatusPath], ({ backend }) => jsonResponse(200, controllersStatus(backend))),
   readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),
-  readOnly(configurationPaths, ({ backend, serverUrl }) => configurationResponse(backend.tokens, serverUrl)),
+  inPrimary(
+    readOnly(configurationPaths, ({ backend, serverUrl }) =>
+      configurationResponse(backend.tokens, serverUrl),
+    ),
+  ),
   readOnly(keySetPaths, ({ backend }) => keySetResponse(backend.tokens)),
-  readOnly(['/metrics'], async ({ backend }) =>
-    bytesResponse(200, Buffer.from(await backend.metrics.text()), { ...metricsHeaders }),
+  inPrimary(
+    readOnly(['/metrics'], async ({ backend }) =>
+      bytesResponse(200, Buffer.from(await backend.metrics.text()), { ...metricsHeaders }),
+    ),
   ),
   readOnly([statePath], ({ backend }) =>
     bytesResponse(200, stateMetrics(backend.cache), { ...metricsHeaders }),

@@ -82,6 +82,9 @@ import { groupNames } from './user.ts';
 import { LeaderLeases } from './watch/leader-leases.ts';
 import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
+import type { PrimaryLink } from './workers/primary-link.ts';
+import { primaryServices, sharedStateOf } from './workers/primary-services.ts';
+import { WorkerPool } from './workers/worker-pool.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
 import { DisruptionGuard } from './writes/disruption-guard.ts';
 import { NamespaceTotals } from './writes/namespace-totals.ts';
@@ -134,6 +137,8 @@ export interface ApiServerOptions {
   dashboardSocket?: string | undefined;
   /** Returns the server's own PEM certificates by file name, so that it can warn before they expire. */
   ownCertificates?: () => Readonly<Record<string, string>>;
+  /** Set in a worker process, which leaves background work and the server's files to the primary (design 0123). */
+  primary?: PrimaryLink | undefined;
 }
 
 export interface ApiServer {
@@ -155,6 +160,8 @@ export interface ApiServer {
    * API servers can authenticate the same clients.
    */
   aggregate(clientCa: string): void;
+  /** Lets copies of this process serve the listener's clients too. By default, their number follows the load. */
+  startWorkers(listener: Listener, processes: number | undefined): void;
   /**
    * Shuts down gracefully: fails readiness, closes watches, stops accepting connections and waits for
    * in-flight requests. Does not close the store.
@@ -163,6 +170,7 @@ export interface ApiServer {
 }
 
 export function createApiServer(options: ApiServerOptions): ApiServer {
+  const { primary } = options;
   const backend = createBackend(options);
   const { cache, hubs, clock } = backend;
   const customKinds = new CustomKinds(backend);
@@ -186,6 +194,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
     auditor: options.audit && new Auditor(options.audit, clock, options.auditPolicy),
     dashboardSocket: options.dashboardSocket,
     version: versionInfo(),
+    relay: primary?.relay,
   };
   const listeners: Listener[] = [];
   const revocations = closeRevokedConnections(backend, listeners);
@@ -193,20 +202,30 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   let kubernetesService: KubernetesService | undefined;
   let tokenKeys: TokenKeyExchange | undefined;
   let apiServices: ApiServices | undefined;
+  let workers: WorkerPool | undefined;
+  const servers = (): readonly string[] => (primary ?? kubernetesService)?.servers ?? [];
   const handle = async (request: ApiRequest): Promise<ApiResponse> => {
+    const silence = primary?.silence();
+    if (silence) await silence;
     const response = await handleRequest(pipeline, request);
     tokenStreams.add(request, response);
-    setServersHeader(request, response, kubernetesService?.servers ?? []);
+    setServersHeader(request, response, servers());
     setPaceHeaders(request, response, backend.cache);
     return response;
   };
   return {
     handle,
     async start() {
+      if (primary) await primary.follow(backend, options.secretKeys);
       await cache.start();
-      await backend.secretKeys?.start();
+      if (!primary) await backend.secretKeys?.start();
       customKinds.start();
       hubs.start();
+      if (primary) {
+        backend.journal.start();
+        await cache.waitUntilCurrent();
+        return;
+      }
       await observeServers(backend);
       await createInitialObjects(backend);
       await raiseLimitsOfLargeNamespaces(backend);
@@ -221,7 +240,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       measurements.start();
     },
     async listen(listenOptions) {
-      const onClient = (user: string, validity: Validity): void => backend.certificates.note(user, validity);
+      const onClient =
+        primary?.notifier('certificate') ??
+        ((user: string, validity: Validity): void => backend.certificates.note(user, validity));
       const count = (reason: DropReason): void => backend.metrics.dropped(reason);
       const drops = new DropLog({ logger: backend.logger, clock: backgroundClock, count });
       const listener = await listen(handle, { clock, drops }, { ...listenOptions, onClient });
@@ -240,10 +261,18 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       apiServices = new ApiServices(backend, pipeline.documents, current);
       apiServices.start();
     },
+    startWorkers(listener, processes) {
+      const { logger, tokens, secretKeys } = backend;
+      const services = primaryServices(pipeline, options.audit);
+      const state = () => sharedStateOf(backend, servers());
+      workers = new WorkerPool({ listener, processes, services, state, clock, logger }).start();
+      tokens.onKeysChange = () => workers?.publish();
+      if (secretKeys) secretKeys.onChange = tokens.onKeysChange;
+    },
     async close() {
       closing = true;
       await hubs.close();
-      await Promise.all(listeners.map((listener) => listener.close()));
+      await Promise.all([workers?.stop(), ...listeners.map((listener) => listener.close())]);
       await Promise.all(
         [
           customKinds,
@@ -301,11 +330,11 @@ function tokenUsers(backend: Backend): Parameters<typeof withTokens>[1] {
 }
 
 function createBackend(options: ApiServerOptions): Backend {
-  const { store: stored, logger, clock = systemClock, random = systemRandom, nodeClient } = options;
+  const { store: stored, logger, clock = systemClock, random = systemRandom, nodeClient, primary } = options;
   const { store, secretKeys } = withEncryption(options, { clock, nodeClient });
   const cache = new WatchCache({ store, clock, logger });
   const hubs = new WatchHubs({ cache, clock, logger });
-  const metrics = new Metrics();
+  const metrics = primary?.metrics() ?? new Metrics();
   const certificates = new CertificateExpiryTracker(clock, options.ownCertificates);
   metrics.observeState({ cache, hubs, certificates });
   const allocations = new AllocationRecords(cache, new KeyedLock(clock));
@@ -350,7 +379,7 @@ function createBackend(options: ApiServerOptions): Backend {
     disruptions: new DisruptionGuard({ store: writes, cache, expiry, lock: new KeyedLock(clock) }),
     journal,
     storage,
-    pulls: new PullOrder(),
+    pulls: primary ? { join: (digest, node) => primary.call('pull', digest, node) } : new PullOrder(),
     leaders: new LeaderLeases(cache, clock),
     totals: new NamespaceTotals(cache, clock),
     history,
@@ -363,7 +392,7 @@ function createBackend(options: ApiServerOptions): Backend {
       expiry,
       journal,
       storage,
-      history,
+      history: primary ? { noteVersion: primary.notifier('version') } : history,
       lock: new KeyedLock(clock),
     }),
     kinds,

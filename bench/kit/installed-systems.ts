@@ -32,7 +32,7 @@ export interface System {
   use<T>(nodes: number, work: (system: RunningSystem) => Promise<T>): Promise<T>;
 }
 
-export const installedGantry: System = {
+export const installedGantry = (flags: readonly string[] = []): System => ({
   name: 'Gantry',
   use: (nodes, work) =>
     onLocalCluster(
@@ -52,9 +52,9 @@ export const installedGantry: System = {
         const kubelet = connect(await loadClusterConfig([kubeconfigOf(home, 'controllers')]));
         return work({ config, client, kubelet, pids }).finally(() => kubelet.close());
       },
-      ['--etcd', '--nodes', '0'],
+      ['--etcd', '--nodes', '0', ...flags],
     ),
-};
+});
 
 export const installedKubernetes: System = {
   name: 'Kubernetes',

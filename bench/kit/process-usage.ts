@@ -1,4 +1,6 @@
 /** Reads a process's CPU and memory usage from /proc. */
+
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 
 const ticksPerSecond = 100;
@@ -26,6 +28,20 @@ export function exactCpuSeconds(pid: number | undefined): number {
     Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10),
   );
   return nanoseconds.reduce((sum, one) => sum + one, 0) / 1e9;
+}
+
+export function mainThreadSeconds(pid: number): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9;
+}
+
+export function childrenOf(pid: number): number[] {
+  const { stdout } = spawnSync('pgrep', ['-P', String(pid)], { encoding: 'utf8' });
+  return stdout.split('\n').filter(Boolean).map(Number);
+}
+
+/** Returns the CPU time of a process and of its children, such as an API server's workers. */
+export function familyCpuSeconds(pid: number): number {
+  return [pid, ...childrenOf(pid)].reduce((sum, each) => sum + cpuSeconds(each), childCpuSeconds(pid));
 }
 
 /** Returns the process's resident memory, in bytes. */

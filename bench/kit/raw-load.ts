@@ -56,7 +56,12 @@ export async function prepareLoad({
   );
   return async () => {
     const startMs = performance.now();
-    await Promise.all(sockets.map((socket) => drive(socket, messages)));
+    await Promise.all(
+      sockets.map(async (_, at) => {
+        while ((await drive(sockets[at]!, messages)) === 'reconnect')
+          sockets[at] = await open(targets[at % targets.length]!);
+      }),
+    );
     const rate = count / ((performance.now() - startMs) / 1000);
     for (const socket of sockets) socket.end();
     return rate;
@@ -90,20 +95,22 @@ function open({ url, secureContext }: { url: URL; secureContext: SecureContext }
 }
 
 /** Sends requests one at a time on a socket, each after the previous response, until none remain. */
-function drive(socket: TLSSocket, messages: Iterator<Buffer>): Promise<void> {
+function drive(socket: TLSSocket, messages: Iterator<Buffer>): Promise<'done' | 'reconnect'> {
   return new Promise((resolve, reject) => {
     let partial: Buffer | undefined;
     const sendNext = (): void => {
       const { done, value } = messages.next();
-      if (done) resolve();
+      if (done) resolve('done');
       else socket.write(value);
     };
     socket.on('bytes', (bytes: Buffer) => {
       const response = partial ? Buffer.concat([partial, bytes]) : bytes;
       partial = isComplete(response) ? undefined : Buffer.from(response);
       if (partial) return;
-      if (response.toString('latin1', 0, success.length) === success) sendNext();
-      else reject(new Error(response.toString('utf8', 0, 800)));
+      const head = response.toString('latin1', 0, response.indexOf(endOfHead));
+      if (!head.startsWith(success)) reject(new Error(response.toString('utf8', 0, 800)));
+      else if (head.includes('\r\nConnection: close')) resolve('reconnect');
+      else sendNext();
     });
     socket.once('error', reject).once('close', () => reject(new Error('the server closed the connection')));
     sendNext();

@@ -1,115 +1,104 @@
 /**
- * Measures how many Pods are created and bound per second with several API servers on one etcd, and the CPU time
- * of each process. On a machine with few cores, more servers cannot be faster, so it also extrapolates.
+ * Creates and binds Pods through one API server with several processes, and measures the CPU time of each thread. On a
+ * machine with few cores, more processes cannot be faster, so it also extrapolates.
  *
- *   npm run bench -- api-servers [--servers 1,2,3,5] [--nodes 1000]
+ *   npm run bench -- api-servers [--processes 1,6] [--pods 12000]
  */
 import { parseArgs } from 'node:util';
-import { Pod } from '../../api/kinds/resources.ts';
-import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { collectionPath } from '../../client/resource-path.ts';
-import {
-  boundRate,
-  type CpuPerTask,
-  containers,
-  inFlight,
-  type Measured,
-  rounds,
-  taskCount,
-  warmRounds,
-} from '../kit/bound-tasks.ts';
-import { BenchCluster, createNodes } from '../kit/control-plane.ts';
-import { requestRate } from '../kit/raw-load.ts';
+import { Namespace } from '../../api/kinds/resources.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { poll } from '../../lib/poll.ts';
+import { componentTitles, installedGantry, type RunningSystem } from '../kit/installed-systems.ts';
+import { childrenOf, cpuSeconds, mainThreadSeconds } from '../kit/process-usage.ts';
+import { runPods, untilIdle } from '../kit/sustained-pods.ts';
 import type { Table } from '../kit/table.ts';
 
 const coreCounts = [2, 4, 8];
-const podsPerNode = 40;
+const nodes = 1000;
+const connections = 128;
+/** The warm-up and the measured round must both fit on the nodes. */
+const maxPods = 19_000;
+
+/** CPU times are in ms per Pod. */
+interface Figures {
+  processes: number;
+  podsPerSecond: number;
+  allMs: number;
+  apiThreadsMs: number[];
+  /** The main threads of the controllers and the scheduler, and all threads of etcd. */
+  othersMs: number[];
+}
 
 export async function run(args: string[]): Promise<Table[]> {
   const options = {
-    servers: { type: 'string', default: '1,2,3,5' },
-    nodes: { type: 'string', default: '1000' },
+    processes: { type: 'string', default: '1,6' },
+    pods: { type: 'string', default: '12000' },
   } as const;
   const { values } = parseArgs({ args, options });
-  const counts = values.servers.split(',').map(Number);
-  if (!counts.every((count) => Number.isInteger(count) && count > 0))
-    throw new Error(`--servers must list positive integers, such as 1,2,3, not ${values.servers}`);
-  const needed = ((1 + Math.max(...counts) + warmRounds) * taskCount) / podsPerNode;
-  if (!(Number(values.nodes) >= needed))
-    throw new Error(`--nodes must be at least ${needed} for all Pods to fit, not ${values.nodes}`);
-  const results: (Measured & { servers: number })[] = [];
-  for (const servers of counts) results.push({ servers, ...(await measure(servers, Number(values.nodes))) });
+  const pods = Number(values.pods);
+  if (!/^[1-9]\d*(,[1-9]\d*)*$/.test(values.processes))
+    throw new Error(`--processes must list positive integers, such as 1,2,3, not ${values.processes}`);
+  if (!(Number.isInteger(pods) && pods > 0 && pods <= maxPods))
+    throw new Error(`--pods must be an integer from 1 to ${maxPods}, not ${values.pods}`);
+  const results: Figures[] = [];
+  for (const processes of values.processes.split(',').map(Number)) {
+    const gantry = installedGantry(['--apiserver-flag', `processes=${processes}`]);
+    results.push(await gantry.use(nodes, (system) => measure(system, processes, pods)));
+  }
   return [
     {
-      title: `Measured: Pods created and bound on ${values.nodes} simulated nodes, and CPU ms per Pod`,
-      columns: [
-        'API servers',
-        'Pods/s',
-        'all processes',
-        'etcd',
-        'scheduler',
-        "scheduler's API server",
-        'busiest other API server',
-      ],
-      rows: results.map(({ servers, result, cpu }) => [servers, result, totalMs(cpu), ...processesMs(cpu)]),
-      notes: [
-        'With several API servers, one serves the scheduler and the watch, and the others create the Pods.',
-      ],
+      title: `Measured: Pods created and bound on ${nodes} simulated nodes, and CPU ms per Pod`,
+      columns: ['processes', 'Pods/s', 'all threads', ...componentTitles],
+      rows: results.map(({ processes, podsPerSecond, allMs, apiThreadsMs, othersMs }) => [
+        processes,
+        podsPerSecond,
+        allMs,
+        apiThreadsMs.map((ms) => ms.toFixed(2)).join(' '),
+        ...othersMs,
+      ]),
+      notes: ["The components' columns show main threads, except that of etcd."],
     },
     {
       title: 'Extrapolated, not measured: the most Pods per second that these CPU times allow',
-      columns: ['API servers', ...coreCounts.map((cores) => `${cores} cores`)],
-      rows: results.map(({ servers, cpu }) => [
-        servers,
-        ...coreCounts.map((cores) => 1000 / Math.max(totalMs(cpu) / cores, ...processesMs(cpu))),
+      columns: ['processes', ...coreCounts.map((cores) => `${cores} cores`)],
+      rows: results.map(({ processes, allMs, apiThreadsMs, othersMs }) => [
+        processes,
+        ...coreCounts.map((cores) => 1000 / Math.max(allMs / cores, ...apiThreadsMs, ...othersMs)),
       ]),
-      notes: [
-        'Assumes the same CPU time per Pod, at most one core per process, clients on other machines, and no disk limit.',
-      ],
+      notes: ['Assumes the same CPU time per Pod and thread, clients on other machines, and no disk limit.'],
     },
   ];
 }
 
-function totalMs(cpu: CpuPerTask): number {
-  return [...cpu].reduce((sum, [part, ms]) => (part === 'load' ? sum : sum + ms), 0);
-}
-
-function processesMs(cpu: CpuPerTask): number[] {
-  const others = [...cpu].filter(([part]) => part.startsWith('apiserver-')).map(([, ms]) => ms);
-  return [...['etcd-0', 'scheduler', 'apiserver'].map((part) => cpu.get(part) ?? 0), Math.max(0, ...others)];
-}
-
-async function measure(serverCount: number, nodes: number): Promise<Measured> {
-  const cell = await BenchCluster.start('etcd');
-  try {
-    await createNodes(cell.client, nodes);
-    cell.startPart('scheduler');
-    const others = [];
-    while (others.length < serverCount - 1) others.push(await cell.addApiServer());
-    const creating = others.length > 0 ? others : [await cell.clusterConfig()];
-    const work = (round: number): Promise<number> =>
-      boundRate(cell, `round-${round}`, () => createPods(creating, `round-${round}`), Pod);
-    // Each API server needs its own JIT warm-up, but handles only a share of the Pods.
-    return (await rounds(cell, work, serverCount)).warm;
-  } finally {
-    await cell.stop();
-  }
-}
-
-function createPods(servers: readonly ClusterConfig[], app: string): Promise<number> {
-  const { apiVersion, kind } = Pod;
-  return requestRate({
-    servers,
-    request: (index) => ({
-      path: collectionPath(Pod, 'default'),
-      body: {
-        apiVersion,
-        kind,
-        metadata: { name: `${app}-${index}`, labels: { app } },
-        spec: { containers },
-      },
-    }),
-    count: taskCount,
-    connections: inFlight,
-  });
+async function measure(system: RunningSystem, processes: number, count: number): Promise<Figures> {
+  const { client, pids } = system;
+  const [primary = 0, controllers = 0, scheduler = 0, etcd] = pids;
+  const polling = { clock: systemClock, intervalMs: 500, timeoutMs: 120_000 };
+  if (!(await poll(() => childrenOf(primary).length === processes - 1, polling)))
+    throw new Error(`the API server did not start ${processes - 1} workers`);
+  const workers = childrenOf(primary);
+  const round = async (namespace: string): Promise<number> => {
+    await client.create(Namespace, { metadata: { name: namespace } });
+    const startMs = performance.now();
+    await runPods(system, { client, namespace, count }, connections);
+    const rate = (1000 * count) / (performance.now() - startMs);
+    await untilIdle(system);
+    return rate;
+  };
+  const seconds = (): number[] => [
+    [...pids, ...workers].reduce((sum, pid) => sum + cpuSeconds(pid), 0),
+    ...[primary, ...workers, controllers, scheduler].map(mainThreadSeconds),
+    cpuSeconds(etcd),
+  ];
+  await round('warm-up');
+  const before = seconds();
+  const podsPerSecond = await round('measured');
+  const [allMs = 0, ...each] = seconds().map((total, at) => (1000 * (total - before[at]!)) / count);
+  return {
+    processes,
+    podsPerSecond,
+    allMs,
+    apiThreadsMs: each.slice(0, processes),
+    othersMs: each.slice(processes),
+  };
 }

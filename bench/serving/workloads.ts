@@ -7,19 +7,19 @@
  */
 import { parseArgs } from 'node:util';
 import { Event, Namespace, Pod } from '../../api/kinds/resources.ts';
+import { Informer } from '../../client/informer.ts';
 import { collectionPath } from '../../client/resource-path.ts';
-import { sleep, systemClock } from '../../lib/clock.ts';
-import { allBound, inFlight } from '../kit/bound-tasks.ts';
+import { inFlight } from '../kit/bound-tasks.ts';
 import {
   componentTitles,
   installedGantry,
   installedKubernetes,
   type RunningSystem,
 } from '../kit/installed-systems.ts';
-import { currentVersion, podOf } from '../kit/pod-rounds.ts';
-import { cpuSeconds } from '../kit/process-usage.ts';
+import { cpuSeconds, familyCpuSeconds } from '../kit/process-usage.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import { isWrite, requestCounts } from '../kit/request-counts.ts';
+import { runPods, untilIdle } from '../kit/sustained-pods.ts';
 import type { Table } from '../kit/table.ts';
 import { type Round, replicas, runDeployments, runJobs, startObserver } from '../kit/workload-lifecycles.ts';
 
@@ -80,7 +80,7 @@ export async function run(args: string[]): Promise<Table[]> {
   const tables: Table[] = [];
   for (const scenario of scenarios) {
     const figures: Figures[] = [];
-    for (const { name, use } of values.alone ? [installedGantry] : [installedGantry, installedKubernetes])
+    for (const { name, use } of values.alone ? [installedGantry()] : [installedGantry(), installedKubernetes])
       figures.push(await use(size('nodes'), (system) => measure(name, system, scenario)));
     tables.push(costTable(scenario, figures), ...(values.requests ? figures.map(requestTable) : []));
   }
@@ -90,32 +90,40 @@ export async function run(args: string[]): Promise<Table[]> {
 async function measure(name: string, system: RunningSystem, scenario: Scenario): Promise<Figures> {
   const { client, kubelet, config, pids } = system;
   const { title, count, podsForEach, lifecycle } = scenario;
+  const cpuTimes = (): number[] => [familyCpuSeconds(pids[0]!), ...pids.slice(1).map(cpuSeconds)];
   const observer = lifecycle && (await startObserver(kubelet));
   const load = async (round: Round): Promise<void> => {
     await client.create(Namespace, { metadata: { name: round.namespace } });
     await (observer ? lifecycle(observer, round) : runPods(system, round));
   };
+  const namespace = 'measured';
+  // Count the Events as they arrive, because Gantry later trims those about deleted Pods.
+  const scheduled = new Set<string>();
+  const events = new Informer({
+    client,
+    resource: Event,
+    scope: { namespace, fieldSelector: 'reason=Scheduled' },
+  });
+  events.start().onChange(({ object }) => scheduled.add(object.metadata.name));
   try {
     await load({ client, namespace: 'warm-up', count: Math.ceil(count * warmUpShare) });
     await untilIdle(system);
-    const namespace = 'measured';
-    const before = { requests: await requestCounts(client), cpuSeconds: pids.map(cpuSeconds) };
+    const before = { requests: await requestCounts(client), cpuSeconds: cpuTimes() };
     console.error(`${name}, ${count} ${title}`);
     const startMs = performance.now();
     await load({ client, namespace, count });
     const seconds = (performance.now() - startMs) / 1000;
     await untilIdle(system);
-    const cpuMs = pids.map((pid, at) => (1000 * (cpuSeconds(pid) - before.cpuSeconds[at]!)) / count);
+    const cpuMs = cpuTimes().map((total, at) => (1000 * (total - before.cpuSeconds[at]!)) / count);
     console.error(`  ${seconds.toFixed(1)} s, ${sum(cpuMs).toFixed(1)} ms of CPU time for each`);
     const requests = await requestCounts(client);
     for (const [key, total] of requests) requests.set(key, (total - (before.requests.get(key) ?? 0)) / count);
-    const { items } = await client.list(Event, { namespace, fieldSelector: 'reason=Scheduled' });
     const figures = {
       system: name,
       cpuMs,
       requests,
       seconds,
-      droppedEvents: 1 - items.length / (count * podsForEach),
+      droppedEvents: 1 - scheduled.size / (count * podsForEach),
     };
     if (lifecycle) return figures;
     const getsPerSecond = await requestRate({
@@ -128,36 +136,7 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
     });
     return { ...figures, getsPerSecond };
   } finally {
-    await observer?.stop();
-  }
-}
-
-async function runPods({ client, config }: RunningSystem, { namespace, count }: Round): Promise<void> {
-  const path = collectionPath(Pod, namespace);
-  const resourceVersion = await currentVersion(client, path);
-  await Promise.all([
-    allBound(client, { path, app: namespace, count, resourceVersion }),
-    requestRate({
-      servers: [config],
-      connections: inFlight,
-      count,
-      request: (index) => ({ path, body: podOf(namespace, index) }),
-    }),
-  ]);
-}
-
-/** Waits until no more Events are written, so that this deferred work is counted too. */
-async function untilIdle({ client }: RunningSystem): Promise<void> {
-  for (let isBusy = true; isBusy; await sleep(systemClock, isBusy ? 2000 : 0)) {
-    const resourceVersion = await currentVersion(client, collectionPath(Event, 'kube-public'));
-    isBusy = false;
-    for await (const { type } of client.watch(Event, {
-      resourceVersion,
-      signal: AbortSignal.timeout(1500),
-    })) {
-      isBusy = type === 'ADDED';
-      if (isBusy) break;
-    }
+    await Promise.all([observer?.stop(), events.stop()]);
   }
 }
 
@@ -180,10 +159,7 @@ function costTable({ title, count, lifecycle }: Scenario, figures: readonly Figu
         : [
             row(`wall time for ${gets.count} GETs, s`, ({ getsPerSecond = 0 }) => gets.count / getsPerSecond),
           ]),
-      [
-        'Pods without a Scheduled Event afterwards, %',
-        ...figures.map(({ droppedEvents }) => 100 * droppedEvents),
-      ],
+      ['Pods without a Scheduled Event, %', ...figures.map(({ droppedEvents }) => 100 * droppedEvents)],
     ],
     notes: [
       'One round after a warm-up round of a quarter of the size. Each operation of a transaction counts as a request.',

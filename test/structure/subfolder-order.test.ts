@@ -9,7 +9,7 @@ const orders: Record<string, readonly string[]> = {
   'api/server': [
     'main',
     'server flags limit-flags token-flags',
-    'handle-request',
+    'handle-request workers',
     'non-resource-routes',
     'aggregation images',
     'route backup control-plane',

@@ -16,6 +16,7 @@ import {
   sign,
   verify,
 } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../lib/clock.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
@@ -118,6 +119,13 @@ export function formerKeysOf({ former }: TokenKeys): string[] {
   return former?.match(pemBlock) ?? [];
 }
 
+/** What the processes of one API server must agree on to issue and accept the same tokens. */
+export interface SharedTokenState {
+  keys: TokenKeys;
+  others: readonly string[];
+  identity: TokenIdentity['shared'];
+}
+
 interface TokenOptions {
   cache: WatchCache;
   clock: Clock;
@@ -135,8 +143,11 @@ export class ServiceAccountTokens {
    * map is indexed by the encoded header.
    */
   #others = new Map<string, KeyObject>();
+  #otherPems: readonly string[] = [];
   /** The latest expiry time of any token that this server has issued, in milliseconds since the epoch. */
   lastEndMs = 0;
+  onIssue: (expiresMs: number) => void = () => {};
+  onKeysChange: () => void = () => {};
 
   /**
    * If no signing keys are given, generates a temporary key. Tokens signed with that key become invalid when
@@ -156,6 +167,7 @@ export class ServiceAccountTokens {
   /** Replaces the keys with which this API server signs and verifies its own tokens. */
   use(keys: TokenKeys): void {
     this.#own = ownKeys(keys);
+    this.onKeysChange();
   }
 
   /**
@@ -163,7 +175,20 @@ export class ServiceAccountTokens {
    * this server's own keys are accepted.
    */
   accept(publicKeys: readonly string[]): void {
+    if (isDeepStrictEqual(publicKeys, this.#otherPems)) return;
     this.#others = new Map(publicKeys.map(createPublicKey).map((key) => [headerOf(key), key]));
+    this.#otherPems = publicKeys;
+    this.onKeysChange();
+  }
+
+  get shared(): SharedTokenState {
+    return { keys: this.keys, others: this.#otherPems, identity: this.identity.shared };
+  }
+
+  adopt({ keys, others, identity }: SharedTokenState): void {
+    if (!isDeepStrictEqual(keys, this.keys)) this.use(keys);
+    this.accept(others);
+    this.identity.adopt(identity);
   }
 
   /** Returns every accepted public key, of this server and the others, as a JSON Web Key. */
@@ -206,6 +231,7 @@ export class ServiceAccountTokens {
     });
     const expiresMs = (now + seconds) * 1000;
     this.lastEndMs = Math.max(this.lastEndMs, expiresMs);
+    this.onIssue(expiresMs);
     return { token: `${signed}.${signature.toString('base64url')}`, expiresMs };
   }
 

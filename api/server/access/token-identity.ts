@@ -46,6 +46,17 @@ export class TokenIdentity {
     this.#audiences = new Set([earlierName, defaultIssuer, ...all.flatMap(({ audiences }) => audiences)]);
   }
 
+  get shared(): { issuers: unknown[]; audiences: unknown[]; earlierMs: number } {
+    const earlierMs = Math.max(0, this.#earlierUntilMs - this.#clock.monotonicMs());
+    return { issuers: [...this.#issuers], audiences: [...this.#audiences], earlierMs };
+  }
+
+  /** Takes over what another process of this API server has observed. */
+  adopt({ issuers, audiences, earlierMs }: TokenIdentity['shared']): void {
+    [this.#issuers, this.#audiences] = [new Set(issuers), new Set(audiences)];
+    this.#earlierUntilMs = this.#clock.monotonicMs() + earlierMs;
+  }
+
   /** The issuer and the default audiences of a token that is issued now. */
   get current(): { issuer: string; audiences: readonly string[] } {
     if (this.#clock.monotonicMs() < this.#earlierUntilMs)

@@ -9,7 +9,7 @@ import { newSecretKey, type SecretKey } from './encrypted-value.ts';
 import { readKeyFile, writeKeyFile } from './key-file.ts';
 
 /** Fetches the encryption keys of all reachable API servers. Unreachable servers are skipped. */
-export type FetchPeerKeys = () => Promise<readonly SecretKey[]>;
+export type FetchPeerKeys = (missing: readonly string[]) => Promise<readonly SecretKey[]>;
 
 /**
  * The minimum interval between requests to other servers for the same missing key. An immediate retry is
@@ -22,11 +22,14 @@ export interface KeyRingOptions {
    * The path of the key file. If unset, the keys exist only in memory and are lost when the process exits.
    */
   file?: string;
+  /** Whether another process maintains the file. The ring then gets its keys from that process. */
+  isCopy?: boolean;
   clock?: Clock;
 }
 
 export class KeyRing {
   readonly #file: string | undefined;
+  readonly #isCopy: boolean;
   readonly #clock: Clock;
   /** The keys, sorted newest first. */
   #keys: readonly SecretKey[] = [];
@@ -34,8 +37,9 @@ export class KeyRing {
   readonly #keyRequests = new Map<string, { atMs: number; response: Promise<void> }>();
   fetchFromPeers: FetchPeerKeys = async () => [];
 
-  constructor({ file, clock = systemClock }: KeyRingOptions = {}) {
+  constructor({ file, isCopy = false, clock = systemClock }: KeyRingOptions = {}) {
     this.#file = file;
+    this.#isCopy = isCopy;
     this.#clock = clock;
   }
 
@@ -94,7 +98,7 @@ export class KeyRing {
     const missing = ids.filter((id) => !this.get(id));
     const unrequested = missing.filter((id) => {
       const asked = this.#keyRequests.get(id);
-      return !asked || nowMs - asked.atMs >= refetchIntervalMs;
+      return !asked || this.#isCopy || nowMs - asked.atMs >= refetchIntervalMs;
     });
     if (unrequested.length > 0) {
       const response = this.#fetch(unrequested);
@@ -107,7 +111,7 @@ export class KeyRing {
   async #fetch(missing: readonly string[]): Promise<void> {
     await this.read().catch(() => {});
     if (missing.every((id) => this.get(id))) return;
-    const found = await this.fetchFromPeers();
+    const found = await this.fetchFromPeers(missing);
     if (!found.some(({ id }) => missing.includes(id))) return;
     // Add the fetched keys in memory before writing them to the local key file. The other API servers already
     // store these keys durably, so the keys are safe to use even if the write fails.
@@ -118,9 +122,10 @@ export class KeyRing {
   /** Applies a change to the keys. Changes are serialized, and each starts by reading the key file again. */
   #change(decide: (keys: readonly SecretKey[]) => readonly SecretKey[]): Promise<void> {
     const changed = this.#changing.then(async () => {
-      const stored = this.#file === undefined ? [] : await readKeyFile(this.#file);
+      const file = this.#isCopy ? undefined : this.#file;
+      const stored = file === undefined ? [] : await readKeyFile(file);
       const next = inOrder(decide([...stored, ...this.#keys]));
-      if (this.#file !== undefined && !isSame(next, inOrder(stored))) await writeKeyFile(this.#file, next);
+      if (file !== undefined && !isSame(next, inOrder(stored))) await writeKeyFile(file, next);
       this.#keys = next;
     });
     this.#changing = changed.catch(() => {});

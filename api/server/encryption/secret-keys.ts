@@ -75,6 +75,8 @@ export class SecretKeys {
   unreadable: readonly string[] = [];
   /** Set if no encryption key is available. The value is an error message that explains why. */
   problem: string | undefined;
+  /** Called when writes must begin to use another key. */
+  onChange: () => void = () => {};
 
   constructor(parts: SecretKeysOptions) {
     const { clock, logger, keys } = parts;
@@ -87,6 +89,16 @@ export class SecretKeys {
 
   get keys(): readonly SecretKey[] {
     return this.#parts.keys.all;
+  }
+
+  get isEncrypting(): boolean {
+    return this.#parts.store.isEncrypting;
+  }
+
+  /** Follows the process that manages this API server's keys. A worker process calls this instead of `start`. */
+  async adopt(keys: readonly SecretKey[], isEncrypting: boolean): Promise<void> {
+    await this.#parts.keys.add(keys);
+    this.#parts.store.isEncrypting = isEncrypting;
   }
 
   /**
@@ -125,6 +137,7 @@ export class SecretKeys {
   async add(keys: readonly SecretKey[]): Promise<void> {
     for (const { id } of keys) this.#added.add(id);
     await this.#parts.keys.add(keys);
+    this.onChange();
     this.#loop.wake();
   }
 
@@ -140,6 +153,7 @@ export class SecretKeys {
           'cannot rotate the encryption key, because Secret encryption is not enabled yet. Encryption starts when every API server runs a release that supports it and the upgrade can no longer be rolled back; try again in a few minutes',
       );
     const made = await this.#parts.keys.make();
+    this.onChange();
     this.#loop.wake();
     return made;
   }
@@ -193,6 +207,7 @@ export class SecretKeys {
       throw error;
     }
     store.isEncrypting = true;
+    this.onChange();
   }
 
   /**

@@ -5,7 +5,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
-import type { AddressInfo, Socket } from 'node:net';
+import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { parseFromStreams } from '../../../lib/http-backpressure.ts';
@@ -36,6 +36,8 @@ export interface ListenOptions {
   addresses: readonly string[];
   /** The port to listen on, or 0 for any free port. */
   port: number;
+  /** The inherited listening socket of each address, to be used instead of a new one. */
+  descriptors?: readonly number[] | undefined;
   tls: ServerIdentity;
   /** Called for each connection whose client presents a certificate signed by the cluster CA. */
   onClient?: (user: string, validity: Validity) => void;
@@ -70,12 +72,19 @@ export interface Listener {
    * and key do not match.
    */
   renew(identity: ServerIdentity): void;
+  /** Returns the listening sockets, for another process to accept from. */
+  descriptors(): number[];
+  /** Asks the clients of the next few requests to reconnect afterwards, so that another process can accept them. */
+  shed(): void;
+  /** Stops accepting connections, and interrupts nothing. Resolves when the last client has left. */
+  retire(): Promise<void>;
   close(): Promise<void>;
 }
 
 type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 const maxConnections = 20_000;
+const connectionsPerShed = 4;
 /** The number of connections that may wait to be accepted. Node's default of 511 overflows in a failover. */
 const backlog = 4096;
 /**
@@ -109,15 +118,18 @@ export async function listen(
   const { readMs } = options.clientTimeouts ?? defaultClientTimeouts;
   const http2 = new Http2Reads({ handle, isAllowed: isProtected, clock, drops, readMs, idleMs });
   let { port } = options;
+  let toShed = 0;
+  const isShed = (): boolean => toShed > 0 && toShed-- > 0;
   try {
-    for (const host of options.addresses) {
-      const server = createServer({ handle, http2 }, clock, options);
+    for (const [at, host] of options.addresses.entries()) {
+      const server = createServer({ handle, http2, isShed }, clock, options);
       acceptStreams(server, streams);
       connections.track(server);
       drops.watch(server);
       keepOpenSockets(server, sockets);
       servers.push(server);
-      await listening(server, host, port);
+      const fd = options.descriptors?.[at];
+      await listening(server, fd === undefined ? { host, port } : { fd });
       port = (server.address() as AddressInfo).port;
     }
   } catch (error) {
@@ -130,6 +142,18 @@ export async function listen(
     renew(identity) {
       for (const server of servers) server.setSecureContext(contextOf(identity));
       connections.trust(identity.clientCa);
+    },
+    // Node.js has no public property for a server's descriptor.
+    descriptors: () => servers.map((server) => (server as unknown as { _handle: { fd: number } })._handle.fd),
+    shed() {
+      toShed = connectionsPerShed;
+    },
+    async retire() {
+      http2.close();
+      // The HTTPS server's own method also closes idle connections, on which a write may just be arriving.
+      await Promise.all(
+        servers.map((server) => new Promise((done) => NetServer.prototype.close.call(server, done))),
+      );
     },
     async close() {
       streams.close();
@@ -148,10 +172,10 @@ function keepOpenSockets(server: Server, sockets: Set<TLSSocket>): void {
 }
 
 /** Starts listening. Rejects if the address cannot be bound. */
-function listening(server: Server, host: string, port: number): Promise<void> {
+function listening(server: Server, socket: { host: string; port: number } | { fd: number }): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host, port, backlog }, () => {
+    server.listen(socket, backlog, () => {
       server.off('error', reject);
       resolve();
     });
@@ -198,7 +222,7 @@ function isProtected(certificate: ClientCertificate | undefined): boolean {
 }
 
 function createServer(
-  { handle, http2 }: { handle: Handle; http2: Http2Reads },
+  { handle, http2, isShed }: { handle: Handle; http2: Http2Reads; isShed: () => boolean },
   clock: Clock,
   { tls, onClient, clientTimeouts = defaultClientTimeouts }: ListenOptions,
 ): Server {
@@ -237,7 +261,7 @@ function createServer(
   const chunks = new SharedChunks();
   const serve = (raw: IncomingMessage, response: ServerResponse): void => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
-    if (!server.listening) response.shouldKeepAlive = false;
+    if (!server.listening || isShed()) response.shouldKeepAlive = false;
     if (!raw.complete && hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   };

@@ -39,7 +39,8 @@ export async function imagePeers({ backend, path, query, user }: Call): Promise<
     return one;
   });
   const node = nodeNameOf(user);
-  const earlier = node === undefined ? [] : backend.pulls.join(digest, node, backend.clock.monotonicMs());
+  const earlier =
+    node === undefined ? [] : await backend.pulls.join(digest, node, backend.clock.monotonicMs());
   const pulling = earlier.flatMap(
     (name) => backend.cache.kind(names.Node).get(name)?.fact(peerFacts).peer ?? [],
   );

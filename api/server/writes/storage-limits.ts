@@ -97,6 +97,7 @@ export class StorageLimits {
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
+  onCharge: (namespace: string, bytes: number) => void = () => {};
 
   constructor(
     { cache, grants, clock }: { cache: WatchCache; grants: Pick<Grants, 'of'>; clock: Clock },
@@ -138,6 +139,24 @@ export class StorageLimits {
   charge({ user, kind, key, bytes }: SizedWrite): void {
     if (!kind.namespaced || isAdmin(user) || isSystemComponent(user)) return;
     const { namespace = '' } = splitKey(key);
+    this.chargeNamespace(namespace, bytes);
+    this.onCharge(namespace, bytes);
+  }
+
+  /** How far each namespace's writes are ahead of its rate. The processes of an API server share these times. */
+  get backlogs(): [namespace: string, ms: number][] {
+    const nowMs = this.#clock.monotonicMs();
+    return [...this.#busyUntilMs].flatMap(([name, untilMs]) =>
+      untilMs > nowMs ? [[name, untilMs - nowMs]] : [],
+    );
+  }
+
+  adopt(backlogs: StorageLimits['backlogs']): void {
+    this.#busyUntilMs.clear();
+    for (const [namespace, ms] of backlogs) this.#busyUntilMs.set(namespace, this.#clock.monotonicMs() + ms);
+  }
+
+  chargeNamespace(namespace: string, bytes: number): void {
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
     // Once the namespace has used up its burst allowance, do not count further writes against its rate limit.
