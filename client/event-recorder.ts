@@ -95,6 +95,8 @@ const maxTries = 8;
  * so that events do not slow down more important requests.
  */
 const batchIntervalMs = 500;
+/** With this many queued events, batches follow each other without a pause, because the queue would soon overflow. */
+const urgentWaiting = 3072;
 const maxBatchSize = 100;
 
 export class EventRecorder {
@@ -191,6 +193,7 @@ export class EventRecorder {
         else if (!created.includes(entry)) await this.#write(entry);
         this.#queue.done(each);
       }
+      if (this.#queue.depth >= urgentWaiting && created.length > 0) continue;
       await sleep(this.#clock, batchIntervalMs, this.#ending.signal);
     }
   }

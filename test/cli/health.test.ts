@@ -60,7 +60,7 @@ async function startControllers(): Promise<void> {
     .add(deploymentController())
     .add(replicaSetController())
     .add(statefulSetController())
-    .add(endpointsController)
+    .add(endpointsController())
     .add(ingressController())
     .add(jobAlertController)
     .add(

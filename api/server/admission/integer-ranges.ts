@@ -27,7 +27,8 @@ export function admitIntegerRanges({ served }: Call, object: AnyObject, old: Any
   const message = messageNameOf(String(object.apiVersion), String(object.kind));
   if (message === undefined) return;
   const check = new RangeCheck(old);
-  check.message(message, object);
+  // A status write shares its spec with the stored object, whose values are never refused.
+  check.message(message, old && object.spec === old.spec ? { ...object, spec: undefined } : object);
   if (check.causes.length > 0) throw invalidError(served.kind, object.metadata.name, check.causes);
 }
 

@@ -97,13 +97,19 @@ interface AllocationGroup {
  */
 export function readAllocation(record: AllocationRecord | PlannedRecord | undefined): Allocation {
   if (!record) return { tasks: {} };
-  if ('allocation' in record) return { ...record.allocation, tasks: { ...record.allocation.tasks } };
+  if ('allocation' in record) return { ...record.allocation, tasks: taskTable(record.allocation.tasks) };
   // The stored record has two possible fields for tasks, so read both. `alike` holds groups of tasks that
   // have equal resource allocations. `tasks` holds one entry per task, and was written by older Gantry
   // versions.
-  const { alike = [], tasks = {}, ...rest } = JSON.parse(record.value.toString()) as WrittenAllocation;
+  const { alike = [], tasks: single, ...rest } = JSON.parse(record.value.toString()) as WrittenAllocation;
+  const tasks = taskTable(single);
   for (const { held, tasks: keys } of alike) for (const key of keys) tasks[key] = held;
   return { tasks, ...rest };
+}
+
+/** V8 keeps an object without a prototype as a hash table. Otherwise it would build a hidden class for each task. */
+function taskTable(tasks: Allocation['tasks'] | undefined): Allocation['tasks'] {
+  return Object.assign(Object.create(null), tasks);
 }
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
@@ -274,7 +280,8 @@ export function allocationWrite(
  */
 export function withoutTask(allocation: Allocation, key: string): Allocation | undefined {
   if (!Object.hasOwn(allocation.tasks, key)) return undefined;
-  const { [key]: _gone, ...tasks } = allocation.tasks;
+  const tasks = taskTable(allocation.tasks);
+  delete tasks[key];
   return { ...allocation, tasks };
 }
 

@@ -83,6 +83,18 @@ export function decideEndpoints(
   ];
 }
 
+/** Returns whether an action changes the endpoints that may receive traffic. */
+export function affectsTraffic(action: Action): boolean {
+  const targetsOf = ({ endpoints, ports }: Pick<EndpointSlice, 'endpoints' | 'ports'>): unknown[] =>
+    endpoints
+      .filter(({ conditions }) => conditions?.ready !== false || conditions.serving)
+      .map((each) => [each, ports]);
+  return !sameJson(
+    action.do === 'create' ? [] : targetsOf(action.slice),
+    action.do === 'delete' ? [] : targetsOf(action),
+  );
+}
+
 function hasLabels({ labels: wanted }: SliceOwner, labels: Readonly<Record<string, string>> = {}): boolean {
   return Object.entries(wanted).every(([key, value]) => labels[key] === value);
 }

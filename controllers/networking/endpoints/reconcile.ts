@@ -21,6 +21,7 @@ import { taskAddresses } from '../../../api/kinds/tasks/task-address.ts';
 import { taskHostPorts } from '../../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject, keyOf, ownerReference } from '../../../api/meta/object-meta.ts';
+import type { ControllerDefinition, Result } from '../../../client/controller.ts';
 import {
   type Caches,
   controller,
@@ -37,7 +38,8 @@ import {
   selectorIndex,
   selectorKeysOf,
 } from '../../toolkit/label-index.ts';
-import { decideEndpoints, type SliceOwner } from './decide.ts';
+import { ProgressLimiter } from '../../toolkit/progress-limiter.ts';
+import { affectsTraffic, decideEndpoints, type SliceOwner } from './decide.ts';
 import {
   desiredEndpointGroups,
   desiredJobEndpointGroups,
@@ -60,35 +62,41 @@ const bySharedNode = 'node whose network it uses';
 const byPrefix = 'name prefix';
 const concurrency = 16;
 
-export const endpointsController = controller(Service)
-  .watches(EndpointSlice, serviceOfSlice)
-  .reads(Node)
-  .watches(Task, affectedServices, whenEndpointFieldsChange)
-  .watches(Job, servicesOfJob, whenTrafficLimitChanges)
-  .index(Task, bySharedNode, sharedNodeOf)
-  .index(Task, labelIndex, labelKeysOf)
-  .index(Service, selectorIndex, (service) => selectorKeysOf(service, service.spec.selector))
-  .index(EndpointSlice, byPrefix, prefixesOf)
-  .watches(
-    Endpoints,
-    (endpoints) => [keyOf(endpoints)],
-    ({ object }) => isUserManaged(object.metadata),
-  )
-  .options({ name: 'endpoints', gatherMs, concurrency })
-  .reconcile(reconcileService);
+export function endpointsController(): ControllerDefinition {
+  const limiter = new ProgressLimiter();
+  return controller(Service)
+    .watches(EndpointSlice, serviceOfSlice)
+    .reads(Node)
+    .watches(Task, affectedServices, whenEndpointFieldsChange)
+    .watches(Job, servicesOfJob, whenTrafficLimitChanges)
+    .index(Task, bySharedNode, sharedNodeOf)
+    .index(Task, labelIndex, labelKeysOf)
+    .index(Service, selectorIndex, (service) => selectorKeysOf(service, service.spec.selector))
+    .index(EndpointSlice, byPrefix, prefixesOf)
+    .watches(
+      Endpoints,
+      (endpoints) => [keyOf(endpoints)],
+      ({ object }) => isUserManaged(object.metadata),
+    )
+    .options({ name: 'endpoints', gatherMs, concurrency })
+    .reconcile((service, context) => reconcileService(service, context, limiter));
+}
 
-export const jobEndpointsController = controller(Job)
-  .when(
-    (change) =>
-      generationChanged(change) ||
-      change.object.spec.distributed !== undefined ||
-      whenTrafficLimitChanges(change),
-  )
-  .owns(EndpointSlice)
-  .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
-  .index(EndpointSlice, byPrefix, prefixesOf)
-  .options({ name: 'job-endpoints', gatherMs, concurrency })
-  .reconcile(reconcileJob);
+export function jobEndpointsController(): ControllerDefinition {
+  const limiter = new ProgressLimiter();
+  return controller(Job)
+    .when(
+      (change) =>
+        generationChanged(change) ||
+        change.object.spec.distributed !== undefined ||
+        whenTrafficLimitChanges(change),
+    )
+    .owns(EndpointSlice)
+    .watches(Task, jobWithTaskNames, whenEndpointFieldsChange)
+    .index(EndpointSlice, byPrefix, prefixesOf)
+    .options({ name: 'job-endpoints', gatherMs, concurrency })
+    .reconcile((job, context) => reconcileJob(job, context, limiter));
+}
 
 /** Indexes a slice by the prefix of its name, and by the name prefix of the Service or job in its labels. */
 function prefixesOf({ metadata: { namespace, name, labels = {} } }: EndpointSlice): string[] {
@@ -156,9 +164,13 @@ function endpointFields(task: Task): unknown {
   ];
 }
 
-type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events'>;
+type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events' | 'key' | 'clock'>;
 
-async function reconcileService(service: Service, context: Context): Promise<undefined> {
+async function reconcileService(
+  service: Service,
+  context: Context,
+  limiter: ProgressLimiter,
+): Promise<Result | undefined> {
   const { cache, client } = context;
   const { name, namespace = '', deletionTimestamp } = service.metadata;
   if (deletionTimestamp !== undefined) return;
@@ -175,7 +187,9 @@ async function reconcileService(service: Service, context: Context): Promise<und
     groups,
     cache(EndpointSlice).by(byPrefix, `${namespace}/${name}`),
   );
-  await writeSlices({ client, namespace }, actions);
+  const postponed = limiter.postpone(context, actions.length > 0 && !actions.some(affectsTraffic));
+  if (!postponed) await writeSlices({ client, namespace }, actions);
+  return postponed;
 }
 
 type DesiredSlices = Pick<SliceOwner, 'reference' | 'labels' | 'hostAliases'> & { groups: EndpointGroup[] };
@@ -250,7 +264,12 @@ function hasTaskNames(job: Job): boolean {
   return type !== 'Batch' || gang !== undefined || hasPorts;
 }
 
-async function reconcileJob(job: Job, { cache, client }: Context): Promise<undefined> {
+async function reconcileJob(
+  job: Job,
+  context: Context,
+  limiter: ProgressLimiter,
+): Promise<Result | undefined> {
+  const { cache, client } = context;
   const { name, namespace = '', uid, deletionTimestamp } = job.metadata;
   if (deletionTimestamp !== undefined) return;
   const labels = { [jobNameLabel]: name, [managedByLabel]: sliceManagers.job };
@@ -265,5 +284,10 @@ async function reconcileJob(job: Job, { cache, client }: Context): Promise<undef
     groups,
     slices,
   );
-  await writeSlices({ client, namespace }, actions);
+  // Clients reach the Pods of a Deployment through its Service, so their task names can wait during a burst.
+  const canWait =
+    job.spec.update.replicaSets !== undefined || !(job.spec.distributed || actions.some(affectsTraffic));
+  const postponed = limiter.postpone(context, actions.length > 0 && canWait);
+  if (!postponed) await writeSlices({ client, namespace }, actions);
+  return postponed;
 }

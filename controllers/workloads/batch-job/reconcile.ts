@@ -18,11 +18,11 @@ import {
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
+import { ProgressLimiter, sameConditionsHold } from '../../toolkit/progress-limiter.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../kubernetes/owned.ts';
 import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../kubernetes/pod-ownership.ts';
-import { ProgressLimiter, sameConditionsHold } from '../kubernetes/progress-limiter.ts';
 import {
   allNodesSupportNetworks,
   networksIndex,

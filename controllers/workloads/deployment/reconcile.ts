@@ -21,6 +21,7 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
+import { ProgressLimiter, sameConditionsHold } from '../../toolkit/progress-limiter.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import {
   adoptersOf,
@@ -31,7 +32,6 @@ import {
   workloadSelectorKeys,
 } from '../kubernetes/adoption.ts';
 import { selectorOf } from '../kubernetes/pod-ownership.ts';
-import { ProgressLimiter, sameConditionsHold } from '../kubernetes/progress-limiter.ts';
 import { withReplicaFailure } from '../kubernetes/replica-failure.ts';
 import { workloadOptions } from '../kubernetes/workload-controller.ts';
 import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';

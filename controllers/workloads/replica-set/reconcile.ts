@@ -26,6 +26,7 @@ import {
 import { sameJson } from '../../../lib/json.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
 import { selectorIndex } from '../../toolkit/label-index.ts';
+import { ProgressLimiter, sameConditionsHold, sooner } from '../../toolkit/progress-limiter.ts';
 import { statusBody } from '../../toolkit/writes.ts';
 import { currentReplicaSet } from '../deployment/revisions.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
@@ -38,7 +39,6 @@ import {
   orphansOf,
   syncPodOwnership,
 } from '../kubernetes/pod-ownership.ts';
-import { ProgressLimiter, sameConditionsHold, sooner } from '../kubernetes/progress-limiter.ts';
 import { networksIndex, networksOf } from '../kubernetes/related-objects.ts';
 import { creationFailure, withReplicaFailure } from '../kubernetes/replica-failure.ts';
 import { whenFactsChange, workloadOptions } from '../kubernetes/workload-controller.ts';

@@ -170,7 +170,7 @@ export class ServiceCluster {
       .add(deploymentController())
       .add(replicaSetController())
       .add(queueController)
-      .add(endpointsController);
+      .add(endpointsController());
     runtime.add(releaseController({ allowed: addressRanges('127.0.0.1/32') }));
     const started = runtime.start();
     await cluster.until(() => runtime.hasSynced);

@@ -1,14 +1,14 @@
 /**
- * Limits the rate of a controller's status writes that only report progress, such as one more pending pod.
+ * Limits the rate of a controller's writes that only report progress, such as one more pending pod.
  * When thousands of workloads change at once, most of these would be overwritten within seconds (design 0089).
  *
  * Invariant: no write is postponed by more than `maxDelayMs`, or because of writes in another namespace. The
  * state affects only timing.
  */
-import type { Condition } from '../../../api/meta/conditions.ts';
-import { splitKey } from '../../../api/meta/object-meta.ts';
-import type { ReconcileContext, Result } from '../../../client/controller.ts';
-import { RecentMap } from '../../../lib/recent-map.ts';
+import type { Condition } from '../../api/meta/conditions.ts';
+import { splitKey } from '../../api/meta/object-meta.ts';
+import type { ReconcileContext, Result } from '../../client/controller.ts';
+import { RecentMap } from '../../lib/recent-map.ts';
 
 const burst = 50;
 const intervalMs = 100;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { ProgressLimiter } from '../../../../controllers/workloads/kubernetes/progress-limiter.ts';
-import { VirtualClock } from '../../../../lib/clock.ts';
+import { ProgressLimiter } from '../../../controllers/toolkit/progress-limiter.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 test('progress beyond a burst waits for at most 10 seconds, and a result never waits', async () => {
   const [limiter, clock] = [new ProgressLimiter(), new VirtualClock()];
