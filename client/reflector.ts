@@ -211,13 +211,14 @@ export class Reflector<T extends KubeObject> {
 
   /**
    * Returns how long an agent of a large cluster waits before it reconnects. All watches of a client get the same
-   * delay, because they share a connection. The minimum, a sixth of the period, lets lease renewals go first.
+   * delay, because they share a connection. The first tenth of the period is left to the leaders' renewals, and the last
+   * tenth to opening the watches.
    */
   #reconnectDelayMs(): number {
     const { client } = this.#options;
     const spreadMs = client.spreadMs?.() ?? 0;
     if (spreadMs === 0) return 0;
-    const share = reconnectShares.get(client) ?? (1 + 5 * this.#random.next()) / 6;
+    const share = reconnectShares.get(client) ?? (1 + 8 * this.#random.next()) / 10;
     reconnectShares.set(client, share);
     return share * spreadMs;
   }

@@ -22,12 +22,14 @@ import { allDone } from '../lib/all-done.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { InFlightLimit } from '../lib/in-flight-limit.ts';
 import { Loop } from '../lib/loop.ts';
+import { systemRandom } from '../lib/random.ts';
 import { type Action, decideNode } from './decide-node.ts';
 import { ImagePuller } from './images/image-puller.ts';
 import type { KnownCluster } from './known-cluster.ts';
 import { runtimeTypeOf } from './runtime/oci/runtimes/runtime-types.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import type { TaskProbeCounts } from './stats/probe-metrics.ts';
+import { UsageBudget } from './stats/usage-budget.ts';
 import { shouldReportUsage } from './stats/usage-report.ts';
 import { type Eviction, liveCid, newRecord, type TaskRecord } from './task/task-record.ts';
 import type { TaskRecords } from './task/task-records.ts';
@@ -38,6 +40,8 @@ import { ConfigSource } from './volumes/config-source.ts';
 import { removeStrayDirectories } from './volumes/task-directory.ts';
 
 export interface AgentOptions extends ReportOptions {
+  /** Returns the mean time between two usage reports that the API servers ask for, or 0. */
+  usageGapMs?: () => number;
   runtime: Runtime;
   records: TaskRecords;
   /** The image puller. The default puller uses only the node's local image directory. */
@@ -61,6 +65,7 @@ const strayIntervalMs = 600_000;
 export class NodeAgent {
   readonly #options: AgentOptions;
   readonly #clock: Clock;
+  readonly #usageBudget = new UsageBudget(systemRandom.next());
   readonly #configs: ConfigSource;
   readonly #images: ImagePuller;
   readonly #tasks: Informer<Task>;
@@ -227,11 +232,13 @@ export class NodeAgent {
    * agent has measured the tasks' usage.
    */
   usageChanged(): void {
-    for (const { uid, task } of this.records) {
+    const due = [...this.records].filter(({ uid, task: { status } }) => {
       const usage = this.#options.usageOf?.(uid);
-      if (usage && !isTerminal(task.status.phase) && shouldReportUsage(task.status.usage, usage))
-        this.#reports.add(uid);
-    }
+      return usage && !isTerminal(status.phase) && shouldReportUsage(status.usage, usage);
+    });
+    const gapMs = this.#options.usageGapMs?.() ?? 0;
+    for (const { uid } of this.#usageBudget.take(due, gapMs, this.#clock.monotonicMs()))
+      this.#reports.add(uid);
   }
 
   /**

@@ -219,6 +219,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     logger,
     records: new TaskRecords(flags.rootDirectory, logger),
     usageOf: (uid) => resources.usage.statusOf(uid),
+    usageGapMs: () => knownServers(config).usageGapMs,
   });
   resources.usage.onSample(() => {
     agent.usageChanged();

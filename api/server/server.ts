@@ -15,6 +15,7 @@ import type { AnyKind } from '../kinds/define-kind.ts';
 import { names } from '../kinds/names.ts';
 import { formatSpread, spreadHeader } from '../kinds/nodes/agent-spread.ts';
 import { formatLeaseSeconds, leaseHeader } from '../kinds/nodes/lease-duration.ts';
+import { formatUsageGap, usageHeader } from '../kinds/nodes/usage-pace.ts';
 import { serversHeader } from '../kinds/services/servers-header.ts';
 import type { Validity } from '../meta/certificates/certificate.ts';
 import type { DropReason } from '../meta/dropped-connection.ts';
@@ -313,7 +314,12 @@ function setServersHeader({ headers }: ApiRequest, response: ApiResponse, server
 function setPaceHeaders({ certificate }: ApiRequest, response: ApiResponse, cache: WatchCache): void {
   if (!certificate?.organizations.includes(groupNames.nodes)) return;
   const nodes = cache.kind(names.Node).size;
-  const [spread, leaseSeconds] = [formatSpread(nodes), formatLeaseSeconds(nodes)];
+  const [spread, leaseSeconds, usageGap] = [
+    formatSpread(nodes),
+    formatLeaseSeconds(nodes),
+    formatUsageGap(nodes),
+  ];
+  if (usageGap) response.headers[usageHeader] = usageGap;
   if (leaseSeconds) response.headers[leaseHeader] = leaseSeconds;
   if (spread) response.headers[spreadHeader] = spread;
 }

@@ -28,6 +28,7 @@ import {
 } from '../kit/scale/population.ts';
 import { progress, reach } from '../kit/scale/progress.ts';
 import { latencyTable, meterProcesses, trafficTable } from '../kit/scale/results.ts';
+import { createServices, services } from '../kit/scale/services.ts';
 import { type AgentSettings, agentWatches } from '../kit/scale/simulated-agent.ts';
 import { UserLoad } from '../kit/scale/user-load.ts';
 import { formatTable, type Table } from '../kit/table.ts';
@@ -56,6 +57,7 @@ export async function run(args: string[]): Promise<Table[]> {
     fleet = new AgentFleet({ ...settings, nodes, servers, authority: await ensureCa(cell.pkiDirectory) });
     const pods = await buildFirstBlock(cell, settings.podsPerNode);
     await copyFirstBlock(cell, blocks);
+    await createServices(cell.client);
     await startDecidingParts(cell);
     const load = new UserLoad({ client: cell.client, blocks, pods, churn: settings.churn });
     return await measure({ cell, fleet, load }, settings);
@@ -158,7 +160,8 @@ function notesOf(settings: Settings): string[] {
     `Each node opens ${watches} of a real agent's ${agentWatches} watches.`,
     `Users delete ${churn} Pods per second. Users, controllers and the scheduler use the server that survives.`,
     'The real components built the first namespace and its nodes. The others were copied in etcd, which has one member.',
-    'Not simulated: containers, Services, network policies, volumes, node subnets, node status and usage reports,',
-    "agents' Events, token requests, reads of ConfigMaps and Secrets, metrics scrapes, and network delay.",
+    `There are ${services.count} Services of ${services.endpoints} endpoints, and one changes every ${services.changeEveryMs / 1000} s.`,
+    "Not simulated: containers, the Pods' own EndpointSlices, network policies, volumes, node subnets, agents' Events,",
+    'token requests, reads of ConfigMaps and Secrets, metrics scrapes, and network delay.',
   ];
 }

@@ -7,8 +7,9 @@
  */
 
 import { Readable } from 'node:stream';
-import { parseSpread, spreadHeader, timeoutExtensionMs } from '../../api/kinds/nodes/agent-spread.ts';
+import { parseSpread, spreadHeader } from '../../api/kinds/nodes/agent-spread.ts';
 import { leaseHeader, parseLeaseSeconds } from '../../api/kinds/nodes/lease-duration.ts';
+import { parseUsageGap, usageHeader } from '../../api/kinds/nodes/usage-pace.ts';
 import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
@@ -95,6 +96,7 @@ export class FailoverTransport implements Transport {
         if (isAble || !mayRepeat || server === servers.at(-1)) {
           this.#servers.spreadMs = parseSpread(answer.headers[spreadHeader]);
           this.#servers.leaseSeconds = parseLeaseSeconds(answer.headers[leaseHeader]);
+          this.#servers.usageGapMs = parseUsageGap(answer.headers[usageHeader]);
           await this.#servers.learn(answer.headers[serversHeader]);
           return answer;
         }
@@ -121,7 +123,7 @@ export class FailoverTransport implements Transport {
       ...this.#options,
       server,
       probeTimeout: this.#probeTimeout,
-      spreadMs: () => timeoutExtensionMs(this.#servers.spreadMs),
+      spreadMs: () => this.#servers.spreadMs,
       onUnresponsive: () => this.#servers.leave(server),
     });
     this.#links.set(server, link);

@@ -41,7 +41,7 @@ export interface HttpServerOptions {
  * The keep-alive timeout is longer than a typical metrics scrape interval, so that a monitoring system can
  * reuse its connection.
  */
-const keepAliveTimeout = 72_000;
+export const keepAliveTimeout = 72_000;
 /**
  * The maximum length of a URL path parameter. It equals the header size limit of Node.js, so in practice only
  * that limit applies.

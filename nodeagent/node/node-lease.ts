@@ -8,7 +8,6 @@
  * duration has passed without a renewal.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
-import { timeoutExtensionMs } from '../../api/kinds/nodes/agent-spread.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import {
   announcerTimeoutSeconds,
@@ -111,10 +110,7 @@ export class NodeLease {
       // An attempt times out when the next one is due. In a large cluster, the timeout must also cover the backlog of
       // TLS handshakes after a failover, or every agent would give up before the server completes its handshake.
       const isRetry = this.#lease === undefined;
-      const timeoutMs = Math.max(
-        pauseMs,
-        timeoutExtensionMs(options.client.spreadMs?.()) / (isRetry ? 1 : 3),
-      );
+      const timeoutMs = Math.max(pauseMs, (options.client.spreadMs?.() ?? 0) / (isRetry ? 1 : 3));
       const deadline = clock.after(timeoutMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
       return Math.min(pauseMs, intervalMs());

@@ -185,7 +185,7 @@ function reclaimableOf(
  * How often lastHeartbeatTime is updated. The Lease is the real heartbeat, so more frequent updates would
  * only add writes.
  */
-const heartbeatMs = 5 * 60_000;
+export const heartbeatMs = 5 * 60_000;
 
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};

@@ -237,7 +237,7 @@ describe('an informer', () => {
     const startsMs: number[] = [];
     const client: Client = {
       ...new FakeCluster(clock).client,
-      spreadMs: () => 60_000,
+      spreadMs: () => 30_000,
       watch(_resource, { signal, sparseBookmarks }) {
         if (sparseBookmarks) startsMs.push(clock.monotonicMs());
         return idleWatch(signal!);
@@ -254,7 +254,7 @@ describe('an informer', () => {
     );
     await clock.advance(270_000);
     expect(startsMs).toHaveLength(6);
-    expect(startsMs[3]! - startsMs[0]!).toBeGreaterThan(210_000);
+    expect(startsMs[3]! - startsMs[0]!).toBeGreaterThan(203_000);
     expect(startsMs[5]! - startsMs[3]!).toBeLessThan(500);
     for (const informer of informers) await informer.stop();
   });

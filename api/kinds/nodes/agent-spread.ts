@@ -5,23 +5,15 @@
  */
 export const spreadHeader = 'gantry-spread-ms';
 
-/** The period grows by `atFirst` per node up to `maxExtensionMs`, but is never below `atLeast` per node. */
-const msPerNode = { atFirst: 60, atLeast: 12 };
-const maxSpreadMs = 60_000;
-const maxExtensionMs = 30_000;
+const msPerNode = 60;
+const maxSpreadMs = 30_000;
 /** With up to this many nodes, the header is not sent, because the jitter that every client applies is enough. */
-const smallClusterNodes = 100;
+export const smallClusterNodes = 100;
 
 /** Returns the header's value, or undefined if a cluster of this size needs none. */
 export function formatSpread(nodes: number): string | undefined {
   if (nodes <= smallClusterNodes) return undefined;
-  const spreadMs = Math.max(timeoutExtensionMs(nodes * msPerNode.atFirst), nodes * msPerNode.atLeast);
-  return String(Math.min(spreadMs, maxSpreadMs));
-}
-
-/** Returns the part of the period that lengthens an agent's timeouts. */
-export function timeoutExtensionMs(spreadMs = 0): number {
-  return Math.min(spreadMs, maxExtensionMs);
+  return String(Math.min(nodes * msPerNode, maxSpreadMs));
 }
 
 /** Parses the value of `spreadHeader` into milliseconds. Returns 0 if the value is missing or invalid. */

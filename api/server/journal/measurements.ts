@@ -8,8 +8,10 @@
 
 import { Loop } from '../../../lib/loop.ts';
 import { type MeasurementScope, usageScopes } from '../../kinds/history/measurements.ts';
+import { names } from '../../kinds/names.ts';
+import { smallClusterNodes } from '../../kinds/nodes/agent-spread.ts';
 import type { Backend } from '../call.ts';
-import { progressKey } from '../objects/keys.ts';
+import { measurementPrefix, progressKey } from '../objects/keys.ts';
 import { scanPrefix } from '../objects/scan-prefix.ts';
 import { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
@@ -34,6 +36,7 @@ import {
 import { takeSample } from './take-sample.ts';
 
 const minuteMs = 60_000;
+const claimSeconds = 3600;
 /**
  * The maximum number of objects whose metrics go into one value in the store. This limits the value's size to
  * a few hundred kilobytes.
@@ -97,12 +100,27 @@ export class MeasurementRecorder {
     const [before] = await this.#partsOf(fine, 'cluster', nowMs);
     const lastMs = before?.block.times.at(-1) ?? 0;
     if (Math.floor(lastMs / minuteMs) >= Math.floor(nowMs / minuteMs)) return;
+    if (this.#parts.cache.kind(names.Node).size > smallClusterNodes && !(await this.#claim(nowMs))) return;
     const sample = await takeSample(this.#parts);
     for (const thing of usageScopes) {
       const isFirst = await this.#append(fine, thing, nowMs, sample.get(thing) ?? new Map());
       if (!isFirst) return;
     }
     if (!before) await this.#keepSteps(nowMs);
+  }
+
+  /** Asking thousands of agents takes many seconds, in which the other API servers must not begin the same sample. */
+  async #claim(nowMs: number): Promise<boolean> {
+    const key = `${measurementPrefix}claims/${Math.floor(nowMs / minuteMs)}`;
+    const [value, leaseId] = [Buffer.alloc(0), await this.#expiry.lease(claimSeconds)];
+    const { succeeded } = await this.#writes.transact({
+      compares: [{ key, modRevision: 0 }],
+      operations: [
+        { type: 'put', key, value, leaseId },
+        { type: 'put', key: progressKey, value },
+      ],
+    });
+    return succeeded;
   }
 
   /**

@@ -16,7 +16,7 @@ import { taskRequests } from '../../kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
-import type { NodeSummary, Usage } from '../agents/node-summary.ts';
+import type { Usage } from '../agents/node-summary.ts';
 import type { Backend } from '../call.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { type Measured, rounded, type Sample } from './measured-block.ts';
@@ -60,14 +60,11 @@ export async function takeSample(
 ): Promise<Map<MeasurementScope, Sample>> {
   const { cache } = backend;
   const nodes = [...cache.kind(names.Node).list()].map((object) => object.fact(readNode));
-  const [summaries, traffic] = await Promise.all([summariesOf(backend, nodes), sampleTraffic(backend)]);
-  const usage = new Map(
-    [...summaries.values()].flatMap(({ pods }) => pods.map((pod) => [pod.podRef.uid, pod])),
-  );
+  const [usage, traffic] = await Promise.all([usageOn(backend, nodes), sampleTraffic(backend)]);
   const sums = new Sums();
   for (const node of nodes) {
     const { name } = node.metadata;
-    const measured = { ...usedOf(summaries.get(name)?.node), ...allocatableOf(node) };
+    const measured = { ...usage.nodes.get(name), ...allocatableOf(node) };
     sums.add('node', name, measured);
     if (isConditionTrue(node.status.conditions, 'Ready')) sums.add('cluster', clusterKey, measured);
   }
@@ -81,7 +78,7 @@ export async function takeSample(
     if (runningUid === undefined) return;
     // Do not add the task's measured usage to the cluster and node totals, because the usage that the node
     // reports already includes it.
-    const used = usedOf(usage.get(runningUid));
+    const used = usage.tasks.get(runningUid) ?? {};
     for (const [thing, key] of groups) sums.add(thing, key, used);
     if (tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
   });
@@ -163,16 +160,18 @@ function usedOf({ cpu, memory }: Partial<Usage> = {}): Measured {
   return { cpu: cpu.usageNanoCores / 1e6, memory: memory.workingSetBytes };
 }
 
-async function summariesOf(
+/** Returns the usage of the nodes by name, and of their tasks by UID. */
+async function usageOn(
   { summaries }: Pick<Backend, 'summaries'>,
   nodes: readonly Node[],
-): Promise<Map<string, NodeSummary>> {
-  const found = new Map<string, NodeSummary>();
+): Promise<Record<'nodes' | 'tasks', Map<string, Measured>>> {
+  const found = { nodes: new Map<string, Measured>(), tasks: new Map<string, Measured>() };
   if (!summaries) return found;
   const real = nodes.filter(({ metadata }) => metadata.labels?.[simulatedLabel] === undefined);
   await mapConcurrently(real, nodesAtOnce, async (node) => {
     const summary = await summaries.of(node);
-    if (summary) found.set(node.metadata.name, summary);
+    found.nodes.set(node.metadata.name, usedOf(summary?.node));
+    for (const pod of summary?.pods ?? []) found.tasks.set(pod.podRef.uid, usedOf(pod));
   });
   return found;
 }

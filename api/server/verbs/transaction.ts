@@ -38,15 +38,8 @@ export async function postTransaction(
   request: ApiRequest,
   { body, user, handle }: { body: unknown; user: User; handle: Handle },
 ): Promise<ApiResponse> {
-  if (user.name === componentNames.controllers && isJsonObject(body) && Array.isArray(body['requests'])) {
-    const given = body['requests'];
-    const responses = operationsOf({ operations: given }).map(async (operation, at) => {
-      const part = partOf(request, { ...operation, body: Buffer.from(String(given[at].text)) });
-      const { status, headers, body: bytes } = await handle(backend, part);
-      return { status, headers, text: String(bytes) };
-    });
-    return jsonResponse(200, { responses: await Promise.all(responses) });
-  }
+  if (user.name === componentNames.controllers && isJsonObject(body) && Array.isArray(body['requests']))
+    return postGroup(body['requests'], (operation) => handle(backend, partOf(request, operation)));
   const operations = operationsOf(body);
   const joint = new JointTransaction(backend.writes, operations.length);
   const within = {
@@ -69,6 +62,22 @@ export async function postTransaction(
   const objects = answers.flatMap((answer) => [comma, answer.body as Buffer]).slice(1);
   const warnings = limitedWarningHeaders(answers.flatMap(({ headers }) => headers['warning'] ?? []));
   return bytesResponse(200, Buffer.concat([Buffer.from(head), ...objects, Buffer.from(']}')]), warnings);
+}
+
+async function postGroup(
+  requests: { text: unknown }[],
+  handle: (operation: Operation) => Promise<ApiResponse>,
+): Promise<ApiResponse> {
+  const answers = await Promise.all(
+    operationsOf({ operations: requests }).map((operation, at) =>
+      handle({ ...operation, body: Buffer.from(String(requests[at]!.text)) }),
+    ),
+  );
+  // A client moves to another server only if the whole request fails. With 504, a write may have happened.
+  if (answers.every(({ status }) => status === 503 || status === 504))
+    return answers.find(({ status }) => status === 504) ?? answers[0]!;
+  const responses = answers.map(({ status, headers, body }) => ({ status, headers, text: String(body) }));
+  return jsonResponse(200, { responses });
 }
 
 function partOf(request: ApiRequest, operation: Operation): ApiRequest {

@@ -39,7 +39,7 @@ const ringBytes = { min: 8 << 20, perObject: 1024, max: 32 << 20 };
 export const expireEventsEveryMs = 15_000;
 /** Events expire at each of these ages, except for the newest, so a watch of a quiet kind can resume after any time. */
 const expiries = [
-  // Covers an agent that waits 45 s for a silent server, and then up to 60 s for its turn to reconnect.
+  // Covers an agent that waits 45 s for a silent server, and then up to 30 s for its turn to reconnect.
   { afterMs: 120_000, newest: 1000 },
   // Without this, each kind that changes a few times a minute would add to the server's memory for hours.
   { afterMs: 600_000, newest: 100 },

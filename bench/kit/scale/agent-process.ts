@@ -4,14 +4,16 @@
  */
 
 import { once } from 'node:events';
-import { Socket } from 'node:net';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import tls from 'node:tls';
 import { issueCertificate, type KeyPair } from '../../../api/server/access/pki.ts';
+import { keepAliveTimeout } from '../../../client/transport/http-server.ts';
 import type { HttpsTransportOptions } from '../../../client/transport/https-transport.ts';
 import { multiplexed } from '../../../client/transport/multiplexed-transport.ts';
 import type { Transport, TransportHead, TransportRequest } from '../../../client/transport/transport.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
-import { type AgentSettings, startAgent } from './simulated-agent.ts';
+import { type AgentEndpoint, type AgentSettings, startAgent } from './simulated-agent.ts';
 
 export interface Assignment extends AgentSettings {
   nodes: string[];
@@ -27,6 +29,8 @@ export interface Activity {
   connections: number;
   lists: number;
   probes: number;
+  statuses: number;
+  summaries: number;
   /** The durations of lease renewals. One that failed counts with the time until it did. */
   renewalsMs: number[];
 }
@@ -58,7 +62,16 @@ const acceptedByFirst = new Set<string>();
 function activity(): Activity {
   const second = Math.floor(systemClock.now() / 1000);
   if (activities.at(-1)?.second !== second)
-    activities.push({ second, requests: 0, connections: 0, lists: 0, probes: 0, renewalsMs: [] });
+    activities.push({
+      second,
+      requests: 0,
+      connections: 0,
+      lists: 0,
+      probes: 0,
+      statuses: 0,
+      summaries: 0,
+      renewalsMs: [],
+    });
   return activities.at(-1)!;
 }
 
@@ -93,6 +106,7 @@ async function count<T extends TransportHead>(
   const startMs = performance.now();
   try {
     const response = await pending;
+    if (response.status === 200 && path.includes('/status')) activity().statuses++;
     if (response.status === 200 && (isRenewal || path.includes('watch=true'))) {
       const id = `${headers['user-agent']} ${path.split('resourceVersion=')[0]}`;
       accepted.add(id);
@@ -102,6 +116,30 @@ async function count<T extends TransportHead>(
   } finally {
     if (isRenewal) activity().renewalsMs.push(performance.now() - startMs);
   }
+}
+
+const endpoints = new Map<number | undefined, AgentEndpoint>();
+const serving = await issueCertificate(authority, {
+  commonName: 'agents',
+  hosts: ['127.0.0.1'],
+  usage: 'server',
+  days: 1,
+});
+const summaries = createHttpsServer(
+  { cert: serving.certPem, key: serving.keyPem, ca: authority.certPem, requestCert: true, keepAliveTimeout },
+  ({ socket }, response) => {
+    activity().summaries++;
+    response.end(endpoints.get(socket.localPort)?.summary?.());
+  },
+);
+
+/** Each agent has its own port, so that an API server needs a connection to each. */
+async function openEndpoint(): Promise<AgentEndpoint> {
+  const server = createServer((socket) => summaries.emit('connection', socket)).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const endpoint = { port: (server.address() as AddressInfo).port };
+  endpoints.set(endpoint.port, endpoint);
+  return endpoint;
 }
 
 const pairs: KeyPair[] = [];
@@ -121,7 +159,7 @@ for (const [at, { certPem, keyPem }] of pairs.entries()) {
   startAgent(
     nodes[at]!,
     { server: servers[at % servers.length]!, servers, namespace: 'default', ...identity },
-    { ...settings, openTransport: observed },
+    { ...settings, openTransport: observed, endpoint: await openEndpoint() },
   );
   while (at + 1 - accepted.size / (settings.watches + 1) > connectingAtOnce) await sleep(systemClock, 5);
 }

@@ -3,7 +3,7 @@
  * the nodes that run them. The other blocks are renamed copies of its store entries, which cost far less.
  */
 import { names } from '../../../api/kinds/names.ts';
-import { simulatedLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import { Deployment, type Job, Namespace, Node, Pod } from '../../../api/kinds/resources.ts';
 import { kindPrefix, registryPrefix } from '../../../api/server/objects/keys.ts';
 import { openStore } from '../../../api/store/open-store.ts';
@@ -63,7 +63,7 @@ export async function availablePods(client: Client): Promise<number> {
 }
 
 async function createNode(client: Client, name: string, zone: string): Promise<void> {
-  const labels = { [simulatedLabel]: 'true', 'kubernetes.io/hostname': name, [zoneLabel]: zone };
+  const labels = { 'kubernetes.io/hostname': name, [zoneLabel]: zone };
   await client.create(Node, { metadata: { name, labels } });
   const capacity = { cpu: '32', memory: '128Gi', pods: '110' };
   const status = { capacity, allocatable: capacity, conditions: [{ type: 'Ready', status: 'True' }] };

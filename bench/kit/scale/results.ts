@@ -43,6 +43,8 @@ export function trafficTable(phase: string, agents: readonly Activity[]): Table 
     connections: 'connection attempts',
     lists: 'relists',
     probes: 'liveness probes',
+    statuses: 'status writes of nodes and tasks',
+    summaries: 'usage summaries served',
   };
   const rows = Object.entries(titles).map(([field, title]) => {
     const bySecond = new Map<number, number>();

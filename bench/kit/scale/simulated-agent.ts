@@ -25,12 +25,19 @@ import { silentLogger as logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { NodeLease } from '../../../nodeagent/node/node-lease.ts';
 import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
+import { reportLoops, summaryOf } from './node-reports.ts';
 
 export interface AgentSettings {
   /** By default, the API servers choose the duration. */
   leaseSeconds?: number | undefined;
   /** How many of a real agent's watches to open. The first is that of the node's tasks. */
   watches: number;
+}
+
+/** The port at which the API servers ask an agent for its usage. An agent without one reports no usage or status. */
+export interface AgentEndpoint {
+  port: number;
+  summary?: () => string;
 }
 
 function otherWatches(node: string): { resource: Resource<KubeObject>; scope?: Scope }[] {
@@ -53,7 +60,11 @@ export const agentWatches: number = 1 + otherWatches('').length;
 export function startAgent(
   node: string,
   config: ClusterConfig,
-  { openTransport = multiplexed, ...settings }: AgentSettings & { openTransport?: typeof multiplexed },
+  {
+    openTransport = multiplexed,
+    endpoint,
+    ...settings
+  }: AgentSettings & { openTransport?: typeof multiplexed; endpoint?: AgentEndpoint },
 ): () => Promise<void> {
   const userAgent = `gantry-agent/${node}`;
   const client = connect(config, { userAgent, openTransport });
@@ -81,6 +92,19 @@ export function startAgent(
       .slice(0, settings.watches - 1)
       .map((watch) => new Informer({ ...watch, client, logger })),
   ];
+  if (endpoint) {
+    endpoint.summary = () => summaryOf(node, tasks.cache.list());
+    const usageGapMs = (): number => knownServers(config).usageGapMs;
+    parts.push(
+      ...reportLoops({
+        client,
+        name: node,
+        port: endpoint.port,
+        tasks: () => tasks.cache.list(),
+        usageGapMs,
+      }),
+    );
+  }
   for (const part of parts) part.start();
   return async () => {
     await Promise.all(parts.map((part) => part.stop()));

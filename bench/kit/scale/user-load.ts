@@ -6,6 +6,7 @@ import { sleep, systemClock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { namespaceOf } from './population.ts';
 import { progress } from './progress.ts';
+import { changeEndpoints, services } from './services.ts';
 
 export interface UserLoadOptions {
   client: HttpClient;
@@ -44,11 +45,13 @@ export class UserLoad {
 
   /** Keeps up the churn during `work`, however slow the responses are. Returns the calls by name. */
   async during(work: () => Promise<unknown>): Promise<Map<string, CallStats>> {
-    const { churn, blocks } = this.#options;
+    const { client, churn, blocks } = this.#options;
     this.#calls = new Map();
     const started: Promise<unknown>[] = [];
     const listOne = (): Promise<void> => this.#list({ namespace: namespaceOf(this.#rounds % blocks) });
+    const changeOne = (): Promise<unknown> => changeEndpoints(client, this.#rounds);
     const timers = [
+      setInterval(() => started.push(this.#timed('PATCH EndpointSlice', changeOne)), services.changeEveryMs),
       setInterval(() => started.push(this.#churn(this.#rounds++)), 1000 / churn),
       setInterval(() => started.push(this.#timed('LIST Pods of a namespace', listOne)), 2000),
     ];

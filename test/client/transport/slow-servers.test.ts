@@ -185,16 +185,16 @@ test('the agents of a large cluster resume their watches gradually, without a pr
   const watching = (): number => total(({ watches }) => watches.size);
   await clock.advance(20_000);
   servers[0].restart();
-  await clock.advance(9_000);
+  await clock.advance(2_500);
   expect(watching()).toBe(0);
-  await clock.advance(22_000);
+  await clock.advance(12_500);
   expect(watching()).toBeLessThan(40);
-  await clock.advance(30_000);
+  await clock.advance(15_000);
   expect(watching()).toBe(40);
   expect(total(({ requests }) => requests)).toBe(40);
 
   servers[0].isFrozen = true;
-  await clock.advance(107_000);
+  await clock.advance(77_000);
   expect(servers[1].watches.size).toBe(40);
   await stop();
 });
@@ -203,7 +203,7 @@ test('the agents of a large cluster keep their place in a long queue of handshak
   const { clock, servers, total, stop } = await cluster({ clients: 30, watchesEach: 1, nodes: 5000 });
   await clock.advance(60_000);
   const before = total(({ connections }) => connections);
-  for (const server of servers) server.handshakeMs = 1600;
+  for (const server of servers) server.handshakeMs = 1200;
   servers[0].restart();
   await clock.advance(80_000);
   expect(servers[0].watches.size).toBe(30);
