@@ -1,15 +1,19 @@
 /** Reads the mount table of the agent's mount namespace. */
+
+import { readFileSync } from 'node:fs';
 import { readFile, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
 /** Returns the mount points, oldest first. Returns none on systems without /proc. */
 export async function mountPoints(): Promise<string[]> {
-  const table = await readFile('/proc/self/mounts', 'utf8').catch((error: NodeJS.ErrnoException) => {
+  try {
+    // The kernel returns 4 KiB per read, and each asynchronous read would wait for the thread pool.
+    return parseMounts(readFileSync('/proc/self/mounts', 'utf8'));
+  } catch (error) {
     // Callers delete directories that have no mounts, so any other error must not look like an empty table.
-    if (error.code !== 'ENOENT') throw error;
-    return '';
-  });
-  return parseMounts(table);
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    return [];
+  }
 }
 
 /**

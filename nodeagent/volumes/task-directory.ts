@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { allDone } from '../../lib/all-done.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints, withRealParent } from '../mounts.ts';
-import { runStartCommand } from '../start-command.ts';
+import { runStartCommand, tryStartCommand } from '../start-command.ts';
 
 export function volumeDirectoryIn(rootDirectory: string): string {
   return join(rootDirectory, 'volumes');
@@ -79,6 +79,7 @@ export async function removeFiles(directory: string): Promise<void> {
 }
 
 const unmountRounds = 10;
+const firstRoundMs = 5000;
 
 /**
  * Unmounts everything below a directory. A mount with submounts is made private and then detached as a whole.
@@ -91,7 +92,10 @@ export async function unmountBelow(directory: string): Promise<void> {
   let left = await mountsBelow(real);
   for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(real)) {
     if (rounds === unmountRounds) throw new Error(`failed to unmount ${left[0]}`);
-    for (const path of outermost(left)) await detach(path);
+    // A container has several mounts, and one process for each would be half of the agent's work for a short task.
+    if (rounds === 0)
+      await tryStartCommand('umount', ['-c', ...outermost(left)], { timeoutMs: firstRoundMs });
+    else for (const path of outermost(left)) await detach(path);
   }
 }
 

@@ -13,6 +13,8 @@ export interface Layer extends Descriptor {
 export interface LayerMeta extends UnpackedSize {
   /** The highest user or group ID of the layer's files, if it is known. */
   highestOwner?: number;
+  /** Whether the layer has an entry for the top directory, if that is known. */
+  hasRoot?: boolean;
 }
 
 /** The unpacked layers of one image. */

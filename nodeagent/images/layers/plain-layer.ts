@@ -51,10 +51,11 @@ export async function unpackPlainLayer({ blob, diffId, rootfs, maxBytes }: Plain
   }
   if (`sha256:${hash.digest('hex')}` !== diffId) throw new Error('the layer does not match its diff ID');
   tree.finish();
-  return meta;
+  return { ...meta, hasRoot: tree.hasRoot };
 }
 
 class LayerTree {
+  hasRoot = false;
   readonly #root: string;
   /** The modification time of each directory. It is set last, because every new entry changes it. */
   readonly #directories = new Map<string, number>();
@@ -71,8 +72,10 @@ class LayerTree {
   async add(entry: TarEntry): Promise<void> {
     const path = this.#pathOf(entry.path);
     const { type, header, linkPath } = entry;
-    // A container's top directory belongs to its writable layer.
-    if (path === this.#root && type === 'directory') return;
+    if (path === this.#root && type === 'directory' && isPlain(entry)) {
+      this.hasRoot = true;
+      return this.#describeDirectory(path, entry);
+    }
     const parent = dirname(path);
     const name = path.slice(parent.length + 1);
     if (!this.#directories.has(parent) || !isPlain(entry)) throw notPlain(entry.path);
@@ -85,14 +88,18 @@ class LayerTree {
       fs.lutimesSync(path, secondsOf(entry), secondsOf(entry));
     } else if (type === 'directory') {
       fs.mkdirSync(path);
-      fs.chownSync(path, header.uid, header.gid);
-      fs.chmodSync(path, header.mode & 0o7777);
-      this.#directories.set(path, secondsOf(entry));
+      this.#describeDirectory(path, entry);
     } else throw notPlain(entry.path);
   }
 
   finish(): void {
     for (const [path, seconds] of this.#directories) fs.utimesSync(path, seconds, seconds);
+  }
+
+  #describeDirectory(path: string, entry: TarEntry): void {
+    fs.chownSync(path, entry.header.uid, entry.header.gid);
+    fs.chmodSync(path, entry.header.mode & 0o7777);
+    this.#directories.set(path, secondsOf(entry));
   }
 
   #pathOf(name: string): string {

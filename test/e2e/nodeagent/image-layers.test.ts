@@ -109,11 +109,28 @@ it('a layer writes nothing outside the image', async () => {
   expect(readdirSync(outside)).toEqual([]);
 });
 
-it('the top directory of an image without separate layers keeps the owner that a lower layer gives it', async () => {
+it.each([
+  ['without separate layers', undefined, entry('top'), 'drwxr-x--x 70'],
+  ['with separate layers', unpacker, entry('top'), 'drwxr-x--x 70'],
+  ['whose last layer resets it', unpacker, folder('./'), 'drwxr-xr-x 0'],
+  ['whose last layer restricts it', unpacker, folder('./', 0o700), 'drwx------ 0'],
+])(
+  'the top directory of an image %s has the last owner and mode given',
+  async (_what, program, top, wanted) => {
+    const store = fresh();
+    const owned = layer(entry('pax', '10 uid=70\n', { type: 'x' }), folder('./', 0o751));
+    const image = await unpack(store, await add(store, owned, layer(top)), program);
+    await flattenImage(store, image);
+    expect(await runCommand('stat', ['--format', '%A %u', image.rootfs])).toContain(wanted);
+  },
+);
+
+it('a layer is complete although its unpacker is killed midway', async () => {
   const store = fresh();
-  const owned = layer(entry('pax', '10 uid=70\n', { type: 'x' }), folder('./', 0o751));
-  const { rootfs } = await unpack(store, await add(store, owned, layer(entry('top'))));
-  expect(await runCommand('stat', ['--format', '%A %u', rootfs])).toContain('drwxr-x--x 70');
+  const killed = `fs.mkdirSync(JSON.parse(process.argv[1]).rootfs + '/partial', { recursive: true }); process.kill(process.pid, 9)`;
+  const digest = await add(store, layer(entry('huge', 'x'.repeat(9 << 20))));
+  const image = await unpack(store, digest, [process.execPath, '-e', killed]);
+  expect(readdirSync(await readableRootfs(image))).toEqual(['huge']);
 });
 
 it('images share a layer, which is removed with the last of them', async () => {

@@ -13,6 +13,7 @@ import { poll } from '../../../../lib/poll.ts';
 import { succeeds } from '../../../../lib/succeeds.ts';
 import { type BoundedOutcome, boundedCommand } from '../../../bounded-command.ts';
 import { type CommandOptions, type CommandOutcome, toolEnvironment, tryCommand } from '../../../command.ts';
+import { tryStartCommand } from '../../../start-command.ts';
 import { identify, isRunning, type ProcessId } from '../../process-id.ts';
 import {
   type ContainerSpec,
@@ -82,7 +83,12 @@ export abstract class RuntimeProgram {
   }
 
   call(args: readonly string[], options?: CommandOptions): Promise<CommandOutcome> {
-    return tryCommand(this.name, [...this.flags, ...args], options);
+    // Every container is deleted, so that call takes the cheaper way (design 0008).
+    return (args[0] === 'delete' ? tryStartCommand : tryCommand)(
+      this.name,
+      [...this.flags, ...args],
+      options,
+    );
   }
 
   /** Returns the container's config.json. */
