@@ -44,7 +44,7 @@ const readTokenSettings = addTokenFlags(command);
 const readLimits = addLimitFlags(command);
 const flags = command.parse().opts<ApiServerFlags>();
 
-const primary = linkToPrimary();
+const primary = linkToPrimary(process.env);
 const logger = processLogger(primary ? 'apiserver-worker' : 'apiserver');
 
 async function main(): Promise<void> {
@@ -116,7 +116,11 @@ async function main(): Promise<void> {
     if (flags.advertiseAddress !== undefined)
       server.advertise({ address: flags.advertiseAddress, port }, () => files['ca.crt']);
     server.aggregate(files['ca.crt']);
-    if (hasWorkers) server.startWorkers(listener, limits.processes);
+    const own = {
+      command: [process.execPath, ...process.execArgv, ...process.argv.slice(1)],
+      env: process.env,
+    };
+    if (hasWorkers) server.startWorkers({ ...own, listener, processes: limits.processes });
   }
   const maintenance =
     etcd && dataDirectory !== undefined && !primary

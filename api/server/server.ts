@@ -85,7 +85,7 @@ import { WatchCache } from './watch/watch-cache.ts';
 import { WatchHubs } from './watch/watch-hubs.ts';
 import type { PrimaryLink } from './workers/primary-link.ts';
 import { primaryServices, sharedStateOf } from './workers/primary-services.ts';
-import { WorkerPool } from './workers/worker-pool.ts';
+import { WorkerPool, type WorkerSettings } from './workers/worker-pool.ts';
 import { AllocationRecords } from './writes/allocation-records.ts';
 import { DisruptionGuard } from './writes/disruption-guard.ts';
 import { NamespaceTotals } from './writes/namespace-totals.ts';
@@ -162,7 +162,7 @@ export interface ApiServer {
    */
   aggregate(clientCa: string): void;
   /** Lets copies of this process serve the listener's clients too. By default, their number follows the load. */
-  startWorkers(listener: Listener, processes: number | undefined): void;
+  startWorkers(settings: WorkerSettings): void;
   /**
    * Shuts down gracefully: fails readiness, closes watches, stops accepting connections and waits for
    * in-flight requests. Does not close the store.
@@ -262,11 +262,11 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       apiServices = new ApiServices(backend, pipeline.documents, current);
       apiServices.start();
     },
-    startWorkers(listener, processes) {
+    startWorkers(settings) {
       const { logger, tokens, secretKeys } = backend;
       const services = primaryServices(pipeline, options.audit);
       const state = () => sharedStateOf(backend, servers());
-      workers = new WorkerPool({ listener, processes, services, state, clock, logger }).start();
+      workers = new WorkerPool({ ...settings, services, state, clock, logger }).start();
       tokens.onKeysChange = () => workers?.publish();
       if (secretKeys) secretKeys.onChange = tokens.onKeysChange;
     },

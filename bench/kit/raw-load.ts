@@ -27,7 +27,7 @@ export interface RawLoad {
   connections: number;
 }
 
-/** Returns the number of requests per second. Throws on any response other than 2xx. */
+/** Returns the number of requests per second. Throws on any response other than 2xx and 429. */
 export async function requestRate(load: RawLoad): Promise<number> {
   const send = await prepareLoad(load);
   return send();
@@ -54,11 +54,12 @@ export async function prepareLoad({
   const sockets = await Promise.all(
     Array.from({ length: connections }, (_, at) => open(targets[at % targets.length]!)),
   );
+  const refused: Buffer[] = [];
   return async () => {
     const startMs = performance.now();
     await Promise.all(
       sockets.map(async (_, at) => {
-        while ((await drive(sockets[at]!, messages)) === 'reconnect')
+        while ((await drive(sockets[at]!, messages, refused)) === 'reconnect')
           sockets[at] = await open(targets[at % targets.length]!);
       }),
     );
@@ -95,20 +96,30 @@ function open({ url, secureContext }: { url: URL; secureContext: SecureContext }
 }
 
 /** Sends requests one at a time on a socket, each after the previous response, until none remain. */
-function drive(socket: TLSSocket, messages: Iterator<Buffer>): Promise<'done' | 'reconnect'> {
+function drive(
+  socket: TLSSocket,
+  messages: Iterator<Buffer>,
+  refused: Buffer[],
+): Promise<'done' | 'reconnect'> {
   return new Promise((resolve, reject) => {
     let partial: Buffer | undefined;
+    let sent: Buffer;
     const sendNext = (): void => {
-      const { done, value } = messages.next();
-      if (done) resolve('done');
-      else socket.write(value);
+      const value = refused.pop() ?? messages.next().value;
+      if (!value) resolve('done');
+      else socket.write((sent = value));
     };
     socket.on('bytes', (bytes: Buffer) => {
       const response = partial ? Buffer.concat([partial, bytes]) : bytes;
       partial = isComplete(response) ? undefined : Buffer.from(response);
       if (partial) return;
       const head = response.toString('latin1', 0, response.indexOf(endOfHead));
-      if (!head.startsWith(success)) reject(new Error(response.toString('utf8', 0, 800)));
+      // One of an API server's processes can have too many of the connections, so try another.
+      if (head.startsWith(throttled)) {
+        refused.push(sent);
+        resolve('reconnect');
+        socket.end();
+      } else if (!head.startsWith(success)) reject(new Error(response.toString('utf8', 0, 800)));
       else if (head.includes('\r\nConnection: close')) resolve('reconnect');
       else sendNext();
     });
@@ -117,6 +128,7 @@ function drive(socket: TLSSocket, messages: Iterator<Buffer>): Promise<'done' | 
   });
 }
 
+const throttled = 'HTTP/1.1 429';
 const success = 'HTTP/1.1 2';
 const endOfHead = Buffer.from('\r\n\r\n');
 const lastChunk = Buffer.from('\r\n0\r\n\r\n');

@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util';
 import { Namespace } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
+import { inFlight } from '../kit/bound-tasks.ts';
 import { componentTitles, installedGantry, type RunningSystem } from '../kit/installed-systems.ts';
 import { childrenOf, cpuSeconds, mainThreadSeconds } from '../kit/process-usage.ts';
 import { runPods, untilIdle } from '../kit/sustained-pods.ts';
@@ -15,7 +16,7 @@ import type { Table } from '../kit/table.ts';
 
 const coreCounts = [2, 4, 8];
 const nodes = 1000;
-const connections = 128;
+const warmUpPods = 6000;
 /** The warm-up and the measured round must both fit on the nodes. */
 const maxPods = 19_000;
 
@@ -77,11 +78,11 @@ async function measure(system: RunningSystem, processes: number, count: number):
   if (!(await poll(() => childrenOf(primary).length === processes - 1, polling)))
     throw new Error(`the API server did not start ${processes - 1} workers`);
   const workers = childrenOf(primary);
-  const round = async (namespace: string): Promise<number> => {
+  const round = async (namespace: string, pods: number): Promise<number> => {
     await client.create(Namespace, { metadata: { name: namespace } });
     const startMs = performance.now();
-    await runPods(system, { client, namespace, count }, connections);
-    const rate = (1000 * count) / (performance.now() - startMs);
+    await runPods(system, { client, namespace, count: pods }, processes * inFlight);
+    const rate = (1000 * pods) / (performance.now() - startMs);
     await untilIdle(system);
     return rate;
   };
@@ -90,9 +91,10 @@ async function measure(system: RunningSystem, processes: number, count: number):
     ...[primary, ...workers, controllers, scheduler].map(mainThreadSeconds),
     cpuSeconds(etcd),
   ];
-  await round('warm-up');
+  // Each process compiles its own code, but sees only a share of the Pods.
+  await round('warm-up', Math.min(processes * warmUpPods, 2 * maxPods - count));
   const before = seconds();
-  const podsPerSecond = await round('measured');
+  const podsPerSecond = await round('measured', count);
   const [allMs = 0, ...each] = seconds().map((total, at) => (1000 * (total - before[at]!)) / count);
   return {
     processes,

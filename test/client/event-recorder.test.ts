@@ -6,6 +6,7 @@ import { EventRecorder } from '../../client/event-recorder.ts';
 import { FaultyClient, settle, until } from '../../client/testing/index.ts';
 import type { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
+import { patience } from '../kit/eventually.ts';
 import { clusters, type TestCluster } from './clusters.ts';
 
 const namespace = 'default';
@@ -154,6 +155,12 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     await clock.advance(300_000);
     await say(1);
     expect(await count()).toBe(101);
+  });
+
+  test('does not pause between batches while its queue is nearly full', async () => {
+    for (let i = 0; i < 3500; i++)
+      recorder.record({ ...object, metadata: { ...object.metadata, name: `thing-${i}`, uid: `${i}` } }, made);
+    await expect.poll(async () => (await events()).length, patience).toBe(500);
   });
 
   test('drops events when its queue is full', () => {

@@ -14,6 +14,8 @@ const exceptions: Record<string, string> = {
     'its output is read later, and execa discards output that has no reader yet',
   'nodeagent/streams/loopback-dialer.ts': 'receives sockets from its helper, which execa does not support',
   'nodeagent/stats/process-table.ts': 'calls ps synchronously on macOS, so it cannot load execa on first use',
+  'api/server/workers/worker-pool.ts':
+    'passes listening sockets, and gets a message for every turn of a worker',
   'cluster/host/process-identity.ts': 'calls ps synchronously on macOS, so it cannot load execa on first use',
 };
 

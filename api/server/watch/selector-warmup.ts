@@ -16,6 +16,8 @@ interface Warmup {
 
 /** The most objects that a request parses synchronously. With more unparsed objects, it waits for a warm-up. */
 const maxUnparsed = 2000;
+/** Catch up while the cache still has the changes. It keeps only 1,000 older ones, and a full pass takes seconds. */
+const maxChanges = 500;
 const warmups = new WeakMap<KindCache, WeakMap<AnyKind, Warmup>>();
 
 /** Resolves when the objects that a selection across namespaces must match are parsed. Callers share the work. */
@@ -33,7 +35,7 @@ async function parseAs(cache: KindCache, kind: AnyKind | undefined): Promise<voi
   const byKind = warmups.get(cache) ?? new WeakMap<AnyKind, Warmup>();
   const last = byKind.get(kind);
   const changed = last && cache.keysChangedAfter(last.changes);
-  if (last && changed && changed.length <= maxUnparsed) return last.done;
+  if (last && changed && changed.length <= maxChanges) return last.done;
   const parse = (): Promise<void> =>
     forEachInTurns(changed ?? cache.keys, (key) => cache.get(key)?.labels(kind));
   // Ignore parse errors here. An unreadable object must fail only the requests whose selectors examine it.

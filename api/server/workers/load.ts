@@ -28,11 +28,14 @@ const maxProcesses = 8;
 /** Returns a function that reports this process's load since the previous call. */
 export function loadMeter(): () => Load {
   let [loop, cpuMs] = [performance.eventLoopUtilization(), ownCpuMs()];
+  let load: Load = { busy: 0, cores: 0 };
   return () => {
     const { utilization, active, idle } = performance.eventLoopUtilization(loop);
-    const cores = (ownCpuMs() - cpuMs) / Math.max(1, active + idle);
+    // Calls can come in quick succession, and a short interval says little.
+    if (active + idle < reportEveryMs / 2) return load;
+    load = { busy: utilization, cores: (ownCpuMs() - cpuMs) / (active + idle) };
     [loop, cpuMs] = [performance.eventLoopUtilization(), ownCpuMs()];
-    return { busy: utilization || 0, cores };
+    return load;
   };
 }
 

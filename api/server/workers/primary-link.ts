@@ -22,8 +22,8 @@ type Name = keyof PrimaryServices;
 const maxSilenceMs = 5000;
 
 /** Returns undefined if this process is not a worker. */
-export function linkToPrimary(): PrimaryLink | undefined {
-  const sockets = process.env[socketsVariable];
+export function linkToPrimary(env: NodeJS.ProcessEnv): PrimaryLink | undefined {
+  const sockets = env[socketsVariable];
   return sockets === undefined ? undefined : new PrimaryLink(sockets.split(',').map(Number));
 }
 

@@ -15,10 +15,16 @@ import { isOverloaded, type Load, loadMeter, ProcessCount, reportEveryMs } from 
 import { type ServiceCall, socketsVariable, type ToPrimary, type ToWorker } from './messages.ts';
 import type { PrimaryServices, SharedState } from './primary-services.ts';
 
-export interface WorkerPoolOptions {
+export interface WorkerSettings {
+  /** The command line and the environment of this process. */
+  command: readonly string[];
+  env: NodeJS.ProcessEnv;
   listener: Listener;
   /** The number of processes, including the primary. If unset, it follows the load. */
   processes: number | undefined;
+}
+
+interface WorkerPoolOptions extends WorkerSettings {
   services: PrimaryServices;
   state: () => SharedState;
   clock: Clock;
@@ -115,12 +121,11 @@ export class WorkerPool {
   }
 
   #spawn(): void {
-    const { listener, logger, clock } = this.#options;
+    const { listener, command, env, logger, clock } = this.#options;
     const sockets = listener.descriptors();
-    const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
     const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...command], {
       stdio: [...standardStreams, ...sockets],
-      env: { ...process.env, [socketsVariable]: sockets.map((_, at) => standardStreams.length + at).join() },
+      env: { ...env, [socketsVariable]: sockets.map((_, at) => standardStreams.length + at).join() },
     });
     const ended = new Promise((resolve) => child.once('close', resolve));
     const worker: Worker = { child, ended, silentIntervals: 0, isLeaving: false };
@@ -139,7 +144,7 @@ export class WorkerPool {
 
   #receive(worker: Worker, message: ToPrimary): void {
     if (message.type === 'calls') for (const call of message.calls) void this.#serve(worker, call);
-    else [worker.load, worker.silentIntervals] = [message.load, 0];
+    else if (message.type === 'load') [worker.load, worker.silentIntervals] = [message.load, 0];
   }
 
   async #serve(worker: Worker, { name, args, id }: ServiceCall): Promise<void> {

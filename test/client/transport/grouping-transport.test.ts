@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Job, Service } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { jsonResponse } from '../../../api/server/http/request.ts';
 import { componentNames, type User } from '../../../api/server/user.ts';
+import { postTransaction } from '../../../api/server/verbs/transaction.ts';
 import { HttpClient } from '../../../client/http-client.ts';
 import { GroupingTransport } from '../../../client/transport/grouping-transport.ts';
 import type { Transport, TransportRequest } from '../../../client/transport/transport.ts';
@@ -70,3 +72,20 @@ test('if the response is lost, every write reports that, and none is repeated', 
   expect(await outcomes(create('a'), create('b'), create('c'))).toEqual(Array(3).fill('Timeout'));
   expect(sent).toEqual(['transactions']);
 });
+
+test.each([
+  [[503, 503], 503],
+  [[503, 504], 504],
+  [[503, 201], 200],
+])(
+  'a group with the results %j gets %i, so that a client leaves an unable server',
+  async (statuses, wanted) => {
+    const requests = statuses.map((text) => ({ method: 'POST', path: '/api/v1/namespaces/a/events', text }));
+    const { status } = await postTransaction({} as never, {} as never, {
+      body: { requests },
+      user: controllers,
+      handle: async (_backend, { body }) => jsonResponse(Number(`${body}`), {}),
+    });
+    expect(status).toBe(wanted);
+  },
+);

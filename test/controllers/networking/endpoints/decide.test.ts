@@ -9,6 +9,7 @@ import {
 import { ownerReference } from '../../../../api/meta/object-meta.ts';
 import {
   type Action,
+  affectsTraffic,
   decideEndpoints,
   maxEndpointsPerSlice,
 } from '../../../../controllers/networking/endpoints/decide.ts';
@@ -258,4 +259,18 @@ describe('slices', () => {
       { numRuns: 30, seed: 7 },
     );
   });
+});
+
+test.each([
+  ['a starting endpoint appears', [], [{ ready: false }], 80, false],
+  ['an endpoint becomes ready', [{ ready: false }], [{ ready: true }], 80, true],
+  ['a serving endpoint leaves', [{ ready: false, serving: true }], [], 80, true],
+  ['an endpoint begins to terminate', [{ ready: true }], [{ ready: false, serving: true }], 80, true],
+  ['the port changes', [{ ready: true }], [{ ready: true }], 81, true],
+])('whether traffic is affected if %s', (_what, before, after, port, isAffected) => {
+  const listed = (all: object[]) => all.map((conditions) => ({ addresses: ['10.0.0.1'], conditions }));
+  const slice = { endpoints: listed(before), ports: [{ port: 80 }] };
+  expect(affectsTraffic({ do: 'update', slice, endpoints: listed(after), ports: [{ port }] } as never)).toBe(
+    isAffected,
+  );
 });
