@@ -168,7 +168,7 @@ const rows = {
   leaseDurationSeconds: optional(
     '--lease-duration-seconds <n>',
     read.wholeNumber,
-    "duration of the node's lease; the node is considered unreachable if it does not renew the lease within this time (default: 20, or more above 1,250 nodes)",
+    "duration of the node's lease; the node is considered unreachable if it does not renew the lease within this time (default: 20, or more above 312 nodes)",
   ),
   shutdownGraceSeconds: flag(
     '--shutdown-grace-period-seconds <n>',

@@ -133,7 +133,7 @@ export async function allBound(
   { path, app, count, resourceVersion }: AwaitedTasks,
 ): Promise<void> {
   const query = { watch: true, labelSelector: `app=${app}`, fieldSelector: 'spec.nodeName!=' };
-  const signal = AbortSignal.timeout(180_000);
+  const signal = AbortSignal.timeout(Math.max(180_000, 30 * count));
   let watch = withQuery(path, { ...query, resourceVersion });
   while (!(await linesArrived(client.stream(watch, signal), count))) {
     signal.throwIfAborted();

@@ -97,14 +97,15 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
     await (observer ? lifecycle(observer, round) : runPods(system, round));
   };
   const namespace = 'measured';
-  // Count the Events as they arrive, because Gantry later trims those about deleted Pods.
   const scheduled = new Set<string>();
   const events = new Informer({
     client,
     resource: Event,
     scope: { namespace, fieldSelector: 'reason=Scheduled' },
   });
-  events.start().onChange(({ object }) => scheduled.add(object.metadata.name));
+  events.onChange(({ object }) => scheduled.add(object.metadata.name));
+  // Gantry trims the Events of deleted Pods, so those are counted as they arrive. Otherwise, a watch only adds load.
+  if (name === 'Gantry' && lifecycle === runDeployments) events.start();
   try {
     await load({ client, namespace: 'warm-up', count: Math.ceil(count * warmUpShare) });
     await untilIdle(system);
@@ -118,6 +119,7 @@ async function measure(name: string, system: RunningSystem, scenario: Scenario):
     console.error(`  ${seconds.toFixed(1)} s, ${sum(cpuMs).toFixed(1)} ms of CPU time for each`);
     const requests = await requestCounts(client);
     for (const [key, total] of requests) requests.set(key, (total - (before.requests.get(key) ?? 0)) / count);
+    await events.start().whenSynced();
     const figures = {
       system: name,
       cpuMs,

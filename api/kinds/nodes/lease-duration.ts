@@ -2,13 +2,13 @@
 export const leaseHeader = 'gantry-lease-seconds';
 export const defaultLeaseSeconds = 20;
 
-/** With four renewals per lease duration, all nodes together send at most 250 per second. */
-const nodesPerSecond = 62.5;
+/** The duration grows with the square root of the size, so that detection time and renewal rate share the cost. */
+const reference = { nodes: 5000, seconds: 80 };
 const maxLeaseSeconds = 160;
 
 /** Returns the header's value, or undefined if a cluster of this size needs none. */
 export function formatLeaseSeconds(nodes: number): string | undefined {
-  const seconds = Math.ceil(nodes / nodesPerSecond);
+  const seconds = Math.ceil(reference.seconds * Math.sqrt(nodes / reference.nodes));
   return seconds > defaultLeaseSeconds ? String(seconds) : undefined;
 }
 

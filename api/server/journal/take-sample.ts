@@ -3,7 +3,7 @@
  * running tasks, and the traffic through the proxies.
  */
 
-import { forEachInTurns } from '../../../lib/in-turns.ts';
+import { forEachInTurns, TimeSlice } from '../../../lib/in-turns.ts';
 import { Memo } from '../../../lib/memo.ts';
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -169,6 +169,8 @@ async function usageOn(
   if (!summaries) return found;
   const real = nodes.filter(({ metadata }) => metadata.labels?.[simulatedLabel] === undefined);
   await mapConcurrently(real, nodesAtOnce, async (node) => {
+    // Ask one node per turn of the event loop, because a group of TLS handshakes would delay every request.
+    if (real.length > nodesAtOnce) await new TimeSlice().next();
     const summary = await summaries.of(node);
     found.nodes.set(node.metadata.name, usedOf(summary?.node));
     for (const pod of summary?.pods ?? []) found.tasks.set(pod.podRef.uid, usedOf(pod));

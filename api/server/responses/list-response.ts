@@ -5,6 +5,8 @@
  * therefore neither blocks other requests nor exists in memory as a whole. Protobuf starts with the length of the
  * list, so its chunks are kept until the last one is encoded.
  */
+
+import { systemClock } from '../../../lib/clock.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { apiVersionOf, listKindOf } from '../../kinds/names.ts';
 import type { AnyObject, ListMeta } from '../../meta/object-meta.ts';
@@ -28,9 +30,9 @@ interface ListFormat {
 const chunkBytes = 256 * 1024;
 /**
  * A list gets one chunk per turn of the event loop, which on a busy server is too little for 150,000 Pods. After
- * this many objects, its chunks are larger, at some cost to the latency of other requests.
+ * this many objects, its chunks are larger, but end after `chunkMs` to bound the latency of other requests.
  */
-const longList = { objects: 10_000, chunkBytes: 1024 * 1024 };
+const longList = { objects: 10_000, chunkBytes: 1024 * 1024, chunkMs: 40 };
 const comma = Buffer.from(',');
 const brace = Buffer.from('{');
 const listEnd = Buffer.from(']}\n');
@@ -109,6 +111,7 @@ function* chunksOf(
   const parts = [jsonOf(empty).subarray(0, -']}'.length)];
   let size = 0;
   let count = 0;
+  let endMs = 0;
   for (const object of objects) {
     if (count++ > 0) parts.push(comma);
     const bytes = item(object);
@@ -116,8 +119,10 @@ function* chunksOf(
       parts.push(brace, bytes.subarray(typedOpening.length));
     else parts.push(bytes);
     size += object.bytes.length;
-    if (size < (count > longList.objects ? longList.chunkBytes : chunkBytes)) continue;
+    if (size < chunkBytes) continue;
+    if (count > longList.objects && size < longList.chunkBytes && systemClock.monotonicMs() < endMs) continue;
     yield Buffer.concat(parts.splice(0));
+    endMs = systemClock.monotonicMs() + longList.chunkMs;
     size = 0;
   }
   return Buffer.concat([...parts, listEnd]);

@@ -139,7 +139,7 @@ it('the lease follows the size of the cluster, and never ends before the previou
   await clock.advance(30_000);
   expect([await duration(), ends.length]).toEqual([80, 2]);
   await first.stop();
-  nodes = 1250;
+  nodes = 312;
   const second = start();
   await clock.advance(100_000);
   await second.stop();

@@ -97,7 +97,7 @@ it('the server sends the reconnect period and the lease duration only to agents,
   expect(await spreadFor('system:nodes', leaseHeader)).toBeUndefined();
   for (let at = 101; at < 1300; at++) await server.post('/api/v1/nodes', { metadata: { name: `n${at}` } });
   await server.get('/api/v1/nodes?limit=1');
-  expect(await spreadFor('system:nodes', leaseHeader)).toBe('21');
+  expect(await spreadFor('system:nodes', leaseHeader)).toBe('41');
   expect(await spreadFor('system:nodes', usageHeader)).toBe('52000');
 });
 

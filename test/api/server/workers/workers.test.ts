@@ -8,6 +8,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { names } from '../../../../api/kinds/names.ts';
+import { encryptionKeyIdOf } from '../../../../api/server/encryption/encrypted-value.ts';
+import { storeKey } from '../../../../api/server/objects/keys.ts';
+import { openStore } from '../../../../api/store/open-store.ts';
+import { systemClock } from '../../../../lib/clock.ts';
+import { silentLogger } from '../../../../lib/logger.ts';
 import { ApiServerProcess } from '../../../kit/api-server-process.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
@@ -93,8 +99,9 @@ it("a worker's write shows in the other process, the audit log and the metrics",
 it('a worker encrypts Secrets with the newest key', async () => {
   const { id } = JSON.parse((await ask(worker, '/secret-keys', { body: {} })).text);
   await ask(worker, `${team}/secrets`, { body: { metadata: { name: 'login' }, data: { a: 'c2VjcmV0' } } });
-  const { keys, plain } = JSON.parse((await ask(server.pid, '/secret-keys')).text);
-  expect([keys[0], plain]).toMatchObject([{ id, secrets: 1 }, 0]);
+  const store = await openStore(`etcd://${etcd.endpoint}`, { clock: systemClock, logger: silentLogger });
+  const { kv } = await store.get(storeKey(names.Secret, 'default/login')).finally(() => store.close());
+  expect([encryptionKeyIdOf(kv!.value), kv!.version]).toEqual([id, 1]);
   expect((await ask(server.pid, `${team}/secrets/login`)).text).toContain('c2VjcmV0');
 });
 
