@@ -8,7 +8,7 @@ import { forEachInTurns } from '../../../lib/in-turns.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import { names } from '../../kinds/names.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
+import { type AnyObject, uidOf } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { beyondFairShare } from '../objects/fair-share.ts';
@@ -76,6 +76,6 @@ function isDeleted(
   const served = kinds.byKind(group, version, kind);
   if (!served?.kind.namespaced) return false;
   const object = cache.kind(served.kind).get(`${namespace}/${name}`);
-  // Another object may have taken the deleted object's name. Searching its JSON for the UID saves parsing it.
-  return !object?.bytes.includes(uid);
+  // Compare UIDs, because another object may have taken the deleted object's name.
+  return !object || (uid !== '' && object.fact(uidOf) !== uid);
 }

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { names } from '../../../../api/kinds/names.ts';
-import { encryptionKeyIdOf } from '../../../../api/server/encryption/encrypted-value.ts';
+import { encryptionKeyIdOf } from '../../../../api/meta/encryption-header.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
 import { systemClock } from '../../../../lib/clock.ts';
