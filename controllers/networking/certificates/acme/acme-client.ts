@@ -65,7 +65,7 @@ export interface AcmeResponse<T> {
  * The maximum number of attempts after badNonce errors. Nonces are single-use, and the server may expire them
  * at any time.
  */
-const maxNonceAttempts = 5;
+const maxNonceAttempts = 15;
 const timeoutMs = 30_000;
 
 export class AcmeClient {
