@@ -2,8 +2,7 @@
  * Shared benchmark code that creates and binds tasks in repeated rounds and measures the CPU time of each
  * process.
  */
-import { type Resource, Task } from '../../api/kinds/resources.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { Task } from '../../api/kinds/resources.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Draft } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
@@ -30,17 +29,15 @@ export interface Measured {
 }
 
 /**
- * Returns the results of the first (cold) round and of the median warm round. `unmeasured` warm-up rounds run
- * in between.
+ * Returns the results of the first (cold) round and of the median warm round. One warm-up round runs in between.
  */
 export async function rounds(
   cluster: BenchCluster,
   work: (round: number) => Promise<number>,
-  unmeasured = 1,
 ): Promise<{ first: Measured; warm: Measured }> {
   let round = 0;
   const first = await metered(cluster, () => work(round++));
-  while (round <= unmeasured) await work(round++);
+  await work(round++);
   const warm: Measured[] = [];
   while (warm.length < warmRounds) warm.push(await metered(cluster, () => work(round++)));
   warm.sort((left, right) => left.result - right.result);
@@ -103,16 +100,15 @@ export function createScheduled(
 }
 
 /**
- * Returns tasks (or pods) per second, from the start of `create` until a watch has seen the whole round
+ * Returns tasks per second, from the start of `create` until a watch has seen the whole round
  * bound. `app` is the value of their `app` label.
  */
 export async function boundRate(
   { client }: { client: HttpClient },
   app: string,
   create: () => Promise<unknown>,
-  resource: Resource<KubeObject> = Task,
 ): Promise<number> {
-  const path = collectionPath(resource, 'default');
+  const path = collectionPath(Task, 'default');
   const startMs = performance.now();
   await Promise.all([allBound(client, { path, app, count: taskCount }), create()]);
   return taskCount / ((performance.now() - startMs) / 1000);

@@ -24,14 +24,15 @@ function userAndSystemSeconds(pid: number | undefined, index: number): number {
 
 /** Returns CPU time with nanosecond precision, for short intervals. Counts only threads that still exist. */
 export function exactCpuSeconds(pid: number | undefined): number {
-  const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) =>
-    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10),
-  );
-  return nanoseconds.reduce((sum, one) => sum + one, 0) / 1e9;
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + threadSeconds(pid, thread), 0);
 }
 
 export function mainThreadSeconds(pid: number): number {
-  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9;
+  return threadSeconds(pid, String(pid));
+}
+
+function threadSeconds(pid: number | undefined, thread: string): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10) / 1e9;
 }
 
 export function childrenOf(pid: number): number[] {

@@ -21,13 +21,14 @@ import { taskAddresses } from '../../../api/kinds/tasks/task-address.ts';
 import { taskHostPorts } from '../../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject, keyOf, ownerReference } from '../../../api/meta/object-meta.ts';
-import type { ControllerDefinition, Result } from '../../../client/controller.ts';
 import {
   type Caches,
+  type ControllerDefinition,
   controller,
   generationChanged,
   type Predicate,
   type ReconcileContext,
+  type Result,
 } from '../../../client/controller.ts';
 import { sameJson } from '../../../lib/json.ts';
 import {

@@ -203,7 +203,7 @@ test('the agents of a large cluster keep their place in a long queue of handshak
   const { clock, servers, total, stop } = await cluster({ clients: 30, watchesEach: 1, nodes: 5000 });
   await clock.advance(60_000);
   const before = total(({ connections }) => connections);
-  for (const server of servers) server.handshakeMs = 1200;
+  for (const server of servers) server.handshakeMs = 1600;
   servers[0].restart();
   await clock.advance(80_000);
   expect(servers[0].watches.size).toBe(30);
