@@ -45,9 +45,10 @@ export function apiServerSettingsArgs({ auditPolicyFile, apiServerFlags = [] }: 
 export async function checkApiServerSettings({
   auditPolicyFile,
   apiServerFlags,
-}: ApiServerSettings): Promise<void> {
+  store,
+}: ApiServerSettings & { store: string }): Promise<void> {
   if (auditPolicyFile !== undefined) await checkAuditPolicy(auditPolicyFile);
-  if (apiServerFlags !== undefined) await checkFlags(apiServerFlags);
+  if (apiServerFlags !== undefined) await checkFlags(apiServerFlags, store);
 }
 
 // The two checks below import the API server's code lazily, because a static import would slow down every
@@ -62,8 +63,8 @@ async function checkAuditPolicy(file: string): Promise<void> {
   await parseAuditPolicy(content, file);
 }
 
-async function checkFlags(flags: readonly string[]): Promise<void> {
-  const { limitFlags, limitsOf } = await import('../api/server/limit-flags.ts');
+async function checkFlags(flags: readonly string[], store: string): Promise<void> {
+  const { limitFlags, limitsOf, supportsWorkers } = await import('../api/server/limit-flags.ts');
   const { tokenFlags, tokenSettingsOf } = await import('../api/server/token-flags.ts');
   const known: readonly string[] = [...limitFlags, ...tokenFlags];
   const given = new Map<string, string[]>();
@@ -76,6 +77,6 @@ async function checkFlags(flags: readonly string[]): Promise<void> {
       );
     given.set(name, [...(given.get(name) ?? []), value]);
   }
-  limitsOf((name) => given.get(name)?.at(-1));
+  supportsWorkers(store, limitsOf((name) => given.get(name)?.at(-1)).processes);
   tokenSettingsOf((name) => given.get(name) ?? []);
 }

@@ -129,3 +129,14 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
     },
   };
 }
+
+/** Returns whether an API server with this --store can run workers. Throws if it cannot, but `processes` needs them. */
+export function supportsWorkers(store: string, processes: number | undefined): boolean {
+  const isSupported = store.startsWith('etcd://') && process.platform === 'linux';
+  if (!isSupported && (processes ?? 1) > 1)
+    throw new ApiError(
+      'BadRequest',
+      `--processes ${processes} requires Linux and an etcd store; use 1 or auto`,
+    );
+  return isSupported;
+}

@@ -32,7 +32,7 @@ import { createAgentClient } from './agents/agent-client.ts';
 import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { KeyRing } from './encryption/key-ring.ts';
 import { type ApiServerFlags, apiServerCommand } from './flags.ts';
-import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
+import { addLimitFlags, type ServerLimits, supportsWorkers } from './limit-flags.ts';
 import { diskOnlyPrefixes } from './objects/keys.ts';
 import { createApiServer } from './server.ts';
 import { addTokenFlags } from './token-flags.ts';
@@ -146,10 +146,7 @@ async function main(): Promise<void> {
 
 /** Throws if --processes asks for workers where they cannot run. */
 function mayHaveWorkers({ processes }: ServerLimits): boolean {
-  const isSupported = flags.store.startsWith('etcd://') && process.platform === 'linux';
-  if (!isSupported && (processes ?? 1) > 1)
-    throw new RangeError(`--processes ${processes} requires Linux and an etcd store (--store etcd://…)`);
-  return isSupported && (processes ?? processLimit(availableParallelism())) > 1;
+  return supportsWorkers(flags.store, processes) && (processes ?? processLimit(availableParallelism())) > 1;
 }
 
 /**

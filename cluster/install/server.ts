@@ -177,7 +177,7 @@ async function prepare(options: ServerFlags, context: MachineContext): Promise<M
 export async function prepareServer(preflight: Preflight, context: MachineContext): Promise<void> {
   const { machine } = preflight;
   if (machine.agent) parseFlags(nodeProgram(context.home, machine, context.isRoot).args);
-  await checkApiServerSettings(machine.server ?? {});
+  if (machine.server) await checkApiServerSettings(machine.server);
   await prepareHost(preflight, context);
 }
 

@@ -63,6 +63,7 @@ it.each<[ApiServerOptions, string]>([
   ],
   [{ apiserverFlag: ['service-account-jwks-uri=/keys'] }, '--service-account-jwks-uri must be an https URL'],
   [{ apiserverFlag: ['api-audiences=a,,b'] }, '--api-audiences must be a list of at most 10 names'],
+  [{ apiserverFlag: ['processes=2'] }, '--processes 2 requires Linux and an etcd store'],
   [{ apiserverFlag: ['max-streams=0'] }, '--max-streams must be a positive integer, not "0"'],
 ])('invalid settings are rejected before anything starts (%#)', async (flags, message) => {
   await expect(planUp(flags)).rejects.toThrow(message);
