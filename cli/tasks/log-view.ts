@@ -5,6 +5,7 @@
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
 import {
+  failedByDeletion,
   hasStarted,
   type LogQuery,
   type LogSource,
@@ -42,7 +43,11 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
     for await (const line of logLines(session, started, query, context.signal)) printer.print(started, line);
     return exitCodes.ok;
   } catch (error) {
-    return context.signal.aborted ? exitCodes.ok : reportFailure(error, context.io);
+    if (context.signal.aborted) return exitCodes.ok;
+    if (!oneOfMany || !(await failedByDeletion(session, source, error)))
+      return reportFailure(error, context.io);
+    context.io.err(`task ${source.task.metadata.name} was deleted before its log was read\n`);
+    return exitCodes.ok;
   }
 }
 

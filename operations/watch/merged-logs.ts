@@ -21,6 +21,7 @@ import { transientReasons, waitForObject } from '../objects/object-wait.ts';
 import { byName } from '../objects/task-name.ts';
 import { aborted, reconnect, request, type WatchContext } from './streams.ts';
 import {
+  failedByDeletion,
   type LogQuery,
   type LogSource,
   logLines,
@@ -68,7 +69,12 @@ function containerLog(context: WatchContext, source: LogSource, query: LogQuery)
   return request((signal) => whenStarted({ ...context, signal }, source)).pipe(
     switchMap((started) => request((signal) => logLines(context, started, query, signal))),
     map((line): LogEvent => ({ type: 'line', source, line })),
-    catchError((error: unknown) => of<LogEvent>({ type: 'failed', source, error })),
+    catchError((error: unknown) =>
+      request(() => failedByDeletion(context, source, error)).pipe(
+        filter((isDeleted) => !isDeleted),
+        map((): LogEvent => ({ type: 'failed', source, error })),
+      ),
+    ),
   );
 }
 

@@ -1,7 +1,7 @@
 /** Streams the log lines of one container of a task. */
 import { Task } from '../../api/kinds/resources.ts';
 import { annotatedContainer } from '../../api/kinds/tasks/default-container.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
 import { waitForObject } from '../objects/object-wait.ts';
@@ -48,6 +48,22 @@ export function logLines(
     ...amount,
   });
   return lines(client.stream(path, signal));
+}
+
+/**
+ * Returns whether reading a log failed only because its task is being deleted, or is gone. That is no error for a
+ * command that selects many tasks, because a scale-down or an update may remove some of them at any time.
+ */
+export async function failedByDeletion(
+  { client }: Pick<WatchContext, 'client'>,
+  { task, isGone }: LogSource,
+  error: unknown,
+): Promise<boolean> {
+  if (isGone || !hasReason(error, 'NotFound')) return false;
+  return client.get(Task, task.metadata).then(
+    ({ metadata }) => metadata.deletionTimestamp !== undefined || metadata.uid !== task.metadata.uid,
+    (readError: unknown) => hasReason(readError, 'NotFound'),
+  );
 }
 
 /** Resolves once the container has a log. Throws ApiError NotFound if its task is deleted first. */

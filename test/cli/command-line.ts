@@ -56,7 +56,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
   const cluster = await testCluster(options);
   const logs: Logs = new Map();
   const clientFor = ({ user, interception }: RunOptions): Client => {
-    const client = user ? cluster.clientAs(user) : cluster.client;
+    const client = withLogs(user ? cluster.clientAs(user) : cluster.client, logs);
     return interception ? interceptClient(client, interception) : client;
   };
   const run = async (words: readonly string[], options: RunOptions): Promise<CommandResult> => {
@@ -88,7 +88,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
       },
       setExitTimeout: () => {},
       connect: async (_context, { namespace = 'default' }) => ({
-        client: withLogs(clientFor(options), logs),
+        client: clientFor(options),
         namespace,
         discovery: new Discovery(cluster.client, cluster.clock),
         server: 'https://in-process',

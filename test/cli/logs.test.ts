@@ -1,6 +1,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Service, Task } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Interception } from '../../client/client-interceptor.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -125,6 +127,39 @@ describe('logs', () => {
     expect(out).toContain('[etl-0-0] bye\n');
     expect(out).toContain('[etl-1-0] bye\n');
   });
+
+  it.each([
+    ['logs job/etl', true, 0],
+    ['logs job/etl -f', true, 0],
+    ['logs job/etl', false, 1],
+    ['logs job/etl -f', false, 1],
+    ['logs etl-0-0', true, 1],
+  ])(
+    '%s, with a missing log of a task (deleted meanwhile: %s), exits with %i',
+    async (words, deleted, code) => {
+      const { client } = line.cluster;
+      await makeJob('etl');
+      for (const name of ['etl-0-0', 'etl-1-0']) await makeTask(name, 'etl').then(() => start(name));
+      const interception: Interception = {
+        async *stream({ path }, open) {
+          if (!path?.includes('etl-0-0/log')) return yield* open();
+          if (deleted) await client.delete(Task, { namespace, name: 'etl-0-0' });
+          const body = { status: { conditions: [{ type: 'Complete', status: 'True' }] } };
+          await client.patch(
+            Job,
+            { namespace, name: 'etl' },
+            { type: 'merge', body },
+            { subresource: 'status' },
+          );
+          throw new ApiError('NotFound', 'no such log');
+        },
+      };
+      const result = await line.gantry(words, { interception });
+      expect(result.code).toBe(code);
+      expect(result.err.includes('no such log')).toBe(code === 1);
+      expect(result.out.includes('[etl-1-0] bye')).toBe(words.includes('job/'));
+    },
+  );
 
   it.each([
     ['logs', 2, /specify a task, job/],

@@ -79,7 +79,7 @@ export class LocalCluster {
     const result = await this.gantry(args);
     if (result.exitCode !== 0)
       throw new Error(
-        `gantry ${args.join(' ')} ended with ${result.exitCode}\n${result.stdout}\n${result.stderr}`,
+        `gantry ${args.join(' ')} ended with ${result.exitCode}\n${result.stderr}\n${result.stdout}`,
       );
     return result;
   }
