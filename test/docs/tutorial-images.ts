@@ -1,14 +1,13 @@
 /**
  * Substitutes for the public images that the tutorial uses, because tests have no internet access. They contain this
- * machine's Node.js and PostgreSQL, and a local registry serves them as a mirror of Docker Hub.
+ * machine's Node.js, npm and PostgreSQL, and a local registry serves them as a mirror of Docker Hub.
  */
-import { cp, mkdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { buildImage } from '../../nodeagent/images/archives/image-build.ts';
 import { createRoot, pathOf } from '../kit/program-root.ts';
 import type { TestRegistry } from '../kit/registry.ts';
-import { root } from '../structure/source-tree.ts';
 
 /** Like the entry point of the official image, this starts as root, initializes an empty volume and drops its privileges. */
 const postgresEntryPoint = `#!/bin/sh -e
@@ -26,19 +25,17 @@ fi
 exec "$@"
 `;
 
-/** Implements `npm install NAME@VERSION` for the packages that the image holds. */
-const offlineNpm = `#!/bin/sh -e
-mkdir -p node_modules
-cp -r "/packages/$2" "node_modules/\${2%@*}"
-`;
-
 /** Each function fills a root file system, and returns the image's configuration. */
 export const tutorialImages: Record<string, (files: string) => Promise<string[]>> = {
   'node:22-slim': async (files) => {
-    await createRoot(files, [process.execPath]);
-    await cp(join(root, 'node_modules/postgres'), join(files, 'packages/postgres@4'), { recursive: true });
-    await writeFile(join(files, 'bin/npm'), offlineNpm, { mode: 0o755 });
-    return [`--config.env=PATH=/bin:${dirname(process.execPath)}`];
+    const npm = await pathOf('npm');
+    await createRoot(files, [process.execPath, join(npm, '../..')]);
+    await symlink(npm, join(files, 'bin/npm'));
+    return [
+      `--config.env=PATH=/bin:${dirname(process.execPath)}`,
+      '--config.env=HOME=/root',
+      '--config.env=npm_config_update_notifier=false',
+    ];
   },
   'postgres:16': async (files) => {
     const bin = dirname(await pathOf('initdb'));

@@ -13,7 +13,15 @@ import { howToInstall, needs, program, root } from '../kit/prerequisites.ts';
 import { TestRegistry } from '../kit/registry.ts';
 import { Shell } from '../kit/shell.ts';
 import { publishTutorialImages } from './tutorial-images.ts';
-import { endShell, localSections, prepareShell, runSteps, sharedSection, steps } from './tutorial-steps.ts';
+import {
+  cacheNpmPackage,
+  endShell,
+  localSections,
+  prepareShell,
+  runSteps,
+  sharedSection,
+  steps,
+} from './tutorial-steps.ts';
 
 const gitea = { isMet: existsSync(giteaProgram), reason: `Gitea is not installed; ${howToInstall} release` };
 const programs = ['initdb', 'buildah', 'docker-registry', 'curl', 'openssl', 'age', 'socat'].map((name) =>
@@ -68,6 +76,7 @@ describe('the tutorial on a shared cluster', needs(root, gitea, ...programs), ()
     const shell = new Shell([...laptop.enter, ...withoutRoot]);
     onTestFinished(() => endShell(shell));
     await prepareShell(shell, laptop.directory, {
+      ...(await cacheNpmPackage(laptop.directory)),
       HOME: laptop.directory,
       KUBECONFIG: join(shop1.directory, 'alice.kubeconfig'),
       CONTAINERS_REGISTRIES_CONF: await publishTutorialImages(registry, laptop.directory),

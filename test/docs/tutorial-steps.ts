@@ -4,10 +4,12 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { expect, vi } from 'vitest';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import { builtCommand } from '../e2e/built-command.ts';
 import { gitEnvironment } from '../kit/git-server.ts';
+import { outboundVariables } from '../kit/outbound-variables.ts';
 import type { Shell } from '../kit/shell.ts';
 import { textOf } from '../structure/source-tree.ts';
 import { codeBlocksIn } from './manual.ts';
@@ -62,13 +64,23 @@ export async function prepareShell(
   shell: Shell,
   directory: string,
   env: Record<string, string>,
+  command: readonly string[] = builtCommand(),
 ): Promise<void> {
   await mkdir(join(directory, 'bin'), { recursive: true });
-  const script = `#!/bin/sh\nexec timeout 600 ${builtCommand().map(shellQuoted).join(' ')} "$@"\n`;
+  const script = `#!/bin/sh\nexec timeout 600 ${command.map(shellQuoted).join(' ')} "$@"\n`;
   await writeFile(join(directory, 'bin/gantry'), script, { mode: 0o755 });
   const variables = { ...gitEnvironment, ...env, PATH: `${join(directory, 'bin')}:${process.env['PATH']}` };
   await shell.run(['export', ...Object.entries(variables).map((variable) => variable.join('='))]);
   await shell.run(['cd', directory]);
+}
+
+/** Downloads the page's npm package, and returns the variables with which npm finds it without a network. */
+export async function cacheNpmPackage(directory: string): Promise<Record<string, string>> {
+  const settings = { npm_config_cache: join(directory, 'npm-cache'), npm_config_update_notifier: 'false' };
+  const npm = execa({ cwd: directory, env: { ...outboundVariables(), ...settings } });
+  await npm`npm pack --dry-run ${/^npm pack .* (\S+)$/m.exec(page)![1]!}`;
+  const { stdout: registry } = await npm`npm config get registry`;
+  return { ...settings, npm_config_registry: registry, npm_config_offline: 'true' };
 }
 
 /** Ends the processes that the page starts in the background, in case the test has stopped before the page does. */

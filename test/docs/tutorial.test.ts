@@ -1,15 +1,17 @@
 // @module-tag release
-/** Runs the tutorial on a local cluster. */
-import { mkdtemp, rm } from 'node:fs/promises';
+/** Runs the tutorial on a local cluster, with the command that the release archive installs. */
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { LocalCluster } from '../e2e/local-cluster.ts';
+import { releaseArtifacts } from '../e2e/release/artifacts.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { TestRegistry } from '../kit/registry.ts';
 import { Shell } from '../kit/shell.ts';
 import { publishTutorialImages } from './tutorial-images.ts';
-import { endShell, prepareShell, runSteps, sharedSection, steps } from './tutorial-steps.ts';
+import { cacheNpmPackage, endShell, prepareShell, runSteps, sharedSection, steps } from './tutorial-steps.ts';
 
 const programs = ['initdb', 'buildah', 'docker-registry', 'curl', 'openssl', 'age'];
 
@@ -25,8 +27,12 @@ describe('the tutorial', needs(...programs.map((name) => program(name))), () => 
     directory = await mkdtemp(join(tmpdir(), 'gantry-tutorial-'));
     registry = await new TestRegistry(directory).up({ open: true });
     const CONTAINERS_REGISTRIES_CONF = await publishTutorialImages(registry, directory);
-    await prepareShell(shell, directory, { ...cluster.environment, CONTAINERS_REGISTRIES_CONF });
-  });
+    const prefix = join(directory, 'installed');
+    await chmod(directory, 0o755);
+    await execa('sh', [join(await releaseArtifacts(), 'install.sh'), '--prefix', prefix]);
+    const env = { ...cluster.environment, ...(await cacheNpmPackage(directory)), CONTAINERS_REGISTRIES_CONF };
+    await prepareShell(shell, directory, env, [join(prefix, 'bin/gantry')]);
+  }, 1_200_000);
 
   afterAll(async () => {
     await endShell(shell);

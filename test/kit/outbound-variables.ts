@@ -21,8 +21,13 @@ export function hideOutboundVariables(): void {
   }
 }
 
+/** Returns the hidden variables, for a single process that contacts the npm registry. */
+export function outboundVariables(): NodeJS.ProcessEnv {
+  const hidden = names.filter((name) => process.env[aside(name)] !== undefined);
+  return Object.fromEntries(hidden.map((name) => [name, process.env[aside(name)]]));
+}
+
 /** Restores the variables, for a test whose processes contact the npm registry. */
 export function restoreOutboundVariables(): void {
-  for (const name of names)
-    if (process.env[aside(name)] !== undefined) process.env[name] = process.env[aside(name)];
+  Object.assign(process.env, outboundVariables());
 }
