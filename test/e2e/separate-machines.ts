@@ -19,6 +19,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { localShellWord } from '../../lib/platform.ts';
+import { taskBridge } from '../../nodeagent/network/service-table.ts';
 import { builtCommand } from './built-command.ts';
 import type { CommandResult } from './local-cluster.ts';
 
@@ -182,8 +183,20 @@ export class SeparateMachine {
   /** Cuts the power and reconnects the machine. Components that start afterwards see a new boot ID. */
   async powerCycle(): Promise<void> {
     await this.cutPower();
+    await this.#removeTaskLinks();
     this.useNewBootId();
     await this.plug('up');
+  }
+
+  /**
+   * The network namespace of a killed task lives on while its sockets retransmit. Unlike after a real reboot, it would
+   * answer ARP requests for an address that a new task has received.
+   */
+  async #removeTaskLinks(): Promise<void> {
+    const inside = (...args: string[]) =>
+      execa('ip', ['-n', this.#namespace, 'link', ...args], { reject: false });
+    const { stdout } = await inside('show', 'master', taskBridge);
+    for (const [link] of stdout.matchAll(/\bveth\w+/g)) await inside('delete', link);
   }
 
   /** Components that start afterwards have their own mounts, and by default a boot ID that no other machine has. */
