@@ -57,10 +57,10 @@ export const applies: Row[] = [
       const both = {
         apiVersion: 'v1',
         kind: 'List',
-        items: ['p1', 'p2'].map((name) => configMap(name, {}, labels)),
+        items: ['p1', 'p2'].map((name) => configMap(name, { a: '1' }, labels)),
       };
       await k.says(/p1 created[\s\S]*p2 created/, flags, await k.file('pruned', both));
-      const one = await k.file('pruned', configMap('p1', {}, labels));
+      const one = await k.file('pruned', configMap('p1', { a: '1' }, labels));
       await k.says(/configmap\/p1 unchanged[\s\S]*configmap\/p2 pruned/, flags, one);
     },
   },

@@ -97,7 +97,10 @@ export const pods: Row[] = [
       await k.says(/pod\/kept configured/, 'apply -f', await k.file('kept', written({ a: '1' })));
       await k.run('label pod kept c=3');
       await k.run('annotate pod kept note=x');
-      await k.run('patch pod kept -p', '{"spec":{"tolerations":[{"operator":"Exists"}]}}');
+      await k.run(
+        'patch pod kept --type=json -p',
+        '[{"op":"add","path":"/spec/tolerations/0","value":{"operator":"Exists"}}]',
+      );
       await k.says(
         /^\{"a":"1","c":"3"\} x Exists default$/,
         'get pod kept -o',

@@ -219,7 +219,7 @@ export const changes: Row[] = [
       await k.says(/cordoned$/m, `cordon ${node}`);
       await k.says(/SchedulingDisabled/, `get node ${node}`);
       await k.says(/uncordoned$/m, `uncordon ${node}`);
-      await k.says(/^\{\}$/, `get node ${node} -o jsonpath={.spec}`);
+      await k.says(/^$/, `get node ${node} -o jsonpath={.spec.unschedulable}`);
     },
   },
   {
@@ -228,7 +228,7 @@ export const changes: Row[] = [
       const node = await addNode(k, 'tainted');
       await k.says(/tainted$/m, `taint node ${node} dedicated=db:NoSchedule other:NoExecute`);
       await k.says(/modified$/m, `taint node ${node} dedicated=web:NoSchedule --overwrite`);
-      await k.says(/untainted$/m, `taint node ${node} other-`);
+      await k.says(/untainted$/m, `taint node ${node} other- node.kubernetes.io/not-ready-`);
       await k.says(
         /^web:NoSchedule$/,
         `get node ${node} -o`,
