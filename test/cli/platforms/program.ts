@@ -3,10 +3,11 @@
  * machine, and only the statements of cli/main.ts run for each command, which is much faster than a real process.
  */
 import { EventEmitter } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { PassThrough, Readable } from 'node:stream';
 import { runInThisContext } from 'node:vm';
 import { build, type Plugin } from 'esbuild';
+import { catalogDirectory } from '../../../lib/catalog-directory.ts';
 import { root } from '../../structure/source-tree.ts';
 import type { CommandResult } from '../command-line.ts';
 import { type Machine, windowsSignals } from './machine.ts';
@@ -87,6 +88,7 @@ export class Program<Exports = { main(process: object): void }> {
     });
     const module = { exports: {} };
     const file = machine.path.join(machine.home, 'npm/gantry/dist/programs/gantry.js');
+    cpSync(catalogDirectory, machine.realPath(machine.path.join(file, '../../catalog')), { recursive: true });
     evaluate({
       process: own,
       require: (name: string) => (/^(node:)?process$/.test(name) ? own : machine.require(name)),
