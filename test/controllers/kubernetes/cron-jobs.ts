@@ -1,13 +1,15 @@
 /**
- * CronJob scenarios. The schedules were due at the start of this year, so that no test has to wait for the
+ * CronJob scenarios. The schedules were due at the start of last month, so that no test has to wait for the
  * next minute.
  */
 import { type Scenario, type Stage, template } from './scenario.ts';
 
-const year = new Date().getUTCFullYear();
-const schedule = (day: number): string => `0 0 ${day} 1 *`;
-/** Returns the name of the Job that is due on the given day of January. */
-const jobName = (day: number): string => `web-${Date.UTC(year, 0, day) / 60_000}`;
+const today = new Date();
+const dayOfLastMonth = (day: number): Date =>
+  new Date(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() - 1, day));
+const schedule = (day: number): string => `0 0 ${day} ${dayOfLastMonth(day).getUTCMonth() + 1} *`;
+/** Returns the name of the Job that was due on the given day of last month. */
+const jobName = (day: number): string => `web-${dayOfLastMonth(day).getTime() / 60_000}`;
 
 const jobOf = (image: string) => {
   const { metadata, spec } = template(image);
@@ -18,7 +20,9 @@ const change = (stage: Stage, spec: object) => stage.patch('BatchCronJob', 'web'
 const create = async (stage: Stage, image: string, spec: object = {}): Promise<void> => {
   const all = { schedule: schedule(1), jobTemplate: jobOf(image), ...spec, suspend: true };
   await stage.create('BatchCronJob', 'web', { spec: all });
-  await stage.patchStatus('BatchCronJob', 'web', { lastScheduleTime: `${year - 1}-06-01T00:00:00Z` });
+  await stage.patchStatus('BatchCronJob', 'web', {
+    lastScheduleTime: dayOfLastMonth(-30).toISOString().replace('.000', ''),
+  });
 };
 /**
  * Changes the schedule while the CronJob is suspended, so that the last write starts the Job. Kubernetes acts on a
