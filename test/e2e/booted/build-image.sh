@@ -13,7 +13,9 @@ case "$release" in
   noble) components=main,universe ;;
   *) echo "build-image.sh: unknown release '$release' (known: bookworm, trixie, noble)" >&2; exit 2 ;;
 esac
-packages=$(sh "$(dirname "$0")/../../../cluster/system-packages.sh" --list node etcd | cut -d' ' -f2)
+script=$(dirname "$0")/../../../cluster/system-packages.sh
+# --list leaves out the optional packages, which `gantry server` installs too.
+packages=$(sh "$script" --list node etcd | cut -d' ' -f2; awk '$1 == "prefer" { print $3 }' "$script")
 
 # The tree is in memory, which is faster, and disappears with this mount namespace.
 root=$disk.tree
@@ -33,7 +35,7 @@ inside apt-get clean
 
 repository=/srv/packages
 mkdir -p "$root$repository/partial"
-for package in $packages rsync xfsprogs restic docker-registry ufw; do
+for package in $packages ufw; do
   inside apt-get install -y --no-install-recommends --download-only -o Dir::Cache::archives=$repository "$package"
 done
 inside sh -c "cd $repository && apt-ftparchive packages . >Packages"
