@@ -2,6 +2,7 @@
  * CronJob scenarios. The schedules were due at the start of last month, so that no test has to wait for the
  * next minute.
  */
+import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Scenario, type Stage, template } from './scenario.ts';
 
 const today = new Date();
@@ -21,7 +22,7 @@ const create = async (stage: Stage, image: string, spec: object = {}): Promise<v
   const all = { schedule: schedule(1), jobTemplate: jobOf(image), ...spec, suspend: true };
   await stage.create('BatchCronJob', 'web', { spec: all });
   await stage.patchStatus('BatchCronJob', 'web', {
-    lastScheduleTime: dayOfLastMonth(-30).toISOString().replace('.000', ''),
+    lastScheduleTime: timestamp(dayOfLastMonth(-30).getTime()),
   });
 };
 /**

@@ -216,10 +216,11 @@ export const changes: Row[] = [
     verb: 'cordon, uncordon',
     act: async (k) => {
       const node = await addNode(k, 'cordoned');
+      await k.run(`taint node ${node} node.kubernetes.io/not-ready-`);
       await k.says(/cordoned$/m, `cordon ${node}`);
       await k.says(/SchedulingDisabled/, `get node ${node}`);
       await k.says(/uncordoned$/m, `uncordon ${node}`);
-      await k.says(/^$/, `get node ${node} -o jsonpath={.spec.unschedulable}`);
+      await k.says(/^\{\}$/, `get node ${node} -o jsonpath={.spec}`);
     },
   },
   {
