@@ -12,6 +12,8 @@ import { names } from '../../../../api/kinds/names.ts';
 import { encryptionKeyIdOf } from '../../../../api/meta/encryption-header.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { openStore } from '../../../../api/store/open-store.ts';
+import { connect } from '../../../../client/http-client.ts';
+import { rotateTokenKeys } from '../../../../cluster/credentials/rotate-token-keys.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { ApiServerProcess } from '../../../kit/api-server-process.ts';
@@ -68,7 +70,7 @@ beforeAll(async () => {
   etcd = await TestEtcd.start();
   server = await ApiServerProcess.start([
     ...['--store', `etcd://${etcd.endpoint}`, '--processes', '2', '--namespace-write-rate', '100'],
-    ...['--audit-log', join(directory, 'audit.log')],
+    ...['--audit-log', join(directory, 'audit.log'), '--advertise-address', '127.0.0.1'],
   ]);
   worker = await nextWorker();
 });
@@ -128,6 +130,31 @@ it('a tenant has the same permissions and one write rate in both processes', asy
   // The primary answers this request after it has heard of the write.
   await ask(worker, '/readyz');
   expect([(await write(server.pid)).status, (await write(worker)).status]).toEqual([429, 429]);
+});
+
+it('after a key rotation, both processes refuse the old tokens and accept those of the worker', async () => {
+  await ask(worker, `${team}/serviceaccounts`, { body: { metadata: { name: 'robot' } } });
+  const issue = async () =>
+    JSON.parse((await ask(worker, `${team}/serviceaccounts/robot/token`, { body: { spec: {} } })).text).status
+      .token;
+  const statuses = async (token: string) => [
+    (await ask(worker, '/api', { token })).status,
+    (await ask(server.pid, '/api', { token })).status,
+  ];
+  const old = await issue();
+  expect(await statuses(old)).toEqual([200, 200]);
+  const client = connect({
+    server: `https://127.0.0.1:${server.port}`,
+    ca: server.authority.certPem,
+    clientCertificate: server.admin.certPem,
+    clientKey: server.admin.keyPem,
+  });
+  const output = { out() {}, err() {}, isTerminal: false, colours: false };
+  await rotateTokenKeys({ client, clock: systemClock, output, timeoutMs: 60_000, skip: [] }, 0).finally(() =>
+    client.close(),
+  );
+  expect(await statuses(old)).toEqual([401, 401]);
+  expect(await statuses(await issue())).toEqual([200, 200]);
 });
 
 it('a killed worker is replaced', async () => {
