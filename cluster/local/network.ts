@@ -10,6 +10,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { toolEnvironment } from '../../nodeagent/command.ts';
+import { localMacOf } from '../../nodeagent/network/local-mac.ts';
 
 export interface Bridge {
   device: string;
@@ -110,10 +111,13 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
   const { device, address } = bridge;
   if (hasLink(device)) return;
   const second = ipv6AddressOf(bridge, 1);
+  // A bridge without its own MAC address takes the lowest one of its ports. Adding or removing a node could then
+  // cut the other nodes off from the host until their ARP entries expire.
+  const mac = localMacOf(address);
   await ipBatch(
     [],
     [
-      `link add ${device} type bridge\naddr add ${address}/24 dev ${device}\n`,
+      `link add ${device} address ${mac} type bridge\naddr add ${address}/24 dev ${device}\n`,
       second ? `addr add ${second}/64 dev ${device} nodad\n` : '',
       `link set ${device} up\n`,
     ].join(''),

@@ -79,6 +79,17 @@ it("a bridge is removed in a network namespace that shows the host's /sys", asyn
   expect(stdout).not.toContain('gtry-test');
 });
 
+it('a bridge keeps its MAC address when a node is added', async () => {
+  const script = `import { ensureBridge } from './cluster/local/network.ts';
+    await ensureBridge({ device: 'gtry-test', subnet: '192.0.2', address: '192.0.2.1' });`;
+  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', script];
+  const show = 'ip -json link show gtry-test';
+  const steps = `"$@" && ${show} && ip link add node1 master gtry-test type veth && ${show}`;
+  const { stdout } = await execa('unshare', ['--net', 'sh', '-c', steps, 'sh', ...node], { lines: true });
+  const [before, after] = stdout.map((line) => JSON.parse(line)[0].address);
+  expect(after).toBe(before);
+});
+
 describe('a service', () => {
   it('is reachable by name from a task with its own network, on any node', async () => {
     await eventually(

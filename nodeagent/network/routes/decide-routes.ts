@@ -7,7 +7,6 @@
  * program has added a route to a node's CIDR, that route is left in place.
  */
 
-import { createHash } from 'node:crypto';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
 import {
   type AddressRange,
@@ -17,6 +16,7 @@ import {
   rangeOfAddress,
 } from '../../../lib/ip-address.ts';
 import { familySyntax, syntaxByFamily } from '../ip-family.ts';
+import { localMacOf } from '../local-mac.ts';
 
 /** The fields that Gantry reads from a route in `ip -json route show`. */
 export interface KernelRoute {
@@ -107,7 +107,7 @@ export function tunnelChanges(
   tunnel = tunnelDevices[4],
 ): { ip: string[]; bridge: string[] } {
   const wanted = new Map(
-    ways.filter(({ isTunnelled }) => isTunnelled).map(({ address }) => [tunnelMac(address), address]),
+    ways.filter(({ isTunnelled }) => isTunnelled).map(({ address }) => [localMacOf(address), address]),
   );
   const known = new Set(neighbours.map(({ dst, lladdr }) => `${lladdr} ${dst}`));
   const led = new Set(forwarding.map(({ mac, dst }) => `${mac} ${dst}`));
@@ -117,7 +117,7 @@ export function tunnelChanges(
   return {
     ip: [
       ...neighbours
-        .filter(({ dst }) => !wanted.has(tunnelMac(dst)))
+        .filter(({ dst }) => !wanted.has(localMacOf(dst)))
         .map(({ dst }) => `neighbour delete ${dst} ${on}`),
       ...missing(known).map(
         ([mac, address]) => `neighbour replace ${address} lladdr ${mac} nud permanent ${on}`,
@@ -130,15 +130,6 @@ export function tunnelChanges(
       ...missing(led).map(([mac, address]) => `fdb replace ${mac} dst ${address} ${on} self permanent`),
     ],
   };
-}
-
-/** Derives a node's tunnel MAC address from its IP address, so that no ARP or NDP lookup is needed. */
-export function tunnelMac(address: string): string {
-  const isIpv6 = familySyntax(address).family === 6;
-  const bytes = isIpv6
-    ? [...createHash('sha256').update(address).digest().subarray(0, 4)]
-    : address.split('.').map(Number);
-  return `02:67:${bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':')}`;
 }
 
 function rangeOf(dst: string, family: Family): AddressRange {

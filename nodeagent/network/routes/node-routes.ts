@@ -14,6 +14,7 @@ import { Loop } from '../../../lib/loop.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
+import { localMacOf } from '../local-mac.ts';
 import {
   decideNodeRoutes,
   type KernelRoute,
@@ -24,7 +25,6 @@ import {
   routeChanges,
   tunnelChanges,
   tunnelDevices,
-  tunnelMac,
 } from './decide-routes.ts';
 import { interNodeTable, interNodeTableName, tunnelPort } from './inter-node-table.ts';
 import type { RangeData } from './range-data.ts';
@@ -210,7 +210,7 @@ export class NodeRoutes {
     const device = tunnelDevices[family];
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],
-      mac: tunnelMac(address),
+      mac: localMacOf(address),
       // Give the tunnel the same IP address as the bridge for this node's tasks. Traffic that the node itself
       // sends through the tunnel then has a source address in the node's task CIDR. Other nodes route that
       // CIDR through the tunnel, so the replies return the same way.

@@ -1,11 +1,11 @@
 import { describe, expect, it, test } from 'vitest';
+import { localMacOf } from '../../../../nodeagent/network/local-mac.ts';
 import {
   decideNodeRoutes,
   type KernelRoute,
   type RouteMode,
   routeChanges,
   tunnelChanges,
-  tunnelMac,
 } from '../../../../nodeagent/network/routes/decide-routes.ts';
 
 const link: KernelRoute = { dst: '192.0.2.0/24', dev: 'eth0', protocol: 'kernel' };
@@ -88,9 +88,9 @@ describe('the routes', () => {
 
 it('the tunnel gains entries for the nodes it needs and drops stale ones', () => {
   const ways = decideNodeRoutes([near, far], [link, away]);
-  const mac = tunnelMac(far.address);
+  const mac = localMacOf(far.address);
   expect(mac).toBe('02:67:c6:33:64:02');
-  const old = { dst: '203.0.113.7', lladdr: tunnelMac('203.0.113.7') };
+  const old = { dst: '203.0.113.7', lladdr: localMacOf('203.0.113.7') };
   const stale = { neighbours: [old], forwarding: [{ mac: old.lladdr, dst: old.dst }] };
   expect(tunnelChanges(ways, stale)).toEqual({
     ip: [
