@@ -20,6 +20,7 @@ mount -t devpts devpts /dev/pts
 for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done`;
 
 const niceness = -15;
+export const onOneCore = join(import.meta.dirname, 'on-one-core.sh');
 
 /** Runs the shell script as the guest's first process. The guest powers off when the script ends. */
 export function bootGuest(
@@ -31,10 +32,9 @@ export function bootGuest(
   writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
   const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
   const consoles = ['con=null', 'con0=null,fd:1', 'quiet'];
-  // Each system call in the guest is a switch between two host processes. That is fast only when both share a core and
-  // neither waits behind other tests. Kernels with autogroups share the CPU among sessions, so the guest gets its own.
+  // The guest must not wait for other tests. Kernels with autogroups share the CPU among sessions, so it gets its own.
   const launcher = `echo ${niceness} > /proc/self/autogroup
-    exec setpriv --pdeathsig TERM taskset --cpu-list ${firstAllowedCpu()} nice -n ${niceness} linux.uml "$@"`;
+    exec setpriv --pdeathsig TERM sh "$0" nice -n ${niceness} linux.uml "$@"`;
   const options = {
     stdin: 'ignore',
     reject: false,
@@ -42,7 +42,7 @@ export function bootGuest(
     timeout,
     env: { TMPDIR: '/dev/shm', ...preloadFor(scratch) },
   } as const;
-  return execa('sh', ['-c', launcher, 'sh', ...flags, ...consoles], options);
+  return execa('sh', ['-c', launcher, onOneCore, ...flags, ...consoles], options);
 }
 
 /** On a processor with AMX, the guest's first process crashes without guest-registers.c. */
@@ -54,8 +54,4 @@ function preloadFor(scratch: string): { LD_PRELOAD?: string } {
   ];
   execaSync('cc', ['-shared', '-fPIC', '-O2', '-Wl,-z,now', '-o', library, source]);
   return { LD_PRELOAD: library };
-}
-
-export function firstAllowedCpu(): string {
-  return /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
 }
