@@ -52,7 +52,8 @@ export function describeRelease(release: string): void {
         );
       }, 6 * guestPatienceMs);
       afterEach(async ({ task }) => {
-        const report = 'journalctl -u gantry -n 60 --no-pager -o cat; gantry get tasks,events -A';
+        const report = `journalctl -u gantry -n 60 --no-pager -o cat; gantry get tasks,events -A
+          gantry logs task/ingress-0-0 -n kube-system -c proxy --tail 60`;
         if (task.result?.state === 'fail') console.error((await machine.try(report)).stdout);
       });
       afterAll(() => machine?.powerOff());
@@ -77,6 +78,14 @@ export function describeRelease(release: string): void {
         );
         page = await served();
         expect(page).toMatch(/^\d{10}$/);
+      });
+
+      it("does not size the proxy's tables for the million open files that systemd allows", async () => {
+        const limit = Number(
+          await machine.run('prlimit --pid "$(pgrep -n -x haproxy)" --nofile -o SOFT --noheadings'),
+        );
+        expect(limit).toBeGreaterThan(260_000);
+        expect(limit).toBeLessThanOrEqual(262_144);
       });
 
       it('serves the same data after a reboot', async () => {

@@ -201,6 +201,12 @@ function backendsText(
 }
 
 /**
+ * The most files that a proxy process opens; a proxied connection takes two. Each reload starts a process that fills a
+ * table of this size. With a container's usual limit of a million, HAProxy's watchdog aborts that on a slow machine.
+ */
+const maxOpenFiles = 262_144;
+
+/**
  * Returns the global and defaults sections.
  *
  * `noreuseport` is set because, with SO_REUSEPORT, any root process on the node (such as a task without an
@@ -217,6 +223,7 @@ const settings = (
   log stdout format raw local0 info
   stats socket ${paths.worker} mode 600 level admin expose-fd listeners
 ${place.user === undefined ? '' : `  uid ${place.user}\n  gid ${place.user}\n`}  expose-experimental-directives
+  fd-hard-limit ${maxOpenFiles}
   mworker-max-reloads 50
   noreuseport
 ${bufferSettings(headerBytes)}  lua-load-per-thread ${paths.script}
