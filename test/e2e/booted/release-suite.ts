@@ -81,9 +81,8 @@ export function describeRelease(release: string): void {
       });
 
       it("does not size the proxy's tables for the million open files that systemd allows", async () => {
-        const limit = Number(
-          await machine.run('prlimit --pid "$(pgrep -n -x haproxy)" --nofile -o SOFT --noheadings'),
-        );
+        const metrics = await machine.run('curl -fsS http://127.0.0.1:8404/metrics');
+        const limit = Number(/^haproxy_process_max_sockets (\d+)$/m.exec(metrics)?.[1]);
         expect(limit).toBeGreaterThan(260_000);
         expect(limit).toBeLessThanOrEqual(262_144);
       });
