@@ -19,8 +19,7 @@ mount -t devpts devpts /dev/pts
 [ ! -e /usr/bin/runsc ] || mount --bind /dev/null /usr/bin/runsc
 for controller in cpu memory pids io; do echo +$controller > /sys/fs/cgroup/cgroup.subtree_control; done`;
 
-const niceness = -15;
-export const onOneCore = join(import.meta.dirname, 'on-one-core.sh');
+export const guestLauncher = join(import.meta.dirname, 'launch-guest.sh');
 
 /** Runs the shell script as the guest's first process. The guest powers off when the script ends. */
 export function bootGuest(
@@ -32,9 +31,6 @@ export function bootGuest(
   writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
   const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
   const consoles = ['con=null', 'con0=null,fd:1', 'quiet'];
-  // The guest must not wait for other tests. Kernels with autogroups share the CPU among sessions, so it gets its own.
-  const launcher = `echo ${niceness} > /proc/self/autogroup
-    exec setpriv --pdeathsig TERM sh "$0" nice -n ${niceness} linux.uml "$@"`;
   const options = {
     stdin: 'ignore',
     reject: false,
@@ -42,7 +38,7 @@ export function bootGuest(
     timeout,
     env: { TMPDIR: '/dev/shm', ...preloadFor(scratch) },
   } as const;
-  return execa('sh', ['-c', launcher, onOneCore, ...flags, ...consoles], options);
+  return execa('sh', [guestLauncher, 'linux.uml', ...flags, ...consoles], options);
 }
 
 /** On a processor with AMX, the guest's first process crashes without guest-registers.c. */

@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { join } from 'node:path';
 import { execa, type ResultPromise } from 'execa';
 import { eventually } from '../../kit/eventually.ts';
-import { onOneCore } from '../guest.ts';
+import { guestLauncher } from '../guest.ts';
 
 /** System calls are slow in the guest, and installing packages makes many of them. */
 export const guestPatienceMs = 900_000;
@@ -94,9 +94,13 @@ write test-commands.service /etc/systemd/system/test-commands.service`;
       `systemd.random_seed=${randomBytes(48).toString('base64')}`,
     ];
     // The kernel signals its whole process group when it ends, so it gets a group of its own.
-    const launcher = 'log=$1; shift; exec setpriv --pdeathsig TERM sh "$@" >"$log" 2>&1';
+    const launcher = 'log=$1; shift; exec sh "$@" >"$log" 2>&1';
     const options = { stdio: 'ignore', reject: false, detached: true, env: { TMPDIR: '/dev/shm' } } as const;
-    this.#guest = execa('sh', ['-c', launcher, 'sh', this.#console, onOneCore, kernel, ...flags], options);
+    this.#guest = execa(
+      'sh',
+      ['-c', launcher, 'sh', this.#console, guestLauncher, kernel, ...flags],
+      options,
+    );
     await this.try('systemctl is-system-running --wait');
   }
 
