@@ -22,7 +22,8 @@ export function run(): Promise<Table> {
       await client.create(Task, { metadata: { namespace: 'default', name }, spec: { containers } });
       await execa(gantry, ['wait', `task/${name}`, '--for=jsonpath={.status.phase}=Running'], { env });
       const config = await loadClusterConfig([kubeconfig]);
-      const runcRoot = join(home.runDirectory, readdirSync(home.runDirectory)[0] ?? '', 'runc');
+      const { spec } = await client.get(Task, { namespace: 'default', name });
+      const runcRoot = join(home.runDirectory, spec.nodeName!, 'runc');
       const cid = readdirSync(runcRoot)[0] ?? '';
       const path = `/apis/gantry.dev/v1/namespaces/default/tasks/${name}/exec?command=true`;
       const [raw, through]: [number[], number[]] = [[], []];
