@@ -145,6 +145,7 @@ it('after a key rotation, both processes refuse the old tokens and accept those 
   expect(await statuses(old)).toEqual([200, 200]);
   const client = connect({
     server: `https://127.0.0.1:${server.port}`,
+    namespace: 'default',
     ca: server.authority.certPem,
     clientCertificate: server.admin.certPem,
     clientKey: server.admin.keyPem,
