@@ -151,9 +151,13 @@ export class StorageLimits {
     );
   }
 
+  /** Adopts the primary process's backlogs. A longer one stays, because the primary may not know the latest writes. */
   adopt(backlogs: StorageLimits['backlogs']): void {
+    const all = [...this.backlogs, ...backlogs];
+    const nowMs = this.#clock.monotonicMs();
     this.#busyUntilMs.clear();
-    for (const [namespace, ms] of backlogs) this.#busyUntilMs.set(namespace, this.#clock.monotonicMs() + ms);
+    for (const [namespace, ms] of all)
+      this.#busyUntilMs.set(namespace, Math.max(nowMs + ms, this.#busyUntilMs.get(namespace) ?? 0));
   }
 
   chargeNamespace(namespace: string, bytes: number): void {
