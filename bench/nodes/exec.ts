@@ -9,6 +9,7 @@ import { execa } from 'execa';
 import { Task } from '../../api/kinds/resources.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { openStream } from '../../client/transport/open-stream.ts';
+import { nodePlaces } from '../../cluster/local/cluster-home.ts';
 import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
@@ -23,7 +24,7 @@ export function run(): Promise<Table> {
       await execa(gantry, ['wait', `task/${name}`, '--for=jsonpath={.status.phase}=Running'], { env });
       const config = await loadClusterConfig([kubeconfig]);
       const { spec } = await client.get(Task, { namespace: 'default', name });
-      const runcRoot = join(home.runDirectory, spec.nodeName!, 'runc');
+      const runcRoot = join(nodePlaces(home, { name: spec.nodeName! }).runDirectory, 'runc');
       const cid = readdirSync(runcRoot)[0] ?? '';
       const path = `/apis/gantry.dev/v1/namespaces/default/tasks/${name}/exec?command=true`;
       const [raw, through]: [number[], number[]] = [[], []];

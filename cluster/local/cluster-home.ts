@@ -171,7 +171,7 @@ export const clusterCgroup = (home: ClusterHome): string => `/gantry/${home.mach
 /** Returns the paths of a node's files and of its cgroup. */
 export function nodePlaces(
   home: ClusterHome,
-  { name }: NodeRecord,
+  { name }: Pick<NodeRecord, 'name'>,
 ): Record<'kubeconfig' | 'pki' | 'rootDirectory' | 'runDirectory' | 'cgroupParent', string> {
   return {
     kubeconfig: kubeconfigOf(home, agentComponentName(name)),

@@ -153,10 +153,9 @@ export class StorageLimits {
 
   /** Adopts the primary process's backlogs. A longer one stays, because the primary may not know the latest writes. */
   adopt(backlogs: StorageLimits['backlogs']): void {
-    const all = [...this.backlogs, ...backlogs];
     const nowMs = this.#clock.monotonicMs();
-    this.#busyUntilMs.clear();
-    for (const [namespace, ms] of all)
+    this.#sweep(nowMs);
+    for (const [namespace, ms] of backlogs)
       this.#busyUntilMs.set(namespace, Math.max(nowMs + ms, this.#busyUntilMs.get(namespace) ?? 0));
   }
 
@@ -169,6 +168,11 @@ export class StorageLimits {
     // long time.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
+    this.#sweep(nowMs);
+  }
+
+  /** Forgets the namespaces that have no backlog, at most once per burst period. */
+  #sweep(nowMs: number): void {
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;
     this.#sweptMs = nowMs;
     for (const [idle, untilMs] of this.#busyUntilMs) if (untilMs < nowMs) this.#busyUntilMs.delete(idle);

@@ -65,6 +65,11 @@ async function ask(pid: number, path: string, { body, token }: { body?: object; 
   );
 }
 
+async function tokenFromWorker(account: string) {
+  const response = await ask(worker, `${team}/serviceaccounts/${account}/token`, { body: { spec: {} } });
+  return JSON.parse(response.text).status.token;
+}
+
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'gantry-workers-'));
   etcd = await TestEtcd.start();
@@ -116,9 +121,7 @@ it('a tenant has the same permissions and one write rate in both processes', asy
       subjects: [{ kind: 'ServiceAccount', name: 'app', namespace: 'default' }],
     },
   });
-  const { token } = JSON.parse(
-    (await ask(worker, `${team}/serviceaccounts/app/token`, { body: { spec: {} } })).text,
-  ).status;
+  const token = await tokenFromWorker('app');
   for (const path of ['/api/v1/namespaces/kube-system/configmaps', '/secret-keys/content', '/metrics'])
     expect(await ask(worker, path, { token })).toMatchObject({ status: 403 });
   const write = (pid: number) =>
@@ -134,14 +137,11 @@ it('a tenant has the same permissions and one write rate in both processes', asy
 
 it('after a key rotation, both processes refuse the old tokens and accept those of the worker', async () => {
   await ask(worker, `${team}/serviceaccounts`, { body: { metadata: { name: 'robot' } } });
-  const issue = async () =>
-    JSON.parse((await ask(worker, `${team}/serviceaccounts/robot/token`, { body: { spec: {} } })).text).status
-      .token;
   const statuses = async (token: string) => [
     (await ask(worker, '/api', { token })).status,
     (await ask(server.pid, '/api', { token })).status,
   ];
-  const old = await issue();
+  const old = await tokenFromWorker('robot');
   expect(await statuses(old)).toEqual([200, 200]);
   const client = connect({
     server: `https://127.0.0.1:${server.port}`,
@@ -155,7 +155,7 @@ it('after a key rotation, both processes refuse the old tokens and accept those 
     client.close(),
   );
   expect(await statuses(old)).toEqual([401, 401]);
-  expect(await statuses(await issue())).toEqual([200, 200]);
+  expect(await statuses(await tokenFromWorker('robot'))).toEqual([200, 200]);
 });
 
 it('a killed worker is replaced', async () => {
