@@ -30,7 +30,7 @@ export function countOutcome(
 export interface Health {
   started: boolean;
   ready: boolean;
-  /** The error with which the readiness probe began to fail. */
+  /** A recent error of the failing readiness probe. */
   readinessFailure?: string;
 }
 
@@ -53,11 +53,23 @@ export function healthAfter(
 
 const maxFailureLength = 200;
 
-/** Records why a container is not ready. Later errors are ignored, because each would cause a status write. */
-export function withReadinessFailure({ readinessFailure, ...health }: Health, message: string): Health {
-  return health.ready
-    ? health
-    : { ...health, readinessFailure: readinessFailure ?? message.slice(0, maxFailureLength) };
+/** How long a recorded error stays before another replaces it. Each replacement causes a status write. */
+const replaceFailureAfterMs = { otherKind: 10_000, sameKind: 300_000 };
+
+/** Returns the part before the details, such as `HTTP 404`. The details may differ in every response. */
+const kindOfFailure = (message: string): string => message.split(':', 1)[0]!;
+
+/** Records why a container is not ready. `ageMs` is the age of the error that is already recorded. */
+export function withReadinessFailure(
+  { readinessFailure: recorded, ...health }: Health,
+  message: string,
+  ageMs: number,
+): Health {
+  if (health.ready) return health;
+  const latest = message.slice(0, maxFailureLength);
+  if (recorded === undefined) return { ...health, readinessFailure: latest };
+  const change = kindOfFailure(recorded) === kindOfFailure(latest) ? 'sameKind' : 'otherKind';
+  return { ...health, readinessFailure: ageMs >= replaceFailureAfterMs[change] ? latest : recorded };
 }
 
 /**

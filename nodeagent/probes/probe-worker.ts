@@ -63,6 +63,8 @@ export class ProbeWorker {
   readonly #startedMs: number;
   /** When the startup probe's first period ends, on the monotonic clock. */
   #earlyUntilMs = Number.NEGATIVE_INFINITY;
+  /** When `health.readinessFailure` last changed, on the monotonic clock. */
+  #failureRecordedMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
 
   constructor(options: ProbeWorkerOptions) {
@@ -120,11 +122,18 @@ export class ProbeWorker {
     this.#tallies.set(kind, tally);
     const health = healthAfter(container, this.health, kind, verdict);
     const hasChanged = health !== this.health;
-    this.health = hasChanged && kind === 'readiness' ? withReadinessFailure(health, message) : health;
+    this.health = hasChanged && kind === 'readiness' ? this.#withFailure(health, message) : health;
     if (isFatalFailure(kind, verdict)) this.fatal = { kind, message };
     if (hasChanged || this.fatal) onChange();
     this.#follow();
     return this.#earlyPauseMs(kind);
+  }
+
+  #withFailure(health: Health, message: string): Health {
+    const nowMs = this.#options.clock.monotonicMs();
+    const next = withReadinessFailure(health, message, nowMs - this.#failureRecordedMs);
+    if (next.readinessFailure !== health.readinessFailure) this.#failureRecordedMs = nowMs;
+    return next;
   }
 
   #earlyPauseMs(kind: ProbeKind): number | undefined {

@@ -59,6 +59,9 @@ export interface ClaimDirectoriesOptions {
 /** Missing data does not count as a broken mount, because the container's open files may be its last copy. */
 export const dataMissing: MountProblem = { isBroken: false, message: 'its data is missing from the node' };
 
+/** How long a reported mount error stays. A message that differs at each attempt would otherwise cause endless updates. */
+const replaceMountErrorAfterMs = 60_000;
+
 export class ClaimDirectories {
   /** The parent directory of all local PersistentVolumes on this node. */
   readonly directory: string;
@@ -69,6 +72,8 @@ export class ClaimDirectories {
   readonly #allocations = new InFlightLimit(1);
   /** Why a new volume did not get the hard limit that it should have, by name. */
   readonly #fallbackReasons = new Map<string, string>();
+  /** When each volume's current mount error was reported, by name, on the monotonic clock. */
+  readonly #mountErrorTimes = new Map<string, number>();
 
   constructor(options: ClaimDirectoriesOptions) {
     this.directory = persistentDirectoryIn(options.rootDirectory);
@@ -208,10 +213,7 @@ export class ClaimDirectories {
     const isMissing = (hasData(volume) || !isOwn) && !exists;
     const mountError = found.status === 'rejected' ? messageOf(found.reason).slice(0, 500) : undefined;
     const annotations = {
-      // Keep the first error. Otherwise a message that differs at each attempt would cause endless updates.
-      ...((mountError === undefined) === (mountErrorOf(volume) === undefined)
-        ? {}
-        : { [mountErrorAnnotation]: mountError ?? null }),
+      ...(this.#shouldReport(volume, mountError) ? { [mountErrorAnnotation]: mountError ?? null } : {}),
       ...(isUnconfirmed(volume) ? { [unconfirmedAnnotation]: null } : {}),
       ...((exists || isMissing) && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
       ...(isMissing === (metadata.annotations?.[dataMissingAnnotation] !== undefined)
@@ -226,6 +228,19 @@ export class ClaimDirectories {
     if (Object.keys(annotations).length > 0)
       await client.patch(PersistentVolume, { name: metadata.name }, change);
     if (found.status === 'rejected') throw found.reason;
+  }
+
+  /** Returns whether to update the volume's mount error now, and if so, records the time. */
+  #shouldReport(volume: PersistentVolume, error: string | undefined): boolean {
+    const { name } = volume.metadata;
+    const reported = mountErrorOf(volume);
+    if (error === undefined) this.#mountErrorTimes.delete(name);
+    if (error === undefined || error === reported) return error !== reported;
+    const nowMs = this.#options.clock.monotonicMs();
+    const ageMs = nowMs - (this.#mountErrorTimes.get(name) ?? Number.NEGATIVE_INFINITY);
+    if (reported !== undefined && ageMs < replaceMountErrorAfterMs) return false;
+    this.#mountErrorTimes.set(name, nowMs);
+    return true;
   }
 
   /** Returns what is wrong with a volume of this node that a container has mounted. */
@@ -244,6 +259,7 @@ export class ClaimDirectories {
       await removeImage(path);
       await removeTaskDirectory(path);
     });
+    this.#mountErrorTimes.delete(name);
     await forgetVolume(this.#options.rootDirectory, name);
   }
 

@@ -249,7 +249,7 @@ const containerStatusShape = closedObject(
     state: withDefault(containerStateShape, {}),
     lastState: optional(containerStateShape),
     readinessFailure: optional(
-      text('The error with which the readiness probe began to fail. Unset once the probe passes.'),
+      text('A recent error of the failing readiness probe. Unset once the probe passes.'),
     ),
     failedProbe: optional(
       oneOf(

@@ -78,7 +78,7 @@ test.each(refusedMistakes)('apply refuses %s', async (_mistake, refused, error) 
 test.each(mistakes)('why names the cause of $mistake', async ({ ask, cause }) => {
   const text = await eventuallyPasses(async () => {
     const output = await gantry(`why ${ask}`);
-    expect(output.split('\n').slice(0, 3).join('\n')).toMatch(cause);
+    expect(output.split('\n').slice(0, 3).join('\n'), output).toMatch(cause);
     return output;
   });
   expect(text).toMatch(/\n {2}gantry .*$/);
@@ -88,7 +88,7 @@ test.each(mistakes)('why names the cause of $mistake', async ({ ask, cause }) =>
 test.each(outages)('why leads from a client to $outage, and names the fix', async ({ name, cause, fix }) => {
   const text = await eventuallyPasses(async () => {
     const output = await gantry(`why job/${name}-web`);
-    expect(output).toMatch(cause);
+    expect(output, output).toMatch(cause);
     return output;
   });
 

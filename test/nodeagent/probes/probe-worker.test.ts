@@ -25,7 +25,11 @@ describe('ProbeWorker', () => {
   });
 
   /** Starts a probe worker whose attempts return `answers` in order, repeating the last one. */
-  function watch(probes: Parameters<typeof container>[0], answers: (boolean | 'unknown')[]) {
+  function watch(
+    probes: Parameters<typeof container>[0],
+    answers: (boolean | 'unknown')[],
+    messageAt = (_second: number) => 'no',
+  ) {
     const asked: number[] = [];
     const failures: string[] = [];
     const warnings: string[] = [];
@@ -40,7 +44,7 @@ describe('ProbeWorker', () => {
         const answer = (answers.length > 1 ? answers.shift() : answers[0]) ?? true;
         return {
           isSuccess: answer === true,
-          message: 'no',
+          message: messageAt(asked.at(-1)!),
           ...(answer === 'unknown' ? { isUnknown: true } : {}),
         };
       },
@@ -111,6 +115,21 @@ describe('ProbeWorker', () => {
     await clock.advance(60_000);
     expect(worker.health).toMatchObject({ ready: false, readinessFailure: expect.any(String) });
     expect(worker.fatal).toBeUndefined();
+  });
+
+  it.each([
+    ['another kind of error after 10 s', 'timed out after 1 s', 10],
+    ['other details after 5 minutes', 'HTTP 404: at 0', 300],
+  ])('replaces the readiness error with %s', async (_change, first, seconds) => {
+    const { worker } = watch(
+      { readinessProbe: probe({ failureThreshold: 1, periodSeconds: 1 }) },
+      [false],
+      (second) => (second === 0 ? first : `HTTP 404: at ${second}`),
+    );
+    await clock.advance(seconds * 1000 - 1);
+    expect(worker.health.readinessFailure).toBe(first);
+    await clock.advance(60_000);
+    expect(worker.health.readinessFailure).toBe(`HTTP 404: at ${seconds}`);
   });
 
   it('runs no other probe until the startup probe has passed', async () => {

@@ -7,17 +7,19 @@ import {
   hasData,
   hasDataAnnotation,
   isDataMissing,
+  mountErrorAnnotation,
   mountErrorOf,
 } from '../../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
-import { systemClock } from '../../../lib/clock.ts';
+import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { ClaimDirectories } from '../../../nodeagent/volumes/claim-directories.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 
 describe('the directory of a claim', () => {
   let rootDirectory: string;
   let path: string;
+  const clock = new VirtualClock();
   let client: Client;
   let claims: ClaimDirectories;
   const volume = () => client.get(PersistentVolume, { name: 'pvc-1' });
@@ -29,7 +31,7 @@ describe('the directory of a claim', () => {
       rootDirectory,
       node: 'n1',
       client: { ...client, ...changes },
-      clock: systemClock,
+      clock,
     });
 
   beforeEach(async () => {
@@ -85,7 +87,7 @@ describe('the directory of a claim', () => {
     expect(await open(cutOff)).toBe(path);
   });
 
-  it('is reported as held, with the error, while its image cannot be mounted', async () => {
+  it('is reported as held, with a recent error, while its image cannot be mounted', async () => {
     await open();
     expect(await claims.heldPaths()).toEqual([path]);
     rmSync(path, { recursive: true });
@@ -97,6 +99,11 @@ describe('the directory of a claim', () => {
       await claims.note(await volume()).catch(() => {});
       return [isDataMissing(await volume()), mountErrorOf(await volume()), await claims.heldPaths()];
     };
+    expect(await report()).toEqual([true, expect.stringContaining('ENOTDIR'), [path]]);
+    const body = { metadata: { annotations: { [mountErrorAnnotation]: 'an earlier error' } } };
+    await client.patch(PersistentVolume, { name: 'pvc-1' }, { type: 'merge', body });
+    expect(await report()).toEqual([true, 'an earlier error', [path]]);
+    await clock.advance(60_000);
     expect(await report()).toEqual([true, expect.stringContaining('ENOTDIR'), [path]]);
     rmSync(`${path}.image`, { recursive: true });
     expect(await report()).toEqual([true, undefined, []]);
