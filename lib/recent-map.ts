@@ -1,4 +1,4 @@
-/** A map with a maximum size. When it is full, it evicts the entry that was written longest ago. */
+/** A map with a maximum size. When it is full, it evicts the entries that were written longest ago. */
 export class RecentMap<K, V> {
   readonly #most: number;
   /** The entries, ordered from least to most recently set. */
@@ -20,7 +20,11 @@ export class RecentMap<K, V> {
     this.#values.delete(key);
     this.#values.set(key, value);
     if (this.#values.size <= this.#most) return;
-    const oldest = this.#values.keys().next();
-    if (!oldest.done) this.#values.delete(oldest.value);
+    // Evict several entries at once, because finding the oldest one means skipping all recently deleted ones.
+    const kept = this.#most - Math.floor(this.#most / 64);
+    for (const oldest of this.#values.keys()) {
+      this.#values.delete(oldest);
+      if (this.#values.size <= kept) return;
+    }
   }
 }
