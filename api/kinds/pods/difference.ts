@@ -2,8 +2,7 @@
  * Computes and applies a patch between two JSON values. It works like a JSON merge patch (RFC 7386), except
  * that lists of named items are compared item by item.
  */
-import { isDeepStrictEqual } from 'node:util';
-import { isJsonObject } from '../../../lib/json.ts';
+import { isJsonObject, sameJson } from '../../../lib/json.ts';
 
 type Json = Record<string, unknown>;
 
@@ -14,11 +13,12 @@ type Json = Record<string, unknown>;
 export function computeDifference(base: unknown, desired: unknown): unknown {
   if (base === desired) return undefined;
   if (isJsonObject(base) && isJsonObject(desired)) return objectDifference(base, desired);
+  if (sameJson(base, desired)) return undefined;
   if (Array.isArray(base) && Array.isArray(desired)) {
     const names = namesOf(base);
     if (names && sameNames(names, namesOf(desired))) return objectDifference(byName(base), byName(desired));
   }
-  return isDeepStrictEqual(base, desired) ? undefined : desired;
+  return desired;
 }
 
 function objectDifference(base: Json, desired: Json): Json | undefined {

@@ -6,9 +6,11 @@ const containerLists = ['containers', 'initContainers', 'ephemeralContainers'] a
 
 /** Returns all containers, each with its path within the spec, such as `initContainers[0]`. */
 export function containersOf(spec: PodSpec): { container: PodContainer; field: string }[] {
-  return containerLists.flatMap((list) =>
-    (spec[list] ?? []).map((container, index) => ({ container, field: `${list}[${index}]` })),
-  );
+  const found: { container: PodContainer; field: string }[] = [];
+  for (const list of containerLists)
+    for (const [index, container] of spec[list]?.entries() ?? [])
+      found.push({ container, field: `${list}[${index}]` });
+  return found;
 }
 
 /** Whether `spec.resources` of a pod may name the resource. */

@@ -104,6 +104,7 @@ type Selecting = Pick<AffinityTerm, 'labelSelector' | 'matchLabelKeys' | 'mismat
 
 /** Adds the values that a new Pod has for `matchLabelKeys` and `mismatchLabelKeys` to the selectors. Idempotent. */
 export function resolveLabelKeys(spec: PodSpec, labels: Readonly<Record<string, string>>): void {
+  if (!spec.affinity && !spec.topologySpreadConstraints) return;
   const { podAffinity, podAntiAffinity } = spec.affinity ?? {};
   const terms: Selecting[] = [podAffinity, podAntiAffinity].flatMap((affinity) => [
     ...(affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
@@ -123,7 +124,7 @@ export function resolveLabelKeys(spec: PodSpec, labels: Readonly<Record<string, 
 }
 
 function grpcProbesOf({ startupProbe, livenessProbe, readinessProbe }: PodContainer): { service?: string }[] {
-  return [startupProbe, livenessProbe, readinessProbe].flatMap((probe) => probe?.grpc ?? []);
+  return [startupProbe?.grpc, livenessProbe?.grpc, readinessProbe?.grpc].filter((grpc) => !!grpc);
 }
 
 function fill(target: object | undefined, defaults: object): void {

@@ -39,6 +39,10 @@ import { specChangeCauses, statusChangeCauses } from './validation/update-rules.
 /** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
 const { strategy } = taskKind as KindDefinition<Pod>;
 
+// Pods are mostly created as replicas, which have the same spec.
+const newSpecCauses = new JsonMemo<readonly Cause[]>(100);
+const knownSpecWarnings = new JsonMemo<readonly string[]>(100);
+
 export const podKind = defineKind<Pod>({
   ...names.Pod,
   description: 'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
@@ -76,11 +80,13 @@ export function podWarnings(
   { metadata, spec }: { metadata: Partial<Pod['metadata']>; spec: Pod['spec'] },
   prefix: string,
 ): string[] {
-  const taskSpec = asNetworkedSpec(spec);
+  const path = `${prefix}spec`;
   return [
-    ...specWarnings(taskSpec, `${prefix}spec`),
-    ...rateWarnings(metadata.annotations, `${prefix}metadata`, taskSpec),
-    ...fieldsWithoutEffect(spec, `${prefix}spec`),
+    ...knownSpecWarnings.get([path, spec], () => [
+      ...specWarnings(asNetworkedSpec(spec), path),
+      ...fieldsWithoutEffect(spec, path),
+    ]),
+    ...rateWarnings(metadata.annotations, `${prefix}metadata`, { hostNetwork: spec.hostNetwork ?? false }),
   ];
 }
 
@@ -123,9 +129,6 @@ function keepAdmittedValues(spec: PodSpec, old: PodSpec): void {
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;
 }
-
-/** Pods are mostly created as replicas, which have the same spec. */
-const newSpecCauses = new JsonMemo<readonly Cause[]>(100);
 
 function validatePod(pod: Pod, old?: Pod): Cause[] {
   const spec = pod.spec as PodSpec;

@@ -14,14 +14,11 @@ export function resourceFieldRefs({
   initContainers = [],
   volumes = [],
 }: ContainersAndVolumes): ResourceFieldRef[] {
-  const variables = [...containers, ...initContainers].flatMap(({ env = [] }) =>
-    env.map(({ valueFrom }) => valueFrom),
-  );
-  const files = volumes
-    .flatMap(({ downwardAPI, projected }) => [
-      downwardAPI,
-      ...(projected?.sources ?? []).map((source) => source.downwardAPI),
-    ])
-    .flatMap((source) => source?.items ?? []);
-  return [...variables, ...files].flatMap((source) => source?.resourceFieldRef ?? []);
+  const refs: (ResourceFieldRef | undefined)[] = [];
+  for (const { env = [] } of [...containers, ...initContainers])
+    for (const { valueFrom } of env) refs.push(valueFrom?.resourceFieldRef);
+  for (const volume of volumes)
+    for (const { downwardAPI } of [volume, ...(volume.projected?.sources ?? [])])
+      for (const item of downwardAPI?.items ?? []) refs.push(item.resourceFieldRef);
+  return refs.filter((ref) => !!ref);
 }

@@ -68,11 +68,12 @@ function warningFor(field: Field<string>, call: Call): string | undefined {
 }
 
 function quantityWarning({ path, name, value }: Field<string>): string | undefined {
+  const warning = isQuantity(value) ? unitWarning(name, value) : undefined;
   // Skip these two maps. Their values are ratios and metrics, even under a key such as `memory`.
-  if (!isQuantity(value) || /\.(?:maxLimitRequestRatio|perReplica)\[/.test(path)) return undefined;
+  if (warning === undefined || /\.(?:maxLimitRequestRatio|perReplica)\[/.test(path)) return undefined;
   // Skip fractions of a byte in a container's resources, which task-warnings.ts reports as Kubernetes does.
   if (parseQuantity(value).nano % NANO !== 0n && /ontainers\[\d+\]\.resources\./.test(path)) return undefined;
-  return unitWarning(name, value);
+  return warning;
 }
 
 /** Skips Tasks and Pods, which a missing class makes invalid, and Kubernetes' workloads (see pod-templates.ts). */

@@ -29,12 +29,12 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The spec that uses the PriorityClass, such as the pod template spec of a Deployment. It is kept here to
+   * Returns the spec that uses the PriorityClass, such as the pod template spec of a Deployment. It serves to
    * detect whether an update changes that spec. Such a change could run different code at the class's
    * priority, so it requires the RBAC verb `use` on the class. The replica count is left out, so that scaling
    * does not require that verb.
    */
-  content: unknown;
+  content: () => unknown;
 }
 
 /**
@@ -64,7 +64,7 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
   }
 }
 
-const textOf = ({ className, content }: ClassUse): string => sortedJson([className, content]);
+const textOf = ({ className, content }: ClassUse): string => sortedJson([className, content()]);
 
 /** Returns the class that tasks get if their spec names none, unless everyone may use that class anyway. */
 function implicitClassOf(
@@ -90,7 +90,7 @@ function mayUse({ user, backend, path: { namespace = '' } }: Call, name: string)
 function usesOf(kind: string, object: AnyObject): ClassUse[] {
   switch (kind) {
     case kindId(names.Task):
-      return [{ ...useIn(object.spec ?? {}, 'spec'), content: imageListOf(object) }];
+      return [{ ...useIn(object.spec ?? {}, 'spec'), content: () => imageListOf(object) }];
     case kindId(names.Reservation): {
       const { count: _count, ...unit } = (object as Reservation).spec;
       return [useIn(unit, 'spec')];
@@ -121,14 +121,14 @@ function jobUses(kind: string, object: AnyObject): ClassUse[] {
       ...(template.spec.priorityClassName === undefined
         ? { className: spec.priorityClassName, path }
         : useIn(template.spec, `${at}.spec`)),
-      content: codeOf(spec, template),
+      content: () => codeOf(spec, template),
     })),
   );
 }
 
 function useIn(spec: { priorityClassName?: unknown }, path: string): ClassUse {
   const { priorityClassName: name } = spec;
-  return { className: typeof name === 'string' && name !== '' ? name : undefined, path, content: spec };
+  return { className: typeof name === 'string' && name !== '' ? name : undefined, path, content: () => spec };
 }
 
 function forbiddenError(

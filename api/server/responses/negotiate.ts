@@ -2,6 +2,7 @@
  * Content negotiation for the Accept header. The most preferred supported media range wins, but protobuf only if
  * the client accepts nothing else. The fallback is plain JSON, which every API client can read.
  */
+import { Memo } from '../../../lib/memo.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { storedFormHeader } from '../../meta/stored-form.ts';
 import type { ApiRequest } from '../http/request.ts';
@@ -85,10 +86,15 @@ export function requireServable(
   );
 }
 
-/** Parses an Accept header into media ranges, most preferred first. */
-function rangesOf(accept = ''): MediaRange[] {
+const parsedHeaders = new Memo<string, readonly MediaRange[]>(100);
+
+/** Returns the media ranges of an Accept header, most preferred first. */
+function rangesOf(accept = ''): readonly MediaRange[] {
+  return parsedHeaders.get(accept.slice(0, 4096), parseRanges);
+}
+
+function parseRanges(accept: string): MediaRange[] {
   const ranges = accept
-    .slice(0, 4096)
     .split(',')
     .slice(0, maxRanges)
     .map((range) => {
