@@ -129,10 +129,12 @@ export async function allBound(
   { path, app, count, resourceVersion }: AwaitedTasks,
 ): Promise<void> {
   const query = { watch: true, labelSelector: `app=${app}`, fieldSelector: 'spec.nodeName!=' };
-  const signal = AbortSignal.timeout(Math.max(180_000, 30 * count));
+  const timeoutMs = Math.max(180_000, 30 * count);
+  const signal = AbortSignal.timeout(timeoutMs);
   let watch = withQuery(path, { ...query, resourceVersion });
   while (!(await linesArrived(client.stream(watch, signal), count))) {
-    signal.throwIfAborted();
+    if (signal.aborted)
+      throw new Error(`not all ${count} objects of ${path} were bound within ${timeoutMs / 1000} s`);
     // Kubernetes closes the watch of a slow client. The new one starts with all pods that are already bound.
     watch = withQuery(path, query);
   }

@@ -89,13 +89,20 @@ export class BenchCluster {
   }
 
   #start(part: Component): void {
-    this.#children.set(part.name, spawn(part.command, profiled(part), { stdio: 'ignore' }));
+    this.#track(part.name, spawn(part.command, profiled(part), { stdio: 'ignore' }));
+  }
+
+  #track(name: string, child: ChildProcess): void {
+    this.#children.set(name, child);
+    child.once('exit', (code, signal) => {
+      if (!child.killed && code !== 0) console.error(`${name} exited with ${signal ?? `code ${code}`}`);
+    });
   }
 
   /** Starts an additional program that is measured and stopped together with the components. */
   startProgram(name: string, command: string, args: readonly string[]): void {
     const options = { stdio: 'ignore', cwd: this.#scratch } as const;
-    this.#children.set(name, spawn(command, profiled({ name, command, args }), options));
+    this.#track(name, spawn(command, profiled({ name, command, args }), options));
   }
 
   /** Starts another API server on the same store and returns its client configuration. */
