@@ -14,7 +14,6 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import type { Client, Draft, ObjectKey } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import type { Component } from '../../cluster/component.ts';
 import { ensureCertificates } from '../../cluster/local/certificates.ts';
 import {
   type ClusterHome,
@@ -88,11 +87,9 @@ export class BenchCluster {
     }
   }
 
-  #start(part: Component): void {
-    this.#track(part.name, spawn(part.command, profiled(part), { stdio: 'ignore' }));
-  }
-
-  #track(name: string, child: ChildProcess): void {
+  #start(program: Program, cwd?: string): void {
+    const { name, command } = program;
+    const child = spawn(command, profiled(program), { stdio: 'ignore', cwd });
     this.#children.set(name, child);
     child.once('exit', (code, signal) => {
       if (!child.killed && code !== 0) console.error(`${name} exited with ${signal ?? `code ${code}`}`);
@@ -101,8 +98,7 @@ export class BenchCluster {
 
   /** Starts an additional program that is measured and stopped together with the components. */
   startProgram(name: string, command: string, args: readonly string[]): void {
-    const options = { stdio: 'ignore', cwd: this.#scratch } as const;
-    this.#track(name, spawn(command, profiled({ name, command, args }), options));
+    this.#start({ name, command, args }, this.#scratch);
   }
 
   /** Starts another API server on the same store and returns its client configuration. */

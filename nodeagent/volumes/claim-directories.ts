@@ -32,6 +32,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { succeeds } from '../../lib/succeeds.ts';
+import { TokenBuckets } from '../../lib/token-buckets.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { checkImageSurplus } from './image-surplus.ts';
 import type { MountProblem } from './mount-probes.ts';
@@ -72,12 +73,17 @@ export class ClaimDirectories {
   readonly #allocations = new InFlightLimit(1);
   /** Why a new volume did not get the hard limit that it should have, by name. */
   readonly #fallbackReasons = new Map<string, string>();
-  /** When each volume's current mount error was reported, by name, on the monotonic clock. */
-  readonly #mountErrorTimes = new Map<string, number>();
+  /** Limits how often each volume's mount error is replaced, by name. */
+  readonly #mountErrorReports: TokenBuckets;
 
   constructor(options: ClaimDirectoriesOptions) {
     this.directory = persistentDirectoryIn(options.rootDirectory);
     this.#options = options;
+    this.#mountErrorReports = new TokenBuckets({
+      clock: options.clock,
+      burst: 1,
+      refillMs: replaceMountErrorAfterMs,
+    });
   }
 
   /**
@@ -230,17 +236,13 @@ export class ClaimDirectories {
     if (found.status === 'rejected') throw found.reason;
   }
 
-  /** Returns whether to update the volume's mount error now, and if so, records the time. */
+  /** Returns whether to update the volume's mount error now. The start and the end of a failure are never delayed. */
   #shouldReport(volume: PersistentVolume, error: string | undefined): boolean {
-    const { name } = volume.metadata;
     const reported = mountErrorOf(volume);
-    if (error === undefined) this.#mountErrorTimes.delete(name);
-    if (error === undefined || error === reported) return error !== reported;
-    const nowMs = this.#options.clock.monotonicMs();
-    const ageMs = nowMs - (this.#mountErrorTimes.get(name) ?? Number.NEGATIVE_INFINITY);
-    if (reported !== undefined && ageMs < replaceMountErrorAfterMs) return false;
-    this.#mountErrorTimes.set(name, nowMs);
-    return true;
+    if (error === reported) return false;
+    return (
+      error === undefined || this.#mountErrorReports.take(volume.metadata.name) || reported === undefined
+    );
   }
 
   /** Returns what is wrong with a volume of this node that a container has mounted. */
@@ -259,7 +261,6 @@ export class ClaimDirectories {
       await removeImage(path);
       await removeTaskDirectory(path);
     });
-    this.#mountErrorTimes.delete(name);
     await forgetVolume(this.#options.rootDirectory, name);
   }
 

@@ -94,13 +94,13 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   const isEnforced = mode === 'enforce';
   const level = (labels[levelLabel(mode)] ?? (isEnforced ? defaultLevel : 'privileged')) as SecurityLevel;
   const ofLevel = `security level ${level}`;
-  const rules: Rule[] = [];
-  if (level !== 'privileged')
-    rules.push({
+  const rules: Rule[] = [
+    {
       name: ofLevel,
       advice: `The level is set by the namespace label ${levelLabel('enforce')}; the level "privileged" allows everything`,
       violations: ({ spec, path }) => securityViolations(level, spec, path),
-    });
+    },
+  ];
   const isByLabel = labels[hostNetworkLabel] === 'forbid';
   if (forbidsHostNetwork(labels, mode) && (isEnforced || !isByLabel))
     rules.push({
