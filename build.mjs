@@ -49,6 +49,7 @@ const entries = {
   'frameworks/main': 'mesos/main.ts',
   'cluster/supervisor-main': 'cluster/local/supervisor-main.ts',
   'cluster/host-ports/main': 'cluster/local/host-ports/main.ts',
+  'cluster/host-ports/relay-main': 'cluster/local/host-ports/relay-main.ts',
   'cluster/dashboard/main': 'dashboard/server/main.ts',
   'cluster/machines/main': 'cluster/install/main.ts',
   'cluster/pool/main': 'cluster/local/node-pool/main.ts',

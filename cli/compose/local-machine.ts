@@ -43,7 +43,7 @@ export async function checkMachine(
     const earlier =
       wanted.hostPort > 0 && ports.slice(0, index).find((other) => conflicts(other.wanted, wanted));
     if (earlier) throw at.error(`port ${wanted.hostPort} is also published by ${earlier.at.origin.key}`);
-    const problem = await checkHostPort(wanted, { states, isOwn, clock });
+    const problem = await checkHostPort(wanted, { states, isOwn });
     if (problem) throw at.error(`${problem}; free it, or publish another port`);
   }
   await enableHostPorts(home, clock);

@@ -28,6 +28,7 @@ export const internalPrograms = {
   'cluster/supervisor-main': 'Supervises the components of a local cluster.',
   'cluster/machines/main': 'Supervises the components of a server or node.',
   'cluster/host-ports/main': 'Forwards published ports of the machine to the Services of a local cluster.',
+  'cluster/host-ports/relay-main': 'Carries those ports into the network namespace of a rootless cluster.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
   'nodeagent/layers/main': 'Unpacks one layer of an image for the node agent.',

@@ -16,6 +16,7 @@ const exceptions: Record<string, string> = {
   'nodeagent/stats/process-table.ts': 'calls ps synchronously on macOS, so it cannot load execa on first use',
   'api/server/workers/worker-pool.ts':
     'passes listening sockets, and gets a message for every turn of a worker',
+  'cluster/local/host-ports/relay.ts': 'passes sockets to its child, which execa cannot do',
   'cluster/host/process-identity.ts': 'calls ps synchronously on macOS, so it cannot load execa on first use',
 };
 

@@ -6,16 +6,16 @@ import {
   hostPortsAnnotation,
   parseHostPorts,
 } from '../../../api/kinds/services/host-ports.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { hasCode } from '../../../lib/errors.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
-import { type Address, type Close, forwardPort } from './forwarders.ts';
+import type { Forward, Forwarder, Target } from './forwarder.ts';
+import { listenOn } from './listeners.ts';
 import { holderOf, type PortState, portProblem } from './port-states.ts';
 
-interface Forward {
+interface Request {
   key: string;
   state: PortState;
-  target: Address;
+  target: Target;
 }
 
 /** The dynamic ports of RFC 6335. */
@@ -23,22 +23,22 @@ const dynamicPorts = { first: 49_152, count: 16_384 };
 const maxDynamicAttempts = 20;
 
 export class OpenPorts {
-  readonly #open = new Map<string, { state: PortState; close: Close }>();
+  readonly #open = new Map<string, { state: PortState; forwarder: Forwarder }>();
   /** Looking up the program that holds a port is slow, so a problem is described only once. */
   #problems = new Map<string, string>();
-  readonly #clock: Clock;
+  readonly #forward: Forward;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(forward: Forward) {
+    this.#forward = forward;
   }
 
   /** Opens and closes ports, and retries those that failed. An open port stays with its Service. */
   async sync(services: readonly Service[]): Promise<PortState[]> {
     const forwards = services.flatMap(forwardsOf);
     const keys = new Set(forwards.map(({ key }) => key));
-    for (const [key, { close }] of this.#open) {
+    for (const [key, { forwarder }] of this.#open) {
       if (keys.has(key)) continue;
-      close();
+      await forwarder.close();
       this.#open.delete(key);
     }
     const problems = new Map<string, string>();
@@ -57,12 +57,12 @@ export class OpenPorts {
     );
   }
 
-  async #start({ key, state, target }: Forward): Promise<void> {
+  async #start({ key, state, target }: Request): Promise<void> {
     const ports = state.wanted.hostPort === 0 ? dynamicCandidates(state) : [state.wanted.hostPort];
     for (const port of ports)
       try {
-        const close = await forwardPort({ ...state.wanted, hostPort: port }, target, this.#clock);
-        this.#open.set(key, { state: { ...state, port }, close });
+        const forwarder = await this.#forward(await listenOn({ ...state.wanted, hostPort: port }), target);
+        this.#open.set(key, { state: { ...state, port }, forwarder });
         return;
       } catch (error) {
         if (port === ports.at(-1) || !hasCode(error, 'EADDRINUSE')) throw error;
@@ -77,7 +77,7 @@ function dynamicCandidates({ namespace, service, wanted }: PortState): number[] 
   return Array.from({ length: maxDynamicAttempts }, (_, step) => first + ((start + step) % count));
 }
 
-function forwardsOf({ metadata, spec: { clusterIP: host } }: Service): Forward[] {
+function forwardsOf({ metadata, spec: { clusterIP: host } }: Service): Request[] {
   const { namespace = '', name: service, annotations } = metadata;
   if (!host || host === 'None' || metadata.deletionTimestamp) return [];
   const entries = new Map<string, HostPort>(
@@ -86,6 +86,6 @@ function forwardsOf({ metadata, spec: { clusterIP: host } }: Service): Forward[]
   return [...entries].map(([entry, wanted]) => ({
     key: `${namespace}/${service} ${host} ${entry}`,
     state: { namespace, service, wanted },
-    target: { host, port: wanted.servicePort },
+    target: { hosts: [host], port: wanted.servicePort },
   }));
 }

@@ -6,7 +6,7 @@ import { writeJson } from '../../host/json-file.ts';
 import { reloadSupervisor } from '../../supervisor-control.ts';
 import { type ClusterHome, readRecord } from '../cluster-home.ts';
 import { withMachineLock } from '../machine-lock.ts';
-import { forwardPort } from './forwarders.ts';
+import { listenOn } from './listeners.ts';
 import { holderOf, type PortState, portProblem, readPortStates } from './port-states.ts';
 
 /** Long enough for the forwarding process to start on a busy machine. */
@@ -17,17 +17,12 @@ const problemTimeoutMs = 3000;
 /** Returns why the port cannot be opened, if so. A port that `isOwn` accepts is about to be released or kept. */
 export async function checkHostPort(
   wanted: HostPort,
-  {
-    states,
-    isOwn,
-    clock,
-  }: { states: readonly PortState[]; isOwn: (state: PortState) => boolean; clock: Clock },
+  { states, isOwn }: { states: readonly PortState[]; isOwn: (state: PortState) => boolean },
 ): Promise<string | undefined> {
   const holder = holderOf(wanted, states);
   if (holder && isOwn(holder)) return undefined;
   try {
-    // Nothing listens on the discard port, so a client that connects in this instant is turned away.
-    (await forwardPort(wanted, { host: '127.0.0.1', port: 9 }, clock))();
+    for (const listener of await listenOn(wanted)) listener.close();
     return undefined;
   } catch (error) {
     return portProblem(wanted, error, holder);
