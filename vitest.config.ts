@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { hideOutboundVariables } from './test/kit/outbound-variables.ts';
+import { isolatedForks } from './test/tiers/isolated-forks.ts';
 import { LongestFirst } from './test/tiers/longest-first.ts';
 import { ResultRecorder } from './test/tiers/result-recorder.ts';
 import { SummaryReporter } from './test/tiers/summary-reporter.ts';
@@ -73,9 +74,10 @@ export default defineConfig(({ mode }) => {
   const files = isTier(mode) ? testFiles.filter(({ tiers }) => tiers.has(mode)) : testFiles;
   // Guests, Ceph and load tests each keep a core busy.
   const slow = mode === 'release' ? { ...waiting, maxWorkers: Math.min(availableParallelism(), 4) } : waiting;
+  const pool = isolatedForks();
   const project = (name: string, settings: object) => {
     const include = files.filter((file) => projectOf(file) === name).map(({ path }) => path);
-    return { test: { name, include, tags, ...settings } };
+    return { test: { name, include, tags, pool, ...settings } };
   };
   return {
     test: {

@@ -3,6 +3,7 @@
  * GANTRY_PROFILES=<directory>, each cluster process writes a CPU profile to that directory.
  */
 import { cpus, loadavg } from 'node:os';
+import { restartIsolated } from '../test/kit/isolated-network.ts';
 import { benchmarks } from './catalogue.ts';
 import { formatTable, type Table } from './kit/table.ts';
 import { isUsageError } from './kit/usage-error.ts';
@@ -16,6 +17,7 @@ if (file === undefined) {
   process.exit(2);
 }
 
+await restartIsolated();
 const { run } = (await import(file)) as {
   run: (args: string[]) => Promise<Table | Table[]>;
 };

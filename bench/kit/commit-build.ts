@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, rename, rm, stat, utimes } from 'node:fs/promi
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
+import { withRegistries } from '../../test/kit/isolated-network.ts';
 import { UsageError } from './usage-error.ts';
 
 const repository = resolve(import.meta.dirname, '../..');
@@ -23,7 +24,7 @@ export async function buildCommit(name: string): Promise<string> {
     try {
       await git({ buffer: { stdout: false } })`git archive ${commit.stdout}`.pipe`tar -x -C ${draft}`;
       // The build installs the dependencies of the commit's own lockfile.
-      await execa(process.execPath, ['build.mjs'], { cwd: draft, stdio: ['ignore', 2, 2] });
+      await withRegistries([process.execPath, 'build.mjs'], { cwd: draft });
       await rename(draft, directory);
     } finally {
       await rm(draft, { recursive: true, force: true });

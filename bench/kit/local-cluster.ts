@@ -7,6 +7,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { type ClusterHome, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
+import { offlineUnlessIsolated } from '../../test/kit/isolated-network.ts';
 import { cpuSeconds } from './process-usage.ts';
 
 export const gantry = resolve(import.meta.dirname, '../../gantry');
@@ -29,7 +30,7 @@ export async function onLocalCluster<T>(
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
   const env = { GANTRY_HOME: join(scratch, 'home'), KUBECONFIG: join(scratch, 'kubeconfig') };
   try {
-    await execa(gantry, ['up', '--name', 'bench', ...flags], { env });
+    await execa(gantry, ['up', ...offlineUnlessIsolated, '--name', 'bench', ...flags], { env });
     const home = clusterHome('bench', { home: scratch, gantryHome: env.GANTRY_HOME, isRoot: true });
     const client = connect(await loadClusterConfig([env.KUBECONFIG]));
     try {

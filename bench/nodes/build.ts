@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
+import { offlineUnlessIsolated } from '../../test/kit/isolated-network.ts';
 import { gantry } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
@@ -34,7 +35,7 @@ export async function run(args: string[]): Promise<Table> {
     for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
     copyFileSync(process.execPath, path('base/node'));
     copyFileSync((await execa('which', ['busybox'])).stdout, path('base/busybox'));
-    await execa(gantry, ['up', '--name', 'bench', '--nodes', '1'], { env });
+    await execa(gantry, ['up', ...offlineUnlessIsolated, '--name', 'bench', '--nodes', '1'], { env });
     await timeBuild('base', 'local');
     for (const builder of ['local', 'cluster']) {
       const first = await timeBuild('app', builder);

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { clusterHome } from '../../cluster/local/cluster-home.ts';
+import { offlineUnlessIsolated } from '../../test/kit/isolated-network.ts';
 import { buildCommit } from '../kit/commit-build.ts';
 import { gantry, partsOf, quickstart } from '../kit/local-cluster.ts';
 import { childCpuSeconds, cpuSeconds } from '../kit/process-usage.ts';
@@ -57,7 +58,10 @@ async function upAndDown(program: string, flags: string[]): Promise<number[]> {
   const env = { GANTRY_HOME: join(scratch, 'home'), KUBECONFIG: join(scratch, 'kubeconfig') };
   const figures: number[] = [];
   try {
-    const up = await timeCommand([program, 'up', '--name', 'bench', '-f', quickstart, ...flags], env);
+    const up = await timeCommand(
+      [program, 'up', ...offlineUnlessIsolated, '--name', 'bench', '-f', quickstart, ...flags],
+      env,
+    );
     const { supervisor, parts } = partsOf(
       clusterHome('bench', { home: scratch, gantryHome: env.GANTRY_HOME, isRoot: true }),
     );

@@ -15,6 +15,9 @@ import {
 } from '../../test/dashboard/sample-app.ts';
 import { LocalCluster } from '../../test/e2e/local-cluster.ts';
 import { startBrowser } from '../../test/kit/browser.ts';
+import { restartIsolated } from '../../test/kit/isolated-network.ts';
+
+await restartIsolated();
 
 const [directory] = process.argv.slice(2);
 

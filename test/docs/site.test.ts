@@ -9,13 +9,14 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { anchor } from '../../docs/generator/markdown.ts';
 import { startBrowser } from '../kit/browser.ts';
+import { withRegistries } from '../kit/isolated-network.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { documents, headingsIn } from './manual.ts';
 
 const site = pathToFileURL(join(root, 'site/dist/')).href;
 
-beforeAll(() => execa('npm', ['--prefix', 'site', 'run', 'build'], { cwd: root }));
+beforeAll(() => withRegistries(['npm', '--prefix', 'site', 'run', 'build'], { cwd: root }));
 
 test('every page of the manual is in the site, with the anchors that GitHub gives it', () => {
   for (const document of documents.filter((path) => path.startsWith('docs/'))) {

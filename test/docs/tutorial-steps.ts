@@ -4,12 +4,11 @@
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { expect, vi } from 'vitest';
 import { shellQuoted } from '../../lib/shell-quote.ts';
 import { builtCommand } from '../e2e/built-command.ts';
 import { gitEnvironment } from '../kit/git-server.ts';
-import { outboundVariables } from '../kit/outbound-variables.ts';
+import { withRegistries } from '../kit/isolated-network.ts';
 import type { Shell } from '../kit/shell.ts';
 import { textOf } from '../structure/source-tree.ts';
 import { codeBlocksIn } from './manual.ts';
@@ -77,9 +76,9 @@ export async function prepareShell(
 /** Downloads the page's npm package, and returns the variables with which npm finds it without a network. */
 export async function cacheNpmPackage(directory: string): Promise<Record<string, string>> {
   const settings = { npm_config_cache: join(directory, 'npm-cache'), npm_config_update_notifier: 'false' };
-  const npm = execa({ cwd: directory, env: { ...outboundVariables(), ...settings } });
-  await npm`npm pack --dry-run ${/^npm pack .* (\S+)$/m.exec(page)![1]!}`;
-  const { stdout: registry } = await npm`npm config get registry`;
+  const npm = (...args: string[]) => withRegistries(['npm', ...args], { cwd: directory, env: settings });
+  await npm('pack', '--dry-run', /^npm pack .* (\S+)$/m.exec(page)![1]!);
+  const registry = await npm('config', 'get', 'registry');
   return { ...settings, npm_config_registry: registry, npm_config_offline: 'true' };
 }
 

@@ -9,6 +9,7 @@ import { execa, type Options, type Result } from 'execa';
 import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 import { isProbing } from '../kit/eventually.ts';
+import { offlineUnlessIsolated } from '../kit/isolated-network.ts';
 import { Lines } from '../kit/lines.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
 import { builtCommand } from './built-command.ts';
@@ -88,7 +89,7 @@ export class LocalCluster {
   async gantry(args: string[], options?: Options): Promise<CommandResult> {
     if (!options && !this.#alwaysStartsProgram && runsInProcess(args))
       return commandInProcess(args, { env: this.environment, timeoutMs });
-    const [command, ...rest] = builtCommand(...args);
+    const [command, ...rest] = builtCommand(...args, ...(args[0] === 'up' ? offlineUnlessIsolated : []));
     const settings = { cwd: root, reject: false, timeout: timeoutMs, env: this.environment, ...options };
     return outcome(await execa(command, rest, settings));
   }

@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
+import { offlineUnlessIsolated } from '../kit/isolated-network.ts';
 import { howToInstall, needs, program } from '../kit/prerequisites.ts';
 import { exerciseTransport } from '../kit/transport-scenario.ts';
 import { builtCommand } from './built-command.ts';
@@ -42,7 +43,7 @@ async function upgradeUnder(node: string): Promise<void> {
   const cluster = new LocalCluster('node-versions');
   onTestFinished(() => cluster.remove());
   const env = cluster.environment;
-  const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0');
+  const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0', ...offlineUnlessIsolated);
   await execa(node, up, { env });
 
   const chart = writeChart(env['HOME']!);

@@ -10,12 +10,9 @@ import { execa, type ResultPromise } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
-import { hideOutboundVariables, restoreOutboundVariables } from '../kit/outbound-variables.ts';
+import { offlineUnlessIsolated, withRegistries } from '../kit/isolated-network.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster } from './local-cluster.ts';
-
-beforeAll(restoreOutboundVariables);
-afterAll(hideOutboundVariables);
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {
@@ -26,7 +23,8 @@ const folder = (name: string): string => {
 const npmFlags = ['--no-audit', '--no-fund', '--loglevel=error', '--prefer-offline'];
 // Linux shares the CPU among sessions, and every component of a cluster has its own. In the one session of all test
 // processes, npm gets so little that an installation can reach its timeout.
-const npm = (cwd: string, ...args: string[]) => execa('npm', [...args, ...npmFlags], { cwd, detached: true });
+const npm = (cwd: string, ...args: string[]) =>
+  withRegistries(['npm', ...args, ...npmFlags], { cwd, detached: true });
 
 let archive = '';
 const build = (): number => statSync(join(root, 'dist')).ino;
@@ -92,7 +90,12 @@ describe.each([
   {
     way: 'npx',
     tags: ['release'],
-    install: async () => ['npx', ...npmFlags, '--yes', '--package', archive, 'gantry'],
+    install: async (project: string) => {
+      const args = [...npmFlags, '--yes', '--package', archive, 'gantry'];
+      await withRegistries(['npx', ...args, 'version', '--client'], { cwd: project });
+      // The cluster starts without a network, so npx must now use its cache.
+      return ['npx', '--offline', ...args];
+    },
   },
   {
     way: 'a git address',
@@ -113,7 +116,17 @@ describe.each([
     cpSync(join(root, 'manifests/quickstart.yaml'), join(project, 'quickstart.yaml'));
     const { stdout } = await execa(
       command,
-      [...args, 'up', '--name', cluster.name, '--nodes', '1', '-f', 'quickstart.yaml'],
+      [
+        ...args,
+        'up',
+        '--name',
+        cluster.name,
+        '--nodes',
+        '1',
+        '-f',
+        'quickstart.yaml',
+        ...offlineUnlessIsolated,
+      ],
       {
         cwd: project,
         env: { ...cluster.environment, HOME: process.env['HOME'] },

@@ -12,11 +12,10 @@ const flags = [
   '--disable-quic',
 ];
 
-/** With `network`, the browser runs in the network namespace of that file, and finds `*.example` at the address. */
-export function startBrowser(network?: { file: string; address: string }): Promise<Browser> {
-  const names = `--host-resolver-rules=${network ? `MAP *.example ${network.address}, ` : ''}MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`;
-  const env = { ...process.env, BROWSER_NETWORK: network?.file ?? '' };
+/** With `address`, the browser finds `*.example` there. */
+export function startBrowser(address?: string): Promise<Browser> {
+  const names = `--host-resolver-rules=${address ? `MAP *.example ${address}, ` : ''}MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`;
   // As root, Chromium starts only without its sandbox.
   const args = [...flags, names, ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])];
-  return chromium.launch({ executablePath: join(import.meta.dirname, 'chromium.pl'), args, env });
+  return chromium.launch({ executablePath: join(import.meta.dirname, 'chromium.pl'), args });
 }

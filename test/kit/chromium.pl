@@ -1,6 +1,6 @@
 #!/usr/bin/perl
 # Starts Chromium with a seccomp filter that denies routing sockets. Chromium uses one to watch the machine's
-# addresses, and aborts its requests with ERR_NETWORK_CHANGED whenever another test adds or removes a network.
+# addresses, and aborts its requests with ERR_NETWORK_CHANGED whenever a cluster adds or removes a network.
 use strict;
 use Config;
 
@@ -17,5 +17,4 @@ my $code = join '', map { pack 'SCCL', @$_ } @filter;
 my $program = pack 'S x6 P', scalar @filter, $code;
 syscall($prctl, 38, 1, 0, 0, 0) == 0 or die "PR_SET_NO_NEW_PRIVS: $!";
 syscall($prctl, 22, 2, $program, 0, 0) == 0 or die "PR_SET_SECCOMP: $!";
-my @enter = $ENV{BROWSER_NETWORK} ? ('nsenter', "--net=$ENV{BROWSER_NETWORK}") : ();
-exec @enter, '/usr/bin/chromium', @ARGV or die "/usr/bin/chromium: $!";
+exec '/usr/bin/chromium', @ARGV or die "/usr/bin/chromium: $!";

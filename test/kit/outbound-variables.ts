@@ -21,13 +21,8 @@ export function hideOutboundVariables(): void {
   }
 }
 
-/** Returns the hidden variables, for a single process that contacts the npm registry. */
+/** Returns the hidden variables, for a single process that contacts a package registry. */
 export function outboundVariables(): NodeJS.ProcessEnv {
   const hidden = names.filter((name) => process.env[aside(name)] !== undefined);
   return Object.fromEntries(hidden.map((name) => [name, process.env[aside(name)]]));
-}
-
-/** Restores the variables, for a test whose processes contact the npm registry. */
-export function restoreOutboundVariables(): void {
-  Object.assign(process.env, outboundVariables());
 }

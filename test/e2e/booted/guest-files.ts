@@ -7,6 +7,7 @@ import { join, normalize } from 'node:path';
 import { execa } from 'execa';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { sharedLibrariesOf } from '../../../nodeagent/shared-libraries.ts';
+import { withRegistries } from '../../kit/isolated-network.ts';
 import { root } from '../../structure/source-tree.ts';
 
 /** Returns the kernel and the root disk of a guest, and builds them on first use. */
@@ -16,7 +17,8 @@ export async function guestImages(release: string): Promise<{ kernel: string; di
   mkdirSync(images, { recursive: true });
   // Several test files need the same files, and may run at once.
   const build = (file: string, script: string, ...args: string[]) =>
-    execa('flock', [
+    withRegistries([
+      'flock',
       `${file}.lock`,
       'sh',
       '-c',
@@ -53,7 +55,7 @@ export async function buildFilesDisk(scratch: string): Promise<string> {
   const [tree, disk] = [join(scratch, 'files'), join(scratch, 'files.img')];
   mkdirSync(tree);
   const npm = (...args: string[]) =>
-    execa('npm', [...args, '--no-audit', '--no-fund', '--prefer-offline'], { cwd: root });
+    withRegistries(['npm', ...args, '--no-audit', '--no-fund', '--prefer-offline'], { cwd: root });
   await npm('pack', '--pack-destination', scratch);
   const packed = readdirSync(scratch).find((name) => name.endsWith('.tgz')) ?? '';
   await npm('install', '-g', '--prefix', tree, join(scratch, packed));

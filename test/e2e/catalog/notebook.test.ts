@@ -77,7 +77,7 @@ describe('the template notebook', { ...needs(jupyter, spark, program('javac')), 
     );
 
     address = await cluster.field('.status.addresses[0].address', 'node/n1');
-    browser = await startBrowser({ file: cluster.networkFile, address });
+    browser = await startBrowser(address);
     page = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 1360, height: 620 } });
     page.setDefaultTimeout(300_000);
   }, slow.timeout);

@@ -1,6 +1,6 @@
 /**
- * A local cluster for third-party programs. The cluster, its clients and the programs all run in a network namespace
- * that has no route out, so that no telemetry, update check or metadata query can leave the machine.
+ * A local cluster for third-party programs. It refuses to start outside an isolated network
+ * (test/kit/isolated-network.ts), so that no telemetry, update check or metadata query can leave the machine.
  */
 
 import assert from 'node:assert/strict';
@@ -8,6 +8,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { eventually } from '../../kit/eventually.ts';
+import { isIsolated } from '../../kit/isolated-network.ts';
 import { builtCommand } from '../built-command.ts';
 import { LocalCluster, newestKubectl } from '../local-cluster.ts';
 import { powerOffNode } from '../power-off.ts';
@@ -23,16 +24,13 @@ interface RunOptions {
 
 export class OfflineCluster {
   readonly #local: LocalCluster;
-  readonly #namespace: string;
 
   constructor(name: string) {
     this.#local = new LocalCluster(name);
-    this.#namespace = `gantry-test-${process.pid}-${name}`;
   }
 
   async create(flags: string[]): Promise<void> {
-    await execa('ip', ['netns', 'add', this.#namespace]);
-    await this.run(['ip', 'link', 'set', 'lo', 'up']);
+    assert(isIsolated, 'third-party programs run only in an isolated network, which needs root');
     await this.gantry('up', '--name', this.#local.name, ...flags);
     assert.equal(await this.run(['ip', 'route', 'show', 'default']), '');
   }
@@ -41,14 +39,9 @@ export class OfflineCluster {
     try {
       await this.gantry('down', '--name', this.#local.name, '--delete-volumes');
     } finally {
-      await execa('ip', ['netns', 'delete', this.#namespace]);
       rmSync(this.home, { recursive: true, force: true });
     }
     assert.deepEqual(this.#local.traces(), []);
-  }
-
-  get networkFile(): string {
-    return `/var/run/netns/${this.#namespace}`;
   }
 
   /** Disconnects a node before it kills its processes, so that their peers get no notice. */
@@ -64,8 +57,8 @@ export class OfflineCluster {
   }
 
   /** Starts a program with the kubeconfig that `gantry up` wrote. It gets no other variable of the test but PATH. */
-  start(command: readonly string[], { env, ...options }: RunOptions = {}) {
-    return execa('nsenter', [`--net=${this.networkFile}`, ...command], {
+  start([program, ...args]: readonly string[], { env, ...options }: RunOptions = {}) {
+    return execa(program!, args, {
       timeout: 280_000,
       ...options,
       extendEnv: false,

@@ -1,7 +1,7 @@
 /** Provides the files of `npm run release` to the tests. */
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { gantryVersion } from '../../../api/kinds/version.ts';
+import { withRegistries } from '../../kit/isolated-network.ts';
 import { root } from '../../structure/source-tree.ts';
 
 export const archiveName = `gantry-${gantryVersion}-linux-x64.tar.gz`;
@@ -15,6 +15,8 @@ export async function releaseArtifacts(): Promise<string> {
   const given = process.env['GANTRY_RELEASE'];
   if (given) return given;
   const script = `node build.mjs && { [ -e dist/release/${archiveName} ] || npm run release -- x64; }`;
-  await execa('flock', [join(root, 'node_modules/.release.lock'), 'sh', '-c', script], { cwd: root });
+  await withRegistries(['flock', join(root, 'node_modules/.release.lock'), 'sh', '-c', script], {
+    cwd: root,
+  });
   return join(root, 'dist/release');
 }

@@ -2,8 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
+import { withRegistries } from '../../kit/isolated-network.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { root } from '../../structure/source-tree.ts';
 
@@ -13,7 +13,7 @@ async function checksums(
   { umask, timeZone }: { umask: string; timeZone: string },
 ): Promise<string> {
   const script = `umask ${umask}; git clone -q "$0" "$1"; cd "$1"; npm ci --ignore-scripts; npm run release -- x64`;
-  await execa('sh', ['-ec', script, root, directory], { env: { TZ: timeZone } });
+  await withRegistries(['sh', '-ec', script, root, directory], { env: { TZ: timeZone } });
   return readFileSync(join(directory, 'dist/release/SHA256SUMS'), 'utf8');
 }
 
