@@ -11,6 +11,7 @@ import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { toolEnvironment } from '../../nodeagent/command.ts';
 import { localMacOf } from '../../nodeagent/network/local-mac.ts';
+import { pingForAll } from '../../nodeagent/rootless.ts';
 
 export interface Bridge {
   device: string;
@@ -160,7 +161,7 @@ export async function ensureNamespace(
     // - Allow ping without privileges, as most distributions do.
     // - For IPv6, skip duplicate address detection, which takes a second. Also keep addresses while the link
     //   is down.
-    const settings = ['net.ipv4.ip_forward=1', 'net.ipv4.ping_group_range=0 2147483647'];
+    const settings = ['net.ipv4.ip_forward=1', pingForAll];
     const ofLink = ['accept_dad=0', 'keep_addr_on_down=1'].map((each) => `net.ipv6.conf.eth0.${each}`);
     if (second) settings.push('net.ipv6.conf.all.forwarding=1', ...ofLink);
     await ip('netns', 'exec', namespace, 'sysctl', '-qw', ...settings);

@@ -130,9 +130,14 @@ function groupsBelow(directory: string): string[] {
  * Kills the cgroup's processes. Repeats until the cgroup is empty, because a process may fork before it is
  * killed. Throws if any processes remain after the timeout.
  */
-export async function killProcesses(directory: string, clock: Clock): Promise<void> {
+export function killProcesses(directory: string, clock: Clock): Promise<void> {
+  return killListed(() => processesIn(directory), clock);
+}
+
+/** Like `killProcesses`, for the processes that `list` returns. */
+export async function killListed(list: () => Promise<number[]>, clock: Clock): Promise<void> {
   const killRemaining = async (isLast: boolean): Promise<boolean> => {
-    const pids = await processesIn(directory);
+    const pids = await list();
     for (const pid of pids) {
       try {
         process.kill(pid, 'SIGKILL');

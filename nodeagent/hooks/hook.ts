@@ -6,7 +6,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Members } from '../distributed/members.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
+import { type NodeFacts, runsContainers } from '../node/node-facts.ts';
 import type { ContainerRoot, ContainerSpec, ContainerStartFailure, DriverName } from '../runtime/runtime.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
@@ -47,7 +47,7 @@ export interface Start {
  * the node's file system, so nothing can be mounted for it.
  */
 export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): boolean {
-  return node.cgroups === undefined && root.from === 'host';
+  return !runsContainers(node) && root.from === 'host';
 }
 
 /** The reason why a container cannot be started yet. */

@@ -6,6 +6,7 @@ import { userAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { containerSettingsOf } from '../../api/kinds/tasks/container-settings.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { groupIdOf, groupsOf, userOf } from '../images/image-config.ts';
+import { runsContainers } from '../node/node-facts.ts';
 import { containerSecurity } from '../task/container-security.ts';
 import type { ContainerRecord } from '../task/task-record.ts';
 import type { Start, StartHook } from './hook.ts';
@@ -14,7 +15,7 @@ const retryMs = 500;
 
 export const processHook: StartHook = async (start) => {
   const { container, imageConfig, root, spec, node, record } = start;
-  if (!node.cgroups && container.tty)
+  if (!runsContainers(node) && container.tty)
     return {
       reason: 'ContainerCannotRun',
       message: 'tty is not supported on this node, which runs tasks as plain processes (--driver=unconfined)',

@@ -3,6 +3,7 @@
  * containers that have no image. Each directory has the same path in the container as on the node.
  */
 import { stat } from 'node:fs/promises';
+import { runsContainers } from '../node/node-facts.ts';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
@@ -10,7 +11,7 @@ export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => 
   // - The node has no cgroups. It does not isolate its tasks, so they already see all of the node's files.
   // - The container has an image. The mounts are meant for containers that run the node's own programs.
   // - The container is a builder, which needs no file of the node.
-  if (!node.cgroups || root.from !== 'host' || spec.security?.nestsContainers) return undefined;
+  if (!runsContainers(node) || root.from !== 'host' || spec.security?.nestsContainers) return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {
     if (mounts.some(({ destination }) => destination === path)) continue;

@@ -3,6 +3,7 @@
  * container runtime sets those of the IPC namespace.
  */
 import { dottedSysctl, isSafeSysctl, sysctlFile, sysctlNamespace } from '../../api/kinds/tasks/sysctls.ts';
+import { runsContainers } from '../node/node-facts.ts';
 import { userRangeSize } from '../runtime/oci/id-mapping.ts';
 import type { UserRange } from '../runtime/runtime.ts';
 import { tryStartCommand } from '../start-command.ts';
@@ -21,7 +22,7 @@ export const allowedSysctlsHook: StartHook = async (start) => {
 function sysctlProblem(name: string, { node, record }: Start): string | undefined {
   const { hostNetwork = true, hostIPC } = record.task.spec;
   const namespace = sysctlNamespace(name);
-  if (!node.cgroups) return `node ${node.name} does not isolate tasks (--driver=unconfined)`;
+  if (!runsContainers(node)) return `node ${node.name} does not isolate tasks (--driver=unconfined)`;
   if (!namespace) return 'it applies to the whole node; set it on the node, or from a privileged container';
   if (namespace === 'network' && hostNetwork)
     return "the task uses the node's network; set hostNetwork: false";

@@ -45,7 +45,7 @@ async function problemOf({ name, hard }: Ulimit, { driver, node, spec }: Start):
   if (driver !== 'oci') return `node ${node.name} has the driver ${driver}, and only oci sets ulimits`;
   const own = hardLimit(await readFile('/proc/self/limits', 'utf8'), titles[name]);
   if (own === undefined || (hard >= 0 && hard <= own)) return undefined;
-  if (!(await readHostFacts()).capabilities.includes('CAP_SYS_RESOURCE'))
+  if (node.isRootless || !(await readHostFacts()).capabilities.includes('CAP_SYS_RESOURCE'))
     return `the agent of node ${node.name} has a hard limit of ${own}, and lacks CAP_SYS_RESOURCE to raise it; lower the value`;
   if (accounted.includes(name) || spec.security?.capabilities.includes('CAP_SYS_RESOURCE')) return undefined;
   return `a value above the node's ${own} needs the capability SYS_RESOURCE`;

@@ -8,7 +8,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
+import { type NodeFacts, runsContainers } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { isMain } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, liveCid, type TaskRecord } from '../task/task-record.ts';
@@ -19,7 +19,7 @@ import { followLog, openNewestLog } from './log-reader.ts';
 import { logSource } from './log-source.ts';
 
 export interface OutputFilesOptions {
-  node: Pick<NodeFacts, 'volumeDirectory' | 'logDirectory' | 'cgroups'>;
+  node: Pick<NodeFacts, 'volumeDirectory' | 'logDirectory' | 'cgroups' | 'isRootless'>;
   runtime: Pick<Runtime, 'logRotation'>;
   clock: Clock;
   logger: Logger;
@@ -49,7 +49,7 @@ export class OutputFiles {
   follow(): void {
     // A node without cgroups runs tasks as plain processes. Their sandbox directories already link to their
     // logs, so Mesos tools can read the output without a copy.
-    if (!this.#options.node.cgroups) return;
+    if (!runsContainers(this.#options.node)) return;
     // Skip init containers. They share the sandbox directory with the main containers, and would overwrite
     // the same `stdout` and `stderr` files. Their output is still in their regular logs.
     for (const container of this.#record.containers.filter(isMain)) {

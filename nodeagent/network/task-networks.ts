@@ -23,6 +23,7 @@ import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
+import { pingForAll } from '../rootless.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
@@ -373,7 +374,7 @@ function namespaceSysctls(families: readonly Family[]): string[] {
     : ['disable_ipv6=1'];
   return [
     'net.ipv4.ip_unprivileged_port_start=0',
-    'net.ipv4.ping_group_range=0 2147483647',
+    pingForAll,
     ...ipv6.map((setting) => `net.ipv6.conf.default.${setting}`),
   ];
 }

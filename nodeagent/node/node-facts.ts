@@ -122,7 +122,9 @@ export interface NodeFacts {
   fetchCaches?: FetchCaches;
   /** Downloads the archives of `upload` volumes. */
   uploads?: Pick<UploadSource, 'read'>;
-  /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
+  /** Whether the node runs containers although its agent is root only in a user namespace. */
+  isRootless?: boolean;
+  /** Manages the node's cgroups. Unset with the `unconfined` driver, and on a rootless node without a delegated cgroup. */
   cgroups?: Cgroups;
   /** The device number of the disk that holds task files, such as `254:0`. Unset if it does not support I/O limits. */
   disk?: string;
@@ -131,4 +133,12 @@ export interface NodeFacts {
    * cannot run AtMostOnce tasks.
    */
   fence?: Fence;
+}
+
+/** Reports whether the node runs all tasks in containers, and none as plain processes. */
+export function runsContainers({
+  cgroups,
+  isRootless = false,
+}: Pick<NodeFacts, 'cgroups' | 'isRootless'>): boolean {
+  return cgroups !== undefined || isRootless;
 }

@@ -29,6 +29,7 @@ import { NodeNetwork } from '../network/node-network.ts';
 import { claimNetwork } from '../network/remove-network.ts';
 import { linkMtu } from '../network/routes/node-routes.ts';
 import { TaskNetworks } from '../network/task-networks.ts';
+import { isRootless } from '../rootless.ts';
 import { findHandlers } from '../runtime/oci/handlers.ts';
 import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
@@ -199,7 +200,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
   const { cgroupParent } = flags;
   const clock = systemClock;
   const directory = fenceDirectory(runDirectory);
-  const disk = cgroups && (await diskDeviceOf(rootDirectory));
+  const disk = cgroups && !isRootless ? await diskDeviceOf(rootDirectory) : undefined;
   const { allowedHostPaths, sharedDirectories, hostRoot } = flags;
   const staysOnLogDisk = resolve(logDirectory) !== resolve(rootDirectory, 'logs');
   return {
@@ -240,7 +241,14 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     ...(driver === 'unconfined'
       ? {}
       : {
-          claims: new ClaimDirectories({ rootDirectory, node: name, client, clock, mountsImages: !!cgroups }),
+          isRootless,
+          claims: new ClaimDirectories({
+            rootDirectory,
+            node: name,
+            client,
+            clock,
+            mountsImages: !isRootless,
+          }),
           mounts: await VolumeMounts.open({
             rootDirectory,
             client,

@@ -7,6 +7,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { type Cgroups, detectCgroups } from '../cgroup/cgroups.ts';
 import { toolEnvironment, tryCommand } from '../command.ts';
+import { isRootless, overlayAttributes } from '../rootless.ts';
 import { idMappingProblem } from '../runtime/oci/id-mapping.ts';
 import { rootlessProblem } from '../runtime/rootless-container.ts';
 import type { DriverName } from '../runtime/runtime.ts';
@@ -50,20 +51,23 @@ const tools = {
 export async function preflight(wanted: DriverChoice, options: PreflightOptions): Promise<Preflight> {
   if (wanted === 'unconfined')
     return plainProcesses('the agent was started with --driver=unconfined', options);
-  const cgroups = await detectCgroups();
   const driver = wanted === 'cri' ? 'cri' : 'oci';
-  const problem = await containerProblem(driver, options, cgroups);
-  if (problem === undefined && cgroups) {
-    const userNamespaceProblem =
-      driver === 'cri'
-        ? 'the cri driver does not support user namespaces'
-        : await idMappingProblem(options.rootDirectory);
-    return {
-      ...(userNamespaceProblem === undefined ? {} : { userNamespaceProblem }),
-      driver,
-      reason: `tasks run in containers, limited by cgroup v${cgroups.version}`,
-      cgroups,
-    };
+  let problem = await containerProblem(driver, options);
+  if (problem === undefined) {
+    const { cgroups, cgroupProblem } = await openCgroups(options.cgroupParent);
+    if (cgroups || (isRootless && driver === 'oci')) {
+      const userNamespaceProblem = await userRangesProblem(driver, options);
+      const containers = `tasks run in ${isRootless ? 'rootless ' : ''}containers`;
+      return {
+        ...(userNamespaceProblem === undefined ? {} : { userNamespaceProblem }),
+        driver,
+        reason: cgroups
+          ? `${containers}, limited by cgroup v${cgroups.version}`
+          : `${containers} without resource limits: ${cgroupProblem}`,
+        ...(cgroups ? { cgroups } : {}),
+      };
+    }
+    problem = cgroupProblem;
   }
   if (wanted !== 'auto')
     throw new ApiError(
@@ -71,6 +75,34 @@ export async function preflight(wanted: DriverChoice, options: PreflightOptions)
       `the container runtime selected with --driver ${wanted} cannot be used on this machine: ${problem}`,
     );
   return plainProcesses(problem ?? '', options);
+}
+
+/** Creates the parent cgroup of the node's tasks. */
+async function openCgroups(cgroupParent: string): Promise<{ cgroups?: Cgroups; cgroupProblem?: string }> {
+  const cgroups = await detectCgroups();
+  if (!cgroups) return { cgroupProblem: 'no cgroup file system is mounted at /sys/fs/cgroup' };
+  try {
+    await cgroups.create(cgroupParent);
+    return { cgroups };
+  } catch (error) {
+    return {
+      cgroupProblem:
+        isRootless && cgroups.version === 1
+          ? 'limits without root need cgroup v2, but this machine uses cgroup v1'
+          : `failed to create a cgroup: ${messageOf(error)}`,
+    };
+  }
+}
+
+/** Returns why tasks cannot have user IDs of their own. */
+async function userRangesProblem(
+  driver: DriverName,
+  { rootDirectory }: PreflightOptions,
+): Promise<string | undefined> {
+  if (driver === 'cri') return 'the cri driver does not support user namespaces';
+  if (isRootless)
+    return 'the node is rootless, so all its containers share one user namespace, whose root is an ordinary user of the machine';
+  return idMappingProblem(rootDirectory);
 }
 
 async function plainProcesses(why: string, { rootDirectory }: PreflightOptions): Promise<Preflight> {
@@ -89,8 +121,7 @@ async function plainProcesses(why: string, { rootDirectory }: PreflightOptions):
 
 async function containerProblem(
   driver: keyof typeof tools,
-  { rootDirectory, cgroupParent, criEndpoint }: PreflightOptions,
-  cgroups: Cgroups | undefined,
+  { rootDirectory, criEndpoint }: PreflightOptions,
 ): Promise<string | undefined> {
   if (process.platform !== 'linux')
     return `containers require Linux, but this machine runs ${process.platform}`;
@@ -98,12 +129,6 @@ async function containerProblem(
   const isTheirs = (tool: string): boolean => criEndpoint !== undefined && tool === 'containerd';
   const missing = await missingTools(tools[driver].filter((tool) => !isTheirs(tool)));
   if (missing.length > 0) return `required tools are not installed: ${missing.join(', ')}`;
-  if (!cgroups) return 'no cgroup file system is mounted at /sys/fs/cgroup';
-  try {
-    await cgroups.create(cgroupParent);
-  } catch (error) {
-    return `failed to create a cgroup: ${messageOf(error)}`;
-  }
   return overlayProblem(rootDirectory);
 }
 
@@ -133,7 +158,7 @@ async function overlayProblem(rootDirectory: string): Promise<string | undefined
     // left behind.
     await removeTaskDirectory(home);
     for (const directory of [lower, upper, work, merged]) await mkdir(`${directory}`, { recursive: true });
-    const options = `lowerdir=${lower},upperdir=${upper},workdir=${work}`;
+    const options = `lowerdir=${lower},upperdir=${upper},workdir=${work}${overlayAttributes}`;
     const mount = ['-t', 'overlay', 'overlay', '-o', options, merged];
     const { exitCode, stderr } = await tryCommand('mount', mount);
     if (exitCode === 0) return undefined;

@@ -12,7 +12,7 @@ export interface OpenRuntimeOptions {
   rootDirectory: string;
   runDirectory: string;
   imageDirectory: string;
-  /** The cgroup manager. Unset on nodes that cannot create containers. */
+  /** The cgroup manager. Unset on nodes that cannot create cgroups. */
   cgroups?: Cgroups;
   /**
    * The socket of an external container engine, for the `cri` runtime driver. If unset, the agent runs its
@@ -26,9 +26,9 @@ export async function openRuntime(
   driver: DriverName,
   { cgroups, criEndpoint, ...place }: OpenRuntimeOptions,
 ): Promise<Runtime> {
-  if (driver === 'unconfined' || !cgroups) return new UnconfinedRuntime(place);
   const startScan = (): PrivateFileScan => new PrivateFileScan({ logger: place.logger }).start();
-  if (driver === 'oci') return new OciRuntime({ ...place, privateFiles: startScan() });
+  if (driver === 'oci') return new OciRuntime({ ...place, hasCgroups: !!cgroups, privateFiles: startScan() });
+  if (driver === 'unconfined' || !cgroups) return new UnconfinedRuntime(place);
   const { CriRuntime } = await import('./cri/cri-runtime.ts');
   if (criEndpoint) await (await import('./cri/engine-settings.ts')).checkEngine(criEndpoint);
   return new CriRuntime({

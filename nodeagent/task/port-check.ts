@@ -4,7 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
-import type { NodeFacts } from '../node/node-facts.ts';
+import { type NodeFacts, runsContainers } from '../node/node-facts.ts';
+import { containerProcesses } from '../runtime/oci/container-processes.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { remoteEndsOf, withConnectedServices } from '../stats/connected-services.ts';
 import { listeningPortsOf } from '../stats/listening-ports.ts';
@@ -36,7 +37,8 @@ export class PortCheck {
     const { node, clock } = this.#options;
     const { cgroups } = node;
     // The node's kernel does not know the sockets of a task that has its own kernel.
-    if (!cgroups || record.stop || runtimeTypeOf(record.task.spec.runtimeHandler).hasOwnKernel) return;
+    if (!runsContainers(node) || record.stop || runtimeTypeOf(record.task.spec.runtimeHandler).hasOwnKernel)
+      return;
     const running = record.containers.flatMap(({ life }) => (life.state === 'running' ? [life] : []));
     const ageMs = clock.now() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
     if (running.length === 0 || ageMs < minAgeMs) return this.#store(undefined);
@@ -45,8 +47,10 @@ export class PortCheck {
     this.#checkedState = state;
     this.#dueMs = clock.monotonicMs() + Math.min(maxIntervalMs, ageMs / 10);
     const pids = running.flatMap(({ cid, pid }) => {
-      const file = join(cgroups.directory(`${taskCgroup(node, record)}/${cid}`), 'cgroup.procs');
-      const members = readIfExists(file).split('\n').filter(Boolean).map(Number);
+      const file = cgroups && join(cgroups.directory(`${taskCgroup(node, record)}/${cid}`), 'cgroup.procs');
+      const members = file
+        ? readIfExists(file).split('\n').filter(Boolean).map(Number)
+        : containerProcesses(pid);
       return members.length > 0 ? [pid, ...members] : [];
     });
     const { hostNetwork = true } = record.task.spec;

@@ -41,14 +41,18 @@ export const apiAccessVolume: Volume = {
  * not disable automountServiceAccountToken. The node must also support mounts.
  */
 export function hasApiAccess(
-  { apiAccess, cgroups }: { apiAccess?: ApiAccess; cgroups?: Cgroups },
+  {
+    apiAccess,
+    cgroups,
+    isRootless = false,
+  }: { apiAccess?: ApiAccess; cgroups?: Cgroups; isRootless?: boolean },
   {
     serviceAccountName,
     automountServiceAccountToken = true,
   }: Pick<TaskSpec, 'serviceAccountName' | 'automountServiceAccountToken'>,
 ): boolean {
   const isWanted = serviceAccountName !== undefined && automountServiceAccountToken;
-  return isWanted && apiAccess !== undefined && cgroups !== undefined;
+  return isWanted && apiAccess !== undefined && (cgroups !== undefined || isRootless);
 }
 
 /**

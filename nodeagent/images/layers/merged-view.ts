@@ -8,6 +8,7 @@ import { open, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { overlayEnvironment, toolOptions } from '../../command.ts';
+import { isRootless, overlayAttributes } from '../../rootless.ts';
 import { inScratch, type ReadyImage } from '../image-store.ts';
 import type { LayerStack } from './layer-store.ts';
 
@@ -17,8 +18,8 @@ export interface MergedView {
 }
 
 const script = 'mount -t overlay overlay -o "$1" "$0" && cd "$0" && umount --lazy "$0" && echo && exec cat';
-/** With any of these features, an upper directory could not serve as a layer later. */
-const portableUpper = 'index=off,metacopy=off,redirect_dir=off';
+/** With any of these features, an upper directory could not serve as a layer later. `userxattr` turns off the last two. */
+const portableUpper = isRootless ? 'index=off' : 'index=off,metacopy=off,redirect_dir=off';
 
 /** The view is read-only unless it has an upper directory, which then receives all changes. */
 export async function openView(
@@ -28,7 +29,7 @@ export async function openView(
   const { execa } = await import('execa');
   return inScratch(resolve(directory, '..'), async (empty) => {
     const upper = writable ? `,upperdir=${writable.upper},workdir=${writable.work},${portableUpper}` : '';
-    const options = `nodev,nosuid,lowerdir=${[empty, ...ids].reverse().join(':')}${upper}`;
+    const options = `nodev,nosuid,lowerdir=${[empty, ...ids].reverse().join(':')}${upper}${overlayAttributes}`;
     const holder = execa('sh', ['-c', script, empty, options], {
       ...toolOptions,
       env: overlayEnvironment,

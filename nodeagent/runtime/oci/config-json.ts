@@ -44,6 +44,8 @@ export interface OciConfigInputs {
   sysfs?: string | undefined;
   /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */
   needsIdMappings?: boolean;
+  /** Whether the container gets a cgroup. Defaults to true. */
+  hasCgroups?: boolean;
   devices?: DeviceParts;
   /** The seccomp profile. If unset, system calls are not filtered. */
   seccomp?: SeccompProfile | undefined;
@@ -51,7 +53,15 @@ export interface OciConfigInputs {
 
 export function configJson(
   spec: ContainerSpec,
-  { host, rootPath, sysfs, needsIdMappings = false, devices = noDevices, seccomp }: OciConfigInputs,
+  {
+    host,
+    rootPath,
+    sysfs,
+    needsIdMappings = false,
+    hasCgroups = true,
+    devices = noDevices,
+    seccomp,
+  }: OciConfigInputs,
 ): object {
   const security = spec.security ?? defaultSecurity;
   const { privileged, masked } = security;
@@ -59,6 +69,10 @@ export function configJson(
   const capabilities = privileged
     ? security.capabilities.filter((name) => host.capabilities.includes(name))
     : security.capabilities;
+  const resources = {
+    ...linuxResources(spec.limits, host),
+    devices: [{ allow: privileged, access: 'rwm' }, ...devices.rules],
+  };
   return {
     ociVersion: '1.0.2',
     process: {
@@ -75,22 +89,20 @@ export function configJson(
     root: { path: rootPath, readonly: spec.readOnlyRoot },
     ...(usesHostName(spec) ? {} : { hostname: spec.hostname }),
     mounts: [
-      ...systemMounts(privileged, sysfs).map((mount) => (spec.hostIPC ? withHostMemory(mount) : mount)),
+      ...systemMounts(privileged, sysfs)
+        .filter(({ type }) => hasCgroups || type !== 'cgroup')
+        .map((mount) => (spec.hostIPC ? withHostMemory(mount) : mount)),
       ...bindMounts(spec, host),
       ...spec.mounts.map(taskMount),
       ...devices.mounts,
     ],
     hooks: devices.hooks,
     linux: {
-      cgroupsPath: `${spec.cgroupPath}/${spec.cid}`,
+      ...(hasCgroups ? { cgroupsPath: `${spec.cgroupPath}/${spec.cid}`, resources } : {}),
       ...namespacesOf(spec, needsIdMappings),
       ...(spec.ipcSysctls ? { sysctl: spec.ipcSysctls } : {}),
       ...(sharesMounts(spec) ? { rootfsPropagation: 'rshared' } : {}),
       devices: devices.devices,
-      resources: {
-        ...linuxResources(spec.limits, host),
-        devices: [{ allow: privileged, access: 'rwm' }, ...devices.rules],
-      },
       ...(masked ? { maskedPaths: maskedPathsOf(spec, host), readonlyPaths } : {}),
       ...(seccomp ? { seccomp } : {}),
     },

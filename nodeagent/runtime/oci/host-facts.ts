@@ -4,6 +4,7 @@ import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
 import { hardLimit } from '../../../lib/hard-limit.ts';
 import { hasSwapAccounting } from '../../cgroup/cgroup-files.ts';
+import { isRootless } from '../../rootless.ts';
 import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
@@ -44,7 +45,7 @@ export async function readHostFacts(): Promise<HostFacts> {
     Promise.all(hostMounts.map(existing)),
   ]);
   const capabilities = BigInt(`0x${/^CapEff:\s*(\S+)/m.exec(status)?.[1] ?? '0'}`);
-  const mayLowerScore = (capabilities >> capSysResource) & 1n;
+  const mayLowerScore = !isRootless && (capabilities >> capSysResource) & 1n;
   return {
     maxOpenFiles: hardLimit(limits, 'open files') ?? Number.MAX_SAFE_INTEGER,
     minOomScoreAdj: mayLowerScore ? -1000 : Number(score),

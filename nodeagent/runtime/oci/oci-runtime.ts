@@ -45,6 +45,7 @@ import type {
 import { attachBy } from './attach-command.ts';
 import { defaultSecurity, linuxResources, ociJson } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
+import { killMarkedProcesses, markProcesses } from './container-processes.ts';
 import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
 import type { PrepareExec } from './exec-command-line.ts';
@@ -70,6 +71,8 @@ export interface OciRuntimeOptions {
   logger: Logger;
   /** The directory of Localhost seccomp profiles. Defaults to `seccomp` under the root directory. */
   seccompDirectory?: string;
+  /** False on a rootless node without a delegated cgroup, whose containers have no limits. Defaults to true. */
+  hasCgroups?: boolean;
   runc?: string;
   conmon?: string;
   /**
@@ -121,7 +124,8 @@ export class OciRuntime implements Runtime {
     if (seccomp && 'reason' in seccomp) return seccomp;
     const devices = await deviceParts(spec.deviceEdits ?? [], spec.user);
     const [program, container] = [this.#programFor(spec.handler), this.#container(spec.cid)];
-    const inputs = { ...files, host, devices, seccomp, holderPid: holder?.pid };
+    const { hasCgroups = true } = this.#options;
+    const inputs = { ...files, hasCgroups, host, devices, seccomp, holderPid: holder?.pid };
     const config = ociJson(await program.config(container, { ...spec, mounts }, inputs));
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
@@ -139,6 +143,8 @@ export class OciRuntime implements Runtime {
       stdin: spec.stdin,
     });
     if (!refusal && spec.userRange) await chownStdioPipes(this.#createdPid(spec.cid), spec);
+    if (!refusal && !hasCgroups && (spec.hostPID || holder || spec.processesOf !== undefined))
+      await markProcesses(this.#createdPid(spec.cid), container.runDirectory);
     return refusal;
   }
 
@@ -207,6 +213,7 @@ export class OciRuntime implements Runtime {
   }
 
   async update(cid: string, limits: ContainerLimits): Promise<string | undefined> {
+    if (this.#options.hasCgroups === false) return undefined;
     const resources = linuxResources(limits, await this.#hostFacts());
     return this.#programOf(cid).update(this.#container(cid), resources);
   }
@@ -218,6 +225,7 @@ export class OciRuntime implements Runtime {
   async delete(cid: string): Promise<void> {
     this.#wakeConmon(cid);
     const [program, container] = [this.#programOf(cid), this.#container(cid)];
+    await killMarkedProcesses(container.runDirectory);
     const { exitCode, stderr } = await program.call(['delete', '--force', cid]);
     const identity = exitCode === 0 ? undefined : this.#identity(cid);
     if (identity && isRunning(identity)) {

@@ -9,6 +9,7 @@ import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { overlayEnvironment } from '../../command.ts';
 import { imageDirectory } from '../../images/image-store.ts';
+import { overlayAttributes } from '../../rootless.ts';
 import { runStartCommand } from '../../start-command.ts';
 import { defaultAccountFiles } from '../account-files.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
@@ -125,7 +126,7 @@ async function mountOverlay(
   for (const directory of [upper, work, merged]) await mkdir(directory, { recursive: true, mode: 0o755 });
   if (userRange) await chown(upper, userRange.base, userRange.base);
   const lower = layers?.ids.map((id) => `${id}/rootfs`).reverse() ?? [resolve(image)];
-  const options = `lowerdir=${lower.join(':')},upperdir=${upper},workdir=${work}`;
+  const options = `lowerdir=${lower.join(':')},upperdir=${upper},workdir=${work}${overlayAttributes}`;
   // Image garbage collection finds the images in use by their directories in the mount table.
   const name = layers ? `${imageDirectory('/', digest)}/layers` : 'overlay';
   await runStartCommand('mount', ['-t', 'overlay', name, '-o', options, merged], {

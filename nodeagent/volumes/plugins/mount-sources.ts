@@ -1,5 +1,6 @@
 /** The ways of opening a volume that several plugins share. None follows a symbolic link inside a volume. */
 import { type FileHandle, readlink } from 'node:fs/promises';
+import { runsContainers } from '../../node/node-facts.ts';
 import { openNodePath } from '../host-root.ts';
 import { shareDirectory } from '../mount-modes.ts';
 import { bindHandle, handlePath, openBelow } from '../safe-path.ts';
@@ -31,7 +32,7 @@ export async function allowPropagation(
   { node, directory }: TaskVolume,
   { propagation }: OpenRequest,
 ): Promise<void> {
-  if (propagation && node.cgroups) await shareDirectory(directory);
+  if (propagation && runsContainers(node)) await shareDirectory(directory);
 }
 
 /** Opens a volume that a mounter has mounted. */

@@ -9,6 +9,7 @@ import { tryStartCommand } from '../../../start-command.ts';
 import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
 import { configJson } from '../config-json.ts';
+import { containerProcesses } from '../container-processes.ts';
 import { type ExecCommandLine, type ExecParams, runtimeExec } from '../exec-command-line.ts';
 import { readExecFifo } from '../exec-fifo.ts';
 import {
@@ -63,7 +64,7 @@ export class Runc extends RuntimeProgram {
     const args = [...this.flags, 'exec', '--pid-file', pidFile, cid, ...command];
     try {
       return await runInContainer(
-        { command: this.name, args, pidFile, kill: (pid) => killInCgroup(cid, pid) },
+        { command: this.name, args, pidFile, kill: (pid) => killInContainer({ cid, runDirectory }, pid) },
         signal,
       );
     } finally {
@@ -105,8 +106,12 @@ export class DefaultRunc extends Runc {
   }
 }
 
-/** Kills a process only if it is in the container's cgroup, in case the PID was reused. */
-async function killInCgroup(cid: string, pid: number): Promise<void> {
+/** Kills a process only if it is in the container, in case the PID was reused. */
+async function killInContainer(
+  { cid, runDirectory }: Pick<OciContainer, 'cid' | 'runDirectory'>,
+  pid: number,
+): Promise<void> {
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-  if (groups.includes(`/${cid}`)) signalProcess(pid, 'KILL');
+  const mainPid = Number(readIfExists(join(runDirectory, 'pidfile')));
+  if (groups.includes(`/${cid}`) || containerProcesses(mainPid).includes(pid)) signalProcess(pid, 'KILL');
 }
