@@ -99,6 +99,11 @@ export const localClusterRows: readonly CommandRow[] = [
           'enable the Mesos API on 127.0.0.1, optionally on the given port (default 5050, or the next free port)',
       },
       {
+        flags: '--offline [bool]',
+        description:
+          'give nodes and tasks no route beyond this machine; the cluster keeps the setting until you pass --offline=false',
+      },
+      {
         flags: '--monitoring',
         description: 'run Prometheus and Alertmanager as jobs, with alerting rules for the whole cluster',
       },

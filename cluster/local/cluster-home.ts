@@ -83,6 +83,10 @@ export interface ClusterRecord extends ApiServerSettings {
   apiAddresses: string[];
   /** The bridge that connects the nodes' network namespaces. */
   bridge?: Bridge;
+  /** The value of `--offline`. Unset in clusters created by earlier versions, which stay offline. */
+  offline?: boolean;
+  /** Whether the cluster runs in a user namespace, because an ordinary user created it. */
+  rootless?: boolean;
   /**
    * The Service CIDR, which is unique among the clusters on this machine. If unset, the API server's default
    * `--service-cidr` applies.

@@ -56,6 +56,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
   for (let index = 1; index <= nodeCount; index++)
     nodes.push(own[index - 1] ?? (await planNode({ home, ports, bridge }, index)));
   const mesosPort = await planMesosPort(plan);
+  const offline = planOffline(plan);
   const record: ClusterRecord = {
     name: home.name,
     store,
@@ -64,6 +65,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     schedulerMetricsPort: await planMetricsPort(plan),
     apiAddresses: ['127.0.0.1', ...(bridge ? [bridge.address] : [])],
     ...(bridge ? { bridge } : {}),
+    ...(offline === undefined ? {} : { offline }),
     ...(serviceRange ? { serviceRange } : {}),
     driver: known?.nodes.length ? known.driver : plan.driver,
     schedulers: options.scheduler ? await schedulersOf(options.scheduler) : (known?.schedulers ?? {}),
@@ -80,6 +82,13 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
   for (const node of nodes) parseFlags(nodeProgram(home, record, node).args);
   await checkApiServerSettings(record);
   return record;
+}
+
+export function planOffline({ options, known }: Pick<Plan, 'options' | 'known'>): boolean | undefined {
+  if (options.offline === undefined) return known ? known.offline : false;
+  const value = String(options.offline);
+  if (value === 'true' || value === 'false') return value === 'true';
+  throw new ApiError('BadRequest', `--offline ${JSON.stringify(value)} must be true or false`);
 }
 
 /**

@@ -35,6 +35,8 @@ export interface UpOptions extends ApiServerOptions {
   mesos?: boolean | string;
   /** Whether Prometheus and Alertmanager run as jobs. */
   monitoring?: boolean;
+  /** Whether nodes and tasks have no route beyond this machine. A string is the flag's value, such as `false`. */
+  offline?: boolean | string;
 }
 
 /** The CLI commands that `gantry up -f` runs against the new cluster. */
