@@ -120,6 +120,10 @@ for set in "$@"; do
       need chromium chromium
       need java default-jre-headless
       need pebble pebble
+      need nginx nginx nginx
+      need dnsmasq dnsmasq-base
+      need tinyproxy tinyproxy-bin
+      need newuidmap uidmap
       need runsc runsc
       need modprobe kmod
       need systemctl systemd

@@ -1,32 +1,19 @@
 /**
- * Simulated machines for tests. Each has its own directories and a network namespace with an address on a
- * shared link, and runs only the commands that a user would run. The machines share the host's cgroups, so no
- * two test files may use the same node name (test/structure/node-names.test.ts).
+ * Machines on the shared link of a world, for tests of `gantry server` and `gantry join`. Unlike those of `World.add`,
+ * they keep the host's files and PIDs, so that a test can read their state and signal their components. They also share
+ * the host's cgroups, so no two test files may use the same node name (test/structure/node-names.test.ts).
  */
 
 import { randomUUID } from 'node:crypto';
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { localShellWord } from '../../lib/platform.ts';
 import { taskBridge } from '../../nodeagent/network/service-table.ts';
+import { type Connection, lanSubnet } from '../kit/world/network.ts';
+import { World } from '../kit/world/world.ts';
 import { builtCommand } from './built-command.ts';
 import type { CommandResult } from './local-cluster.ts';
-
-/** A range reserved for documentation (RFC 5737), so it conflicts with no real address. */
-const subnet = '198.51.100';
-/** The IPv6 range reserved for documentation (RFC 3849). */
-const ipv6Prefix = '2001:db8:7::';
 
 export class SeparateMachine {
   /** Additional environment variables for `gantry` commands. */
@@ -42,18 +29,10 @@ export class SeparateMachine {
   /** A command prefix that replaces the kernel's boot ID. */
   #withBootId: string[] = [];
 
-  constructor(
-    name: string,
-    {
-      address,
-      ipv6Address,
-      namespace,
-      scratch,
-    }: { address: string; ipv6Address: string; namespace: string; scratch: string },
-  ) {
+  constructor(name: string, { address, ipv6Address, namespace }: Connection, scratch: string) {
     this.name = name;
     this.address = address;
-    this.ipv6Address = ipv6Address;
+    this.ipv6Address = ipv6Address!;
     this.directory = join(scratch, name);
     this.#namespace = namespace;
   }
@@ -155,7 +134,7 @@ export class SeparateMachine {
   /** Replaces the machine's IPv4 address with the one that ends in `lastOctet`. */
   async changeAddress(lastOctet: number): Promise<void> {
     await execa('ip', ['-n', this.#namespace, 'addr', 'del', `${this.address}/24`, 'dev', 'eth0']);
-    this.address = `${subnet}.${lastOctet}`;
+    this.address = `${lanSubnet}.${lastOctet}`;
     await execa('ip', ['-n', this.#namespace, 'addr', 'add', `${this.address}/24`, 'dev', 'eth0']);
   }
 
@@ -251,49 +230,19 @@ mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
 export async function separateMachines<Names extends string>(
   ...names: readonly Names[]
 ): Promise<{ machines: Record<Names, SeparateMachine>; remove: () => Promise<void> }> {
-  const scratch = mkdtempSync(join(tmpdir(), 'gantry-m-'));
-  // A container with a user namespace must be able to reach its root under the run directory.
-  chmodSync(scratch, 0o711);
-  const prefix = `gantry-test-${process.pid}`;
-  const link = `${prefix}-link`;
-  const namespaceOf = (name: string): string => `${prefix}-${name}`;
-  const ip = (...args: string[]) => execa('ip', args);
-  await ip('netns', 'add', link);
-  await ip('-n', link, 'link', 'add', 'br0', 'type', 'bridge');
-  await ip('-n', link, 'link', 'set', 'br0', 'up');
+  const world = await World.create();
   const entries: [Names, SeparateMachine][] = [];
-  for (const [at, name] of names.entries()) {
-    const namespace = namespaceOf(name);
-    const address = `${subnet}.${10 + at}`;
-    const ipv6Address = `${ipv6Prefix}${10 + at}`;
-    await ip('netns', 'add', namespace);
-    await ip('-n', namespace, 'link', 'set', 'lo', 'up');
-    await ip(
-      '-n',
-      namespace,
-      'link',
-      'add',
-      'eth0',
-      'type',
-      'veth',
-      'peer',
-      'name',
-      `port${at}`,
-      'netns',
-      link,
-    );
-    await ip('-n', link, 'link', 'set', `port${at}`, 'master', 'br0', 'up');
-    await ip('-n', namespace, 'addr', 'add', `${address}/24`, 'dev', 'eth0');
-    await ip('-n', namespace, 'addr', 'add', `${ipv6Address}/64`, 'dev', 'eth0', 'nodad');
-    await ip('-n', namespace, 'link', 'set', 'eth0', 'up');
-    mkdirSync(join(scratch, name));
-    entries.push([name, new SeparateMachine(name, { address, ipv6Address, namespace, scratch })]);
+  for (const name of names) {
+    mkdirSync(join(world.directory, name));
+    entries.push([
+      name,
+      new SeparateMachine(name, await world.network.connect(name, 'lan'), world.directory),
+    ]);
   }
   const remove = async (): Promise<void> => {
     for (const [, machine] of [...entries].reverse())
       await machine.run('leave', '--force', '--timeout', '1s');
-    for (const namespace of [...names.map(namespaceOf), link]) await ip('netns', 'delete', namespace);
-    rmSync(scratch, { recursive: true, force: true });
+    await world.remove();
   };
   return { machines: Object.fromEntries(entries) as Record<Names, SeparateMachine>, remove };
 }

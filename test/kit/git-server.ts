@@ -53,34 +53,43 @@ export class GitServer {
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
-    const { headers, method, url = '' } = request;
-    if (this.isDown) return void response.writeHead(503).end();
-    if (this.login !== undefined && headers.authorization !== `Basic ${btoa(this.login)}`)
-      return void response.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
-    const [path, query = ''] = url.split('?');
-    const env = {
-      ...gitEnvironment,
-      PATH: process.env['PATH'],
-      GIT_PROJECT_ROOT: this.directory,
-      GIT_HTTP_EXPORT_ALL: '1',
-      GIT_PROTOCOL: String(headers['git-protocol'] ?? ''),
-      REMOTE_USER: 'developer',
-      REQUEST_METHOD: method,
-      PATH_INFO: path,
-      QUERY_STRING: query,
-      CONTENT_TYPE: headers['content-type'],
-      HTTP_CONTENT_ENCODING: headers['content-encoding'] ?? '',
-    };
-    const backend = spawn('git', ['http-backend'], { env, stdio: ['pipe', 'pipe', 'ignore'] });
-    request.pipe(backend.stdin.on('error', () => {}));
-    void backend.stdout.toArray().then((chunks) => {
-      const output = Buffer.concat(chunks);
-      const end = output.indexOf('\r\n\r\n');
-      const lines = output.subarray(0, end).toString().split('\r\n');
-      const { Status = '200', ...fields } = Object.fromEntries(lines.map((line) => line.split(': ')));
-      response.writeHead(Number.parseInt(Status, 10), fields).end(output.subarray(end + 4));
-    });
+    if (this.isDown) response.writeHead(503).end();
+    else serveGit(request, response, this);
   }
+}
+
+/** Answers a request for one of the bare repositories in `directory`. */
+export function serveGit(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { directory, login }: Pick<GitServer, 'directory' | 'login'>,
+): void {
+  const { headers, method, url = '' } = request;
+  if (login !== undefined && headers.authorization !== `Basic ${btoa(login)}`)
+    return void response.writeHead(401, { 'www-authenticate': 'Basic realm="git"' }).end();
+  const [path, query = ''] = url.split('?');
+  const env = {
+    ...gitEnvironment,
+    PATH: process.env['PATH'],
+    GIT_PROJECT_ROOT: directory,
+    GIT_HTTP_EXPORT_ALL: '1',
+    GIT_PROTOCOL: String(headers['git-protocol'] ?? ''),
+    REMOTE_USER: 'developer',
+    REQUEST_METHOD: method,
+    PATH_INFO: path,
+    QUERY_STRING: query,
+    CONTENT_TYPE: headers['content-type'],
+    HTTP_CONTENT_ENCODING: headers['content-encoding'] ?? '',
+  };
+  const backend = spawn('git', ['http-backend'], { env, stdio: ['pipe', 'pipe', 'ignore'] });
+  request.pipe(backend.stdin.on('error', () => {}));
+  void backend.stdout.toArray().then((chunks) => {
+    const output = Buffer.concat(chunks);
+    const end = output.indexOf('\r\n\r\n');
+    const lines = output.subarray(0, end).toString().split('\r\n');
+    const { Status = '200', ...fields } = Object.fromEntries(lines.map((line) => line.split(': ')));
+    response.writeHead(Number.parseInt(Status, 10), fields).end(output.subarray(end + 4));
+  });
 }
 
 export class WorkingCopy {

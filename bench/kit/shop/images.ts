@@ -1,9 +1,9 @@
 /** Builds the shop's images from this machine's Node.js, PostgreSQL and Redis. */
 import { dirname, join } from 'node:path';
 import { buildImage } from '../../../nodeagent/images/archives/image-build.ts';
-import { tutorialImages } from '../../../test/docs/tutorial-images.ts';
 import { writeImage } from '../../../test/e2e/programs/image.ts';
 import { pathOf } from '../../../test/kit/program-root.ts';
+import { fillPostgres } from '../../../test/kit/world/images.ts';
 import { root } from '../../../test/structure/source-tree.ts';
 import { UsageError } from '../usage-error.ts';
 
@@ -35,7 +35,7 @@ export async function buildShopImages(directory: string): Promise<string[]> {
     config: { Env: [`PATH=/bin:${dirname(server)}`] },
   });
   const files = join(directory, 'postgres');
-  const config = await tutorialImages['postgres:16']!(files);
+  const config = await fillPostgres(files);
   await buildImage(files, { archive: archiveOf('postgres'), name: 'postgres:local', config });
   return ['shop', 'redis', 'postgres'].map(archiveOf);
 }

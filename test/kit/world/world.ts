@@ -1,0 +1,75 @@
+/**
+ * An imitation internet for tests and benchmarks: a router, public servers, and machines as people rent or own them.
+ * It has no link to the real network. Needs root.
+ */
+import { chmod, mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { type Prerequisite, program, root } from '../prerequisites.ts';
+import { worldAuthority } from './cache.ts';
+import { Machine } from './machine.ts';
+import { type ConnectionKind, WorldNetwork } from './network.ts';
+import { Servers } from './servers.ts';
+
+export const worldPrerequisites: Prerequisite[] = [
+  root,
+  ...['nginx', 'dnsmasq', 'tinyproxy', 'docker-registry'].map(program),
+];
+
+export class World {
+  readonly network = new WorldNetwork();
+  /** Holds the machines' files, and is removed with the world. */
+  readonly directory: string;
+  readonly #machines: Machine[] = [];
+  #servers: Servers | undefined;
+
+  private constructor(directory: string) {
+    this.directory = directory;
+  }
+
+  static async create(): Promise<World> {
+    const directory = await mkdtemp(join(tmpdir(), 'gantry-m-'));
+    // A container with a user namespace must be able to reach its root under a machine's run directory.
+    await chmod(directory, 0o711);
+    return new World(directory);
+  }
+
+  async startServers(): Promise<void> {
+    this.#servers = new Servers(await this.#boot('servers', 'servers'));
+    await this.#servers.start();
+  }
+
+  get servers(): Servers {
+    if (!this.#servers) throw new Error('this world has no servers; call startServers() first');
+    return this.#servers;
+  }
+
+  /** Pushes images, such as `nginx:1.27` or `registry.test/private/busybox:1`. */
+  async publish(...names: string[]): Promise<void> {
+    for (const name of names) await this.servers.publish(name);
+  }
+
+  /** Boots a machine that has the checkout's `gantry` and the tests' tools on its PATH. */
+  async add(name: string, kind: ConnectionKind): Promise<Machine> {
+    const machine = await this.#boot(name, kind);
+    await machine.installGantry();
+    return machine;
+  }
+
+  /** Deletes everything, whatever state the machines are in. */
+  async remove(): Promise<void> {
+    await Promise.all(this.#machines.splice(0).map((machine) => machine.powerOff()));
+    this.#servers?.stop();
+    await this.network.remove();
+    await execa`rm -rf --one-file-system ${this.directory}`;
+  }
+
+  async #boot(name: string, kind: ConnectionKind | 'servers'): Promise<Machine> {
+    const connection = await this.network.connect(name, kind);
+    const { certPem: caPem } = await worldAuthority();
+    const machine = await Machine.boot(name, { connection, caPem, disk: join(this.directory, name) });
+    this.#machines.push(machine);
+    return machine;
+  }
+}
