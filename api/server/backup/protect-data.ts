@@ -120,12 +120,12 @@ function retainScaledClaims(plan: RestorePlan): void {
 
 /** Returns the chain of an object's controlling owners, nearest first. */
 function ownersOf(item: Item, now: RegistryState): Item[] {
-  const owners: Item[] = [];
-  for (let next = now.withUid(ownerUidOf(item) ?? ''); next && !owners.includes(next); ) {
-    owners.push(next);
+  const owners = new Set<Item>();
+  for (let next = now.withUid(ownerUidOf(item) ?? ''); next && !owners.has(next); ) {
+    owners.add(next);
     next = now.withUid(ownerUidOf(next) ?? '');
   }
-  return owners;
+  return [...owners];
 }
 
 function changedCustomResource(owners: readonly Item[], plan: RestorePlan): Item | undefined {

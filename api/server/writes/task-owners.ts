@@ -16,16 +16,17 @@ export function owningWorkloadOf(cache: WatchCache, task: Task): TaskController 
   const { namespace = '' } = task.metadata;
   const job = cache.kind(names.Job).get(`${namespace}/${task.spec.job}`)?.parse() as Job | undefined;
   if (job) return jobAsTaskController(job);
-  let keeper: AnyObject | undefined;
-  for (let next = workloadOver(cache, task); next; next = workloadOver(cache, next)) keeper = next;
-  if (!keeper) return undefined;
-  const { replicas = 1 } = keeper.spec as { replicas?: number };
-  return { key: `${keeper.kind}/${keeper.metadata.name}`, wanted: replicas };
+  const owner = workloadOver(cache, task);
+  if (!owner) return undefined;
+  // Like Kubernetes, look only one level further. Users write owner references, so a chain can be long or a cycle.
+  const { kind, metadata, spec } = workloadOver(cache, owner) ?? owner;
+  const { replicas = 1 } = spec as { replicas?: number };
+  return { key: `${kind}/${metadata.name}`, wanted: replicas };
 }
 
-function workloadOver(cache: WatchCache, kept: KubeObject): AnyObject | undefined {
-  const { metadata } = kept;
-  const owner = controllerOf(kept);
+function workloadOver(cache: WatchCache, dependent: KubeObject): AnyObject | undefined {
+  const { metadata } = dependent;
+  const owner = controllerOf(dependent);
   const kind = workloads.find((one) => one.kind === owner?.kind);
   const found = kind && cache.kind(kind).get(`${metadata.namespace}/${owner?.name}`)?.parse();
   return found?.metadata.uid === owner?.uid ? found : undefined;

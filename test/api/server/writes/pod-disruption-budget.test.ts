@@ -150,25 +150,38 @@ describe('a budget', () => {
   });
 });
 
-it('a budget counts from the desired replicas of the Deployment that owns its Pods', async () => {
-  const labels = { app: 'theirs' };
-  const selector = { matchLabels: labels };
+const apps = '/apis/apps/v1/namespaces/default';
+
+/** Creates a workload with three replicas, and returns a reference to it. */
+async function createOwner(kind: string, name: string, ownerReferences: object[] = []): Promise<object> {
+  const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [{ name: 'main', image: 'busybox' }] } };
-  const apps = '/apis/apps/v1/namespaces/default';
-  const owned = async (kind: string, owners: object[]): Promise<object> => {
-    const { body } = await server.post(`${apps}/${kind.toLowerCase()}s`, {
-      apiVersion: 'apps/v1',
-      kind,
-      metadata: { name: 'theirs', ownerReferences: owners },
-      spec: { replicas: 3, selector, template },
-    });
-    return { apiVersion: 'apps/v1', kind, name: 'theirs', uid: body.metadata.uid, controller: true };
-  };
-  const replicaSet = await owned('ReplicaSet', [await owned('Deployment', [])]);
-  const members = await runAll('theirs', [{}, {}, {}]);
+  const { body } = await server.post(`${apps}/${kind.toLowerCase()}s`, {
+    apiVersion: 'apps/v1',
+    kind,
+    metadata: { name, ownerReferences },
+    spec: { replicas: 3, selector: { matchLabels: labels }, template },
+  });
+  return { apiVersion: 'apps/v1', kind, name, uid: body.metadata.uid, controller: true };
+}
+
+/** Evicts three Pods of the owner under a budget of one, and returns the status codes. */
+async function evictPodsOf(app: string, owner: object): Promise<number[]> {
+  const members = await runAll(app, three);
   for (const name of members)
-    await server.mergePatch(`${tasks}/${name}`, { metadata: { ownerReferences: [replicaSet] } });
-  await budget('theirs', { maxUnavailable: 1 });
-  const answers = await Promise.all(members.map(evict));
-  expect(answers.map(({ status }) => status).sort()).toEqual([201, 429, 429]);
+    await server.mergePatch(`${tasks}/${name}`, { metadata: { ownerReferences: [owner] } });
+  await budget(app, { maxUnavailable: 1 });
+  return (await Promise.all(members.map(evict))).map(({ status }) => status).sort();
+}
+
+it('a budget counts from the desired replicas of the Deployment that owns its Pods', async () => {
+  const replicaSet = await createOwner('ReplicaSet', 'theirs', [await createOwner('Deployment', 'theirs')]);
+  expect(await evictPodsOf('theirs', replicaSet)).toEqual([201, 429, 429]);
+});
+
+it('an eviction is answered when the owners of the Pod form a cycle', async () => {
+  const first = await createOwner('ReplicaSet', 'cycle');
+  const metadata = { ownerReferences: [await createOwner('ReplicaSet', 'cycle-owner', [first])] };
+  expect((await server.mergePatch(`${apps}/replicasets/cycle`, { metadata })).status).toBe(200);
+  expect(await evictPodsOf('cycle', first)).toEqual([201, 429, 429]);
 });
