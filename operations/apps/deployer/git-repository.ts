@@ -27,6 +27,11 @@ export interface Commit {
 const listTimeoutMs = 60_000;
 const localRef = 'refs/gantry/head';
 
+/** A full name means only that ref, because a branch can be named `refs/tags/v1`. */
+function fullNamesOf(ref: string): string[] {
+  return ref.startsWith('refs/') ? [ref] : [`refs/heads/${ref}`, `refs/tags/${ref}`];
+}
+
 export class GitRepository {
   /** The root of the checkout. The repository itself is elsewhere, so that no build context contains it. */
   readonly directory: string;
@@ -40,24 +45,23 @@ export class GitRepository {
     this.#env = env;
   }
 
-  /** Throws ApiError if the server does not answer, or does not have the branch or tag. */
+  /** Throws ApiError if the server does not answer, or does not have exactly one such branch or tag. */
   async listRefs(access: AppAccess, source: GitSource): Promise<RemoteRefs> {
     const tool = { ...(await this.#remoteTool(access, source)), directory: this.#home };
     // Without these flags, the server also lists its pull requests. With them, it omits the default branch.
     const kinds = source.ref === undefined ? ['--symref'] : ['--heads', '--tags'];
     const { stdout } = await runTool(tool, ['git', 'ls-remote', ...kinds, '--', source.url], listTimeoutMs);
-    const commits = new Map(
-      [...stdout.matchAll(/^([0-9a-f]{40,64})\t(\S+?)(?:\^\{\})?$/gm)].map(([, commit = '', ref = '']) => [
-        ref,
-        commit,
-      ]),
-    );
+    // The flag `m` would also end a line at U+2028, which the name of a branch may contain.
+    const lines = stdout.matchAll(/(?<=^|\n)([0-9a-f]{40,64})\t(\S+?)(?:\^\{\})?(?=\n|$)/g);
+    const commits = new Map([...lines].map(([, commit = '', ref = '']) => [ref, commit]));
     const head = /^ref: (\S+)\tHEAD$/m.exec(stdout)?.[1] ?? 'HEAD';
-    const candidates =
-      source.ref === undefined
-        ? [head]
-        : ['refs/heads/', 'refs/tags/', ''].map((prefix) => prefix + source.ref);
-    const ref = candidates.find((each) => commits.has(each));
+    const candidates = source.ref === undefined ? [head] : fullNamesOf(source.ref);
+    const [ref, other] = candidates.filter((each) => commits.has(each));
+    if (other !== undefined)
+      throw new ApiError(
+        'Conflict',
+        `${source.url} has both a branch and a tag "${source.ref}"; delete one, or set spec.source.ref to ${ref} or ${other}`,
+      );
     const branches = new Map(
       [...commits].flatMap(([name, commit]) =>
         name !== ref && name.startsWith('refs/heads/') ? [[name.slice(11), commit] as const] : [],

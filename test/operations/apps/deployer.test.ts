@@ -303,6 +303,26 @@ test('the deployer follows a tag of a private repository, and names a wrong ref'
   );
 });
 
+test.each([
+  ['v1', 'v1', 'has both a branch and a tag "v1"; delete one, or set spec.source.ref to refs/heads/v1 or'],
+  ['refs/tags/v1', 'v1', undefined],
+  ['refs/tags/v1', 'refs/tags/v1', undefined],
+  ['v1', 'v1\u2028x', undefined],
+])('an application that follows the tag %s never releases the branch %j', async (ref, branch, problem) => {
+  const commit = await rig.git.push(shop('1'));
+  await rig.git.git('push', 'origin', 'HEAD:refs/tags/v1');
+  await rig.create(`--ref ${ref}`);
+  await rig.run();
+  await rig.git.commit(shop('2'));
+  await rig.git.git('push', 'origin', `HEAD:refs/heads/${branch}`);
+  await rig.gantry('app sync shop --no-wait');
+  expect((await rig.run()).releases).toMatchObject([{ commit, phase: 'Succeeded' }]);
+  expect(await imageOf(rig.client, 'api')).toBe('shop:1');
+  expect(await condition('SourceAvailable')).toMatchObject(
+    problem ? { status: 'False', message: expect.stringContaining(problem) } : { status: 'True' },
+  );
+});
+
 test('a release whose Ingress has lost its backend is rolled back', async () => {
   const backend = { service: { name: 'api', port: { number: 80 } } };
   const ingress = object('networking.k8s.io/v1', 'Ingress', 'api', { spec: { defaultBackend: backend } });
