@@ -20,40 +20,38 @@ export interface WantedPreview {
   namespace: string;
 }
 
-export interface PreviewPlan {
+export interface PreviewDecision {
   wanted: WantedPreview[];
-  /** The previews that exceed the limit of the parent namespace. */
-  refused: WantedPreview[];
-  unwanted: Namespace[];
-  limit: number;
+  /** The branches that exceed the limit of the parent namespace. */
+  refused: string[];
+  /** How many namespaces other applications may still get. */
+  room: number;
 }
 
-/** A preview that exists keeps its place, even if an administrator has lowered the limit since. */
+/**
+ * `existing` has the preview namespaces by name, and `room` says how many may be added. A preview that exists keeps its
+ * place, even if an administrator has lowered the limit since.
+ */
 export function decidePreviews(
-  parent: Namespace | undefined,
-  applications: readonly Application[],
-  existing: readonly Namespace[],
-): PreviewPlan {
-  const listed = applications
-    .filter(({ metadata, spec }) => spec.previews && metadata.deletionTimestamp === undefined)
-    .flatMap((application) =>
-      [...new Set(application.status.previews?.map(({ branch }) => branch))].map((branch) => ({
-        application,
-        branch,
-        namespace: previewNamespace(application, branch),
-      })),
-    );
-  const exists = new Set(existing.map(({ metadata }) => metadata.name));
-  const missing = listed.filter(({ namespace }) => !exists.has(namespace));
-  const limit = Number(parent?.metadata.labels?.[maxPreviewsLabel] ?? 0) || 0;
-  // Namespaces that are being deleted count, because their tasks and volumes still exist.
-  const refused = missing.slice(Math.max(0, limit - existing.length));
-  return {
-    wanted: listed.filter((preview) => !refused.includes(preview)),
-    refused,
-    unwanted: existing.filter(({ metadata }) => !listed.some(({ namespace }) => namespace === metadata.name)),
-    limit,
-  };
+  application: Application,
+  existing: ReadonlyMap<string, Namespace>,
+  room: number,
+): PreviewDecision {
+  const { metadata, spec, status } = application;
+  const decision: PreviewDecision = { wanted: [], refused: [], room };
+  if (!spec.previews || metadata.deletionTimestamp !== undefined) return decision;
+  const branches = [...new Set(status.previews?.map(({ branch }) => branch))];
+  if (room <= 0 && existing.size === 0) return { ...decision, refused: branches };
+  for (const branch of branches) {
+    const namespace = previewNamespace(application, branch);
+    const isNew = !existing.has(namespace);
+    if (isNew && decision.room <= 0) decision.refused.push(branch);
+    else {
+      decision.wanted.push({ application, branch, namespace });
+      if (isNew) decision.room--;
+    }
+  }
+  return decision;
 }
 
 const ownLabels = new Set([

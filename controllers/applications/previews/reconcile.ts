@@ -31,7 +31,8 @@ import { byLabel } from '../../../client/object-cache.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { someNames } from '../../../lib/name-list.ts';
 import { reportProblem } from '../report-problem.ts';
-import { copiedLabel, copiesOf, decidePreviews, previewMetadata, type WantedPreview } from './decide.ts';
+import { copiedLabel, copiesOf, previewMetadata, type WantedPreview } from './decide.ts';
+import { planPreviews } from './plan.ts';
 
 const policyKinds = [
   LimitRange,
@@ -70,15 +71,15 @@ async function reconcilePreviews(name: string, context: ReconcileContext): Promi
   if (cache(Namespace).by(previewOfLabel, name).length === 0 && cache(Application).list(name).every(isUnused))
     return;
   const parent = cache(Namespace).get(name);
-  const planWith = (applications: readonly Application[], existing: readonly Namespace[]) => ({
-    ...decidePreviews(parent, applications, existing),
-    applications,
-    existing,
-  });
-  let plan = planWith(cache(Application).list(name), cache(Namespace).by(previewOfLabel, name));
+  let plan = await planPreviews(
+    parent,
+    cache(Application).list(name),
+    cache(Namespace).by(previewOfLabel, name),
+  );
   // A stale cache must neither delete a preview nor let the namespace exceed its limit.
-  if (plan.unwanted.length > 0 || plan.wanted.length !== plan.existing.length)
-    plan = planWith(
+  if (plan.unwanted.length > 0 || plan.wanted.length !== plan.existing.size)
+    plan = await planPreviews(
+      parent,
       (await client.list(Application, { namespace: name })).items,
       (await client.list(Namespace, { labelSelector: `${previewOfLabel}=${name}` })).items,
     );
@@ -87,17 +88,14 @@ async function reconcilePreviews(name: string, context: ReconcileContext): Promi
       await client
         .delete(Namespace, metadata, { preconditions: { uid: metadata.uid } })
         .catch(undefinedIfNotFound);
-  for (const application of plan.applications) {
-    const branches = plan.refused
-      .filter((each) => each.application === application)
-      .map(({ branch }) => branch);
+  for (const [application, branches] of plan.refused) {
     const message = `no preview for ${someNames(branches)}, because the namespace allows ${plan.limit}; an administrator can run: gantry label namespace ${name} ${maxPreviewsLabel}=NUMBER --overwrite`;
     const problem = branches.length > 0 ? { reason: 'TooManyPreviews', message } : undefined;
     await reportProblem(context, application, { type: conditionTypes.previews, problem });
   }
   if (!parent || parent.metadata.deletionTimestamp !== undefined) return;
   for (const preview of plan.wanted) {
-    const existing = plan.existing.find(({ metadata }) => metadata.name === preview.namespace);
+    const existing = plan.existing.get(preview.namespace);
     await ensurePreview(preview, { parent, existing }, context);
   }
 }
