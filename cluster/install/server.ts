@@ -74,7 +74,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
       explainFailure(error, machine, context),
     );
     await throughOutages(waiting, () => announceMember(client, machine, context));
-    note(`${url}  ${machine.server?.store}`);
+    note(`${url}  ${machine.server?.store.split('?')[0]}`);
   });
   await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
     const nodes = machine.agent ? [machine.name] : [];
