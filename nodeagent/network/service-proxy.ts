@@ -18,6 +18,7 @@ import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
 import { HealthCheckServers } from './l2-announcer/health-check-servers.ts';
+import { machineAddressesOf, readLinks } from './l2-announcer/links.ts';
 import type { ServiceData } from './service-data.ts';
 import { ensureServiceRoute, ownNetworkIn } from './service-route.ts';
 import { affinitySetIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
@@ -206,6 +207,9 @@ export class ServiceProxy {
     const isRangeInUse = network !== undefined;
     await this.#replaceRules(table, rules, {
       nodeAddress,
+      machineAddresses: rules.some(({ isAllocated }) => isAllocated)
+        ? machineAddressesOf(await readLinks())
+        : [],
       taskRange,
       serviceRange,
       isRangeInUse,

@@ -5,7 +5,7 @@
  * - `sources` drops clients outside a load balancer's allowed source ranges.
  * - `outside` handles external clients of Services with `externalTrafficPolicy: Local`.
  * - `balanced` keeps the node's own servers, such as sshd, from being reached at a load balancer IP that the
- *   node holds.
+ *   node announces. It spares the machine's own addresses.
  * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds that
  *   endpoint's clients until they time out.
  * - `use` counts packets to Services whose jobs can scale to zero (service-use.ts).
@@ -24,6 +24,8 @@ export const tableName = 'gantry';
 export interface TableFacts {
   /** The node's address, in the same IP family as the rules. */
   nodeAddress: string;
+  /** The addresses that the machine has without Gantry, such as a public one. */
+  machineAddresses?: readonly string[];
   /** The node's task CIDR. Unset if the node has no task network. */
   taskRange?: string | undefined;
   /** The cluster's Service CIDR, if known. */
@@ -49,7 +51,14 @@ export interface TableFacts {
  */
 export function serviceTable(
   rules: readonly ServicePortRule[],
-  { nodeAddress, taskRange, serviceRange, isRangeInUse = false, wakerPorts = [] }: TableFacts,
+  {
+    nodeAddress,
+    machineAddresses = [],
+    taskRange,
+    serviceRange,
+    isRangeInUse = false,
+    wakerPorts = [],
+  }: TableFacts,
   known?: readonly string[],
 ): string {
   const reachable = rules.filter(({ targets }) => targets.length > 0);
@@ -78,7 +87,7 @@ export function serviceTable(
     ...chain(
       'balanced',
       'type filter hook input priority filter; policy accept;',
-      rejectHostPorts(rules, nodeAddress),
+      rejectHostPorts(rules, nodeAddress, machineAddresses),
     ),
     ...chain(
       'waker',
@@ -285,8 +294,14 @@ function allottedAddresses(rules: readonly ServicePortRule[]): string[] {
   return [...new Set(rules.filter(({ isAllocated }) => isAllocated).map(({ address }) => address))];
 }
 
-function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string): string[] {
-  const addresses = allottedAddresses(rules).filter((address) => address !== nodeAddress);
+function rejectHostPorts(
+  rules: readonly ServicePortRule[],
+  nodeAddress: string,
+  machineAddresses: readonly string[],
+): string[] {
+  const addresses = allottedAddresses(rules).filter(
+    (address) => address !== nodeAddress && !machineAddresses.includes(address),
+  );
   if (addresses.length === 0) return [];
   const match = `ct direction original ${familySyntax(nodeAddress).nft} daddr { ${addresses.join(', ')} }`;
   return [`${match} meta l4proto tcp reject with tcp reset`, `${match} meta l4proto udp reject`];

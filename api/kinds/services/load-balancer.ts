@@ -37,8 +37,8 @@ export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 export const builtInLoadBalancerClass = 'gantry.dev/load-balancer';
 
 /**
- * Annotation on a node's Lease, set by the node agent. The networks that the node is directly connected to, such as
- * `10.0.0.0/24,192.168.1.0/24`. The built-in load balancer reads it.
+ * Annotation on a node's Lease, set by the node agent. The networks that the node is directly connected to and its own
+ * addresses in them, such as `10.0.0.0/24,10.0.0.7/32`. The built-in load balancer reads it.
  */
 export const linksAnnotation = 'gantry.dev/links';
 /** Annotation on a node's Lease, set by the node agent. "true" while it announces load balancer addresses. */

@@ -47,6 +47,8 @@ export interface BalancerView {
   nodes: readonly AnnouncingNode[];
   /** The nodes' own addresses, which are never allocated to a Service. */
   nodeAddresses: readonly string[];
+  /** The name of the node, live or not, that has an address on an interface without announcing it. */
+  addressOwners?: ReadonlyMap<string, string>;
   /** Returns the nodes that have a ready endpoint of the Service. */
   endpointNodes: (service: Service) => ReadonlySet<string>;
 }
@@ -235,12 +237,16 @@ function noAddressMessage(pool: AddressPool, family: Family): string {
  */
 function chooseNode(
   { addresses, services }: Allocation,
-  { nodes, endpointNodes }: Pick<BalancerView, 'nodes' | 'endpointNodes'>,
+  { nodes, endpointNodes, addressOwners }: BalancerView,
 ): string | undefined {
   const near = services.filter(({ spec }) => spec.externalTrafficPolicy === 'Local').map(endpointNodes);
   const reach = ({ links }: AnnouncingNode): number =>
     addresses.filter((address) => links.some((link) => isInRange(link, address))).length;
-  const allowed = nodes.filter(({ name }) => near.every((names) => names.has(name)));
+  // A node that announced another machine's address would take all of that machine's traffic, including SSH.
+  const owners = addresses.flatMap((address) => addressOwners?.get(address) ?? []);
+  const allowed = nodes.filter(
+    ({ name }) => owners.every((owner) => owner === name) && near.every((names) => names.has(name)),
+  );
   const most = allowed.reduce((count, node) => Math.max(count, reach(node)), 1);
   const able = allowed.filter((node) => reach(node) === most).map(({ name }) => name);
   const before = services[0].metadata.annotations?.[announcingNodeAnnotation];

@@ -15,6 +15,7 @@ import {
   linksAnnotation,
 } from '../../../api/kinds/services/load-balancer.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
+import { addressText } from '../../../lib/ip-address.ts';
 import {
   type Heartbeat,
   heartbeatStateOf,
@@ -73,6 +74,17 @@ export class NodeLiveness {
 function withAnnouncerDuration(lease: Lease): Lease {
   if (lease.metadata.annotations?.[announcingAnnotation] === undefined) return lease;
   return { ...lease, spec: { ...lease.spec, leaseDurationSeconds: announcerTimeoutSeconds } };
+}
+
+/** Returns the name of the node for each address that the Leases list as a machine's own. */
+export function addressOwnersOf(leases: readonly Lease[]): Map<string, string> {
+  return new Map(
+    leases.flatMap((lease) =>
+      subnetsOf(lease)
+        .filter(({ size }) => size === 1n)
+        .map(({ base }) => [addressText(base), lease.metadata.name] as const),
+    ),
+  );
 }
 
 function subnetsOf(lease: Lease | undefined): AnnouncingNode['links'] {

@@ -31,7 +31,7 @@ import { groupBy } from '../../../lib/group-by.ts';
 import { isApiRejection } from '../../toolkit/ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
-import { NodeLiveness } from './node-liveness.ts';
+import { addressOwnersOf, NodeLiveness } from './node-liveness.ts';
 
 /** The controller's only reconcile key. One key is enough, because all Services are reconciled together. */
 const everything = 'all';
@@ -76,6 +76,7 @@ export const loadBalancerController = (given?: AddressPool) => {
         pool: poolOf(context) ?? given,
         nodes: liveNodes,
         nodeAddresses: all.flatMap(({ status }) => (status.addresses ?? []).map(({ address }) => address)),
+        addressOwners: addressOwnersOf(context.cache(Lease).list(nodeLeaseNamespace)),
         endpointNodes: (service) => endpointNodes(service, context),
       });
       const refused = await writeAll([...steps, ...decideExplanations(services, steps)], context);

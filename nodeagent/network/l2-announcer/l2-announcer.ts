@@ -23,7 +23,7 @@ import { Loop } from '../../../lib/loop.ts';
 import { runStartCommand, tryStartCommand } from '../../start-command.ts';
 import { familySyntax } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';
-import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.ts';
+import { deviceOf, linkNetworks, machineAddressesOf, networksText, readLinks } from './links.ts';
 
 export interface L2AnnouncerOptions {
   data: { readonly isKnown: boolean; services(): Service[]; onChange(listener: () => void): void };
@@ -75,7 +75,7 @@ export class L2Announcer {
     });
   }
 
-  /** The subnets of this machine's interfaces, such as `10.0.0.0/24,192.168.1.0/24`. */
+  /** The subnets of this machine's interfaces and its own addresses in them, such as `10.0.0.0/24,10.0.0.7/32`. */
   get links(): string {
     return this.#links;
   }
@@ -124,17 +124,19 @@ export class L2Announcer {
   }
 
   async #step(): Promise<number> {
-    const networks = linkNetworks(
-      JSON.parse(await runStartCommand('ip', ['-json', 'address', 'show'])) as KernelLink[],
-    );
+    const interfaces = await readLinks();
+    const networks = linkNetworks(interfaces);
+    const own = machineAddressesOf(interfaces).filter((address) => deviceOf(networks, address));
+    // Announcing one of the machine's own addresses would make it expire, or delete it with the Service.
+    this.#held = new Map([...this.#held].filter(([address]) => !own.includes(address)));
     const wanted = this.#wanted().flatMap((address) => {
       const device = deviceOf(networks, address);
-      return device === undefined ? [] : [[address, device] as const];
+      return device === undefined || own.includes(address) ? [] : [[address, device] as const];
     });
     const held = new Map(await this.#withoutConflicts(wanted));
     const before = this.#held;
     await this.#assign(held);
-    const links = networksText(networks);
+    const links = [networksText(networks), ...own.map(alone)].join(',');
     const isOther = links !== this.#links || before.size > 0 !== held.size > 0;
     this.#links = links;
     if (isOther) for (const listener of this.#listeners) listener();

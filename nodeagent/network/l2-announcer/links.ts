@@ -1,16 +1,36 @@
-/** Parses the machine's network interfaces from the output of `ip -json address show`. Pure functions. */
+/** Reads the machine's network interfaces from the output of `ip -json address show`. */
+
+import { announcerTimeoutSeconds } from '../../../api/kinds/services/load-balancer.ts';
 import { type AddressRange, isInRange, networkOf, rangeText } from '../../../lib/ip-address.ts';
+import { runStartCommand } from '../../start-command.ts';
+import { familySyntax } from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
 
 export interface KernelLink {
   ifname?: string;
   flags?: readonly string[];
-  addr_info?: readonly { local?: string; prefixlen?: number }[];
+  addr_info?: readonly { local?: string; prefixlen?: number; valid_life_time?: number }[];
 }
 
 export interface LinkNetwork {
   device: string;
   network: AddressRange;
+}
+
+export async function readLinks(): Promise<KernelLink[]> {
+  return JSON.parse(await runStartCommand('ip', ['-json', 'address', 'show'])) as KernelLink[];
+}
+
+/**
+ * Returns the addresses that the machine has without Gantry. Those that an announcer has added, also in an earlier
+ * agent, are recognized by having no subnet and a lifetime of a few seconds.
+ */
+export function machineAddressesOf(links: readonly KernelLink[]): string[] {
+  return links
+    .flatMap(({ addr_info: addresses = [] }) => addresses)
+    .flatMap(({ local, prefixlen, valid_life_time: seconds = Number.POSITIVE_INFINITY }) =>
+      !local || (prefixlen === familySyntax(local).bits && seconds <= announcerTimeoutSeconds) ? [] : [local],
+    );
 }
 
 /**

@@ -3,6 +3,7 @@
  * client. Prints which endpoint responded to each client at the Service addresses.
  */
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { withLoadBalancerAddresses } from '../../../api/kinds/services/load-balancer.ts';
 import type { Client } from '../../../client/client.ts';
@@ -221,4 +222,30 @@ await eventually('the neighbour drops the stale MAC address', async () =>
 );
 answers['known as'] = /lladdr (\S+)/.exec(await far('neighbour', 'show', contested[1]))?.[1] ?? 'nobody';
 answers['link'] = await ip('link', 'show', 'eth0');
+
+// The pool has a spare address, and addresses that the machine has besides its node address.
+const pool = { spare: '192.0.2.220', own: '192.0.2.2', leased: '192.0.2.3' };
+await ip('address', 'add', `${pool.own}/24`, 'dev', 'eth0');
+await ip('address', 'add', `${pool.leased}/32`, 'dev', 'eth0', 'valid_lft', '3600', 'preferred_lft', '3600');
+const sshd = createServer((socket) => socket.end('sshd')).listen(22);
+data.services = () =>
+  Object.entries({ ...pool, ipv6: '2001:db8::1' }).map(([name, address], index) =>
+    withLoadBalancerAddresses(
+      balancer(name, address, { clusterIP: `10.96.1.${index}` }),
+      { addresses: [address], node: options.node },
+      0,
+    ),
+  );
+const announcer = new L2Announcer({ ...options, data, clock: systemClock });
+await announcer.start();
+await lead(first);
+for (const [name, address] of Object.entries(pool))
+  answers[`${name} address`] = `${await ask(outside, address)}, ${await ask(outside, address, '2', 22)}`;
+await announcer.stop();
+data.services = () => [];
+await announcer.start();
+await announcer.stop();
+answers['addresses at last'] = await ip('-oneline', 'address', 'show', 'eth0');
+answers['published links'] = announcer.links;
+sshd.close();
 process.stdout.write(JSON.stringify({ answers, ledTo, ledOtherwise, tasks: [first, second, third] }));

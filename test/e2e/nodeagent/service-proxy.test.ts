@@ -85,6 +85,21 @@ describe('on a node without a default route that drops forwarded packets', () =>
     expect(seen.answers['own source']).toContain('src 2001:db8::1 ');
   });
 
+  it("a load balancer leaves the other ports of the machine's own addresses open, and closes those of a spare one", () => {
+    expect(seen.answers).toMatchObject({
+      'own address': `${seen.tasks[0]}, sshd`,
+      'leased address': `${seen.tasks[0]}, sshd`,
+      'spare address': `${seen.tasks[0]}, Connection refused`,
+    });
+  });
+
+  it('the machine publishes its own addresses, and keeps them when their load balancer is deleted', () => {
+    expect(seen.answers['published links']).toContain(',192.0.2.2/32');
+    expect(seen.answers['addresses at last']).toContain('192.0.2.3/32');
+    expect(seen.answers['addresses at last']).toMatch(/2001:db8::1\/64 .* valid_lft forever/);
+    expect(seen.answers['addresses at last']).not.toContain('192.0.2.220');
+  });
+
   it("a load balancer address accepts only the service's source ranges", () => {
     expect(seen.tasks).toContain(seen.answers['who may']);
     expect(seen.tasks).not.toContain(seen.answers['who may not']);

@@ -67,7 +67,10 @@ async function renew(name: string): Promise<void> {
   const metadata = {
     namespace: 'kube-node-lease',
     name,
-    annotations: { 'gantry.dev/links': '192.0.2.0/24', 'gantry.dev/answers': 'true' },
+    annotations: {
+      'gantry.dev/links': `192.0.2.0/24${name === 'public' ? ',192.0.2.2/32' : ''}`,
+      'gantry.dev/answers': 'true',
+    },
   };
   const spec = {
     holderIdentity: name,
@@ -243,4 +246,15 @@ it('with externalTrafficPolicy Local, the first node with a ready endpoint after
   await setEndpoints({ n1: true, n2: true });
   await renewFor(8, ['n1', 'n2']);
   expect(await announcingNode()).toBe('n1');
+});
+
+it("no other node announces a machine's own address, even while that machine's agent is down", async () => {
+  const others = ['n1', 'n2', 'n3'];
+  for (const name of [...others, 'public']) await addNode(name);
+  await run('192.0.2.2');
+  await expose('web');
+  await renewFor(3, [...others, 'public']);
+  expect(await announcingNode()).toBe('public');
+  await renewFor(30, others);
+  expect([await addressOf('web'), await announcingNode()]).toEqual(['192.0.2.2', undefined]);
 });
