@@ -74,6 +74,7 @@ export function enginesOf(platform: Platform): Engine[] {
     // buildah refuses to work without netavark, although Gantry's builds use no network that needs it.
     engine('bookworm', 'netavark', ['bin', 'usr/lib/podman/netavark']),
     engine('bookworm', 'umoci', ['bin', 'usr/bin/umoci']),
+    engine('bookworm', 'slirp4netns', ['bin', 'usr/bin/slirp4netns']),
     engine('bookworm', 'busybox-static', ['bin', 'bin/busybox']),
     engine('bookworm', 'cgroup-tools', ['fallback', 'usr/bin/cgcreate']),
     engine('bookworm', 'conntrack', ['fallback', 'usr/sbin/conntrack']),
