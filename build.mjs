@@ -52,6 +52,7 @@ const entries = {
   'cluster/host-ports/relay-main': 'cluster/local/host-ports/relay-main.ts',
   'cluster/dashboard/main': 'dashboard/server/main.ts',
   'cluster/machines/main': 'cluster/install/main.ts',
+  'cluster/rootless/main': 'cluster/local/rootless/main.ts',
   'cluster/pool/main': 'cluster/local/node-pool/main.ts',
   'cluster/releases/main': 'cluster/upgrade/main.ts',
   'client/index': 'client/index.ts',

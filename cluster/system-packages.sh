@@ -5,6 +5,8 @@
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   local-node  the same without the image registry and buildah, which a local cluster gets with its first build
+#   gateway  slirp4netns, for the outbound traffic of a local cluster
+#   rootless  what a local cluster needs beyond local-node when an ordinary user runs it
 #   build  buildah, for `gantry build`
 #   registry  the image registry, for `gantry image copy` into a local cluster
 #   cri   containerd, for `gantry up --driver cri`
@@ -89,6 +91,18 @@ for set in "$@"; do
         prefer buildah buildah
       fi
       ;;
+    gateway) prefer slirp4netns slirp4netns ;;
+    rootless)
+      need slirp4netns slirp4netns
+      need newuidmap uidmap
+      # An ordinary user cannot install these with the first build, so one command names them all.
+      if [ -n "$packages" ]; then
+        need buildah buildah
+        need docker-registry docker-registry docker-registry
+        need git git
+        need rsync rsync
+      fi
+      ;;
     build)
       need buildah buildah
       installed crun || need runc runc
@@ -112,6 +126,7 @@ for set in "$@"; do
     test)
       need kubectl kubernetes-client
       need age age
+      need ufw ufw
       need linux.uml user-mode-linux
       need cc "gcc libc6-dev"
       need docker-registry docker-registry docker-registry
@@ -150,7 +165,7 @@ for set in "$@"; do
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, registry, test, release-test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, storage, build, registry, test, release-test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

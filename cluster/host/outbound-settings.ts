@@ -55,6 +55,10 @@ export async function saveOutboundSettings(home: Home, env: Environment): Promis
   await writeJson(outboundFile(home), Object.fromEntries(Object.entries(all).filter(([, value]) => value)));
 }
 
+export async function savedOutboundSettings(home: Home): Promise<OutboundVariables> {
+  return outboundVariables((await readJson<Environment>(outboundFile(home))) ?? {});
+}
+
 /**
  * Adds the saved variables to the components that need them. `clusterAddresses` are the addresses and CIDRs
  * inside the cluster, which are added to NO_PROXY.
@@ -64,7 +68,7 @@ export async function withOutboundSettings(
   home: Home,
   clusterAddresses: readonly string[],
 ): Promise<Component[]> {
-  const saved = outboundVariables((await readJson<Environment>(outboundFile(home))) ?? {});
+  const saved = await savedOutboundSettings(home);
   if (Object.keys(saved).length === 0) return [...components];
   if (saved.HTTPS_PROXY || saved.HTTP_PROXY)
     saved.NO_PROXY = [saved.NO_PROXY, '.svc', '.cluster.local', ...clusterAddresses]

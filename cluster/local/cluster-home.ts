@@ -4,6 +4,7 @@
  *   $GANTRY_HOME/<name>/      default ~/.gantry/dev
  *     cluster.json            the configuration: nodes, store, ports, subnet (ClusterRecord)
  *     parts.json              the running components: PIDs and start times (supervisor.ts)
+ *     namespaces.json         the process that keeps a rootless cluster's namespaces
  *     kubeconfig              the administrator's kubeconfig
  *     pki/ kubeconfigs/       certificates and component kubeconfigs
  *     logs/                   <component>.log and audit.log
@@ -56,6 +57,13 @@ export interface PoolNodeRecord {
   isLeaving?: boolean;
 }
 
+/** The next hop of the nodes' outbound traffic. */
+export interface Gateway {
+  address: string;
+  /** The gateway's network namespace. Unset in a rootless cluster, where the bridge's namespace is the gateway. */
+  namespace?: string;
+}
+
 export interface EtcdMember {
   name: string;
   clientPort: number;
@@ -85,6 +93,8 @@ export interface ClusterRecord extends ApiServerSettings {
   bridge?: Bridge;
   /** The value of `--offline`. Unset in clusters created by earlier versions, which stay offline. */
   offline?: boolean;
+  /** Unset if the cluster is offline, or if the host cannot run a gateway. */
+  gateway?: Gateway;
   /** Whether the cluster runs in a user namespace, because an ordinary user created it. */
   rootless?: boolean;
   /**
@@ -146,7 +156,7 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
   if (problem) throw new ApiError('BadRequest', `--name ${JSON.stringify(name)} ${problem}`);
   const { directory, machineName, contextName } = clusterNames(name, { home, gantryHome });
   const path = (...parts: string[]): string => join(directory, ...parts);
-  const runDirectory = isRoot ? `/run/gantry/${machineName}` : path('run');
+  const runDirectory = isRoot ? rootRunDirectory(machineName) : path('run');
   return {
     name,
     machineName,
@@ -167,6 +177,19 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
     path,
   };
 }
+
+/** Returns the paths that the nodes use. Those of a rootless cluster run as root, and have their own /run. */
+export function homeOfNodes(home: ClusterHome, { rootless }: Pick<ClusterRecord, 'rootless'>): ClusterHome {
+  return rootless ? { ...home, runDirectory: rootRunDirectory(home.machineName) } : home;
+}
+
+const rootRunDirectory = (machineName: string): string => `/run/gantry/${machineName}`;
+
+/** Returns the ports on 127.0.0.1 of the API server and etcd. */
+export const controlPlanePorts = ({ apiPort, etcd }: ClusterRecord): number[] => [
+  apiPort,
+  ...etcd.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]),
+];
 
 export const kubeconfigOf = (home: ClusterHome, component: string): string =>
   join(home.kubeconfigs, `${component}.json`);
@@ -210,6 +233,12 @@ export const ownNodes = ({ nodes }: ClusterRecord): NodeRecord[] =>
 
 export const readRecord = (home: ClusterHome): Promise<ClusterRecord | undefined> =>
   readJson<ClusterRecord>(home.recordFile);
+
+/** Root would create a rootless cluster's files and namespaces with the wrong owner. */
+export function refuseOtherUser({ name }: ClusterHome, record: ClusterRecord | undefined): void {
+  if (record?.rootless && process.getuid?.() === 0)
+    throw new ApiError('Conflict', `cluster ${name} was created without root; run this command without sudo`);
+}
 
 /** Returns the names of the local clusters in `gantryHome`. */
 export async function localClusters(gantryHome: string): Promise<string[]> {

@@ -25,13 +25,17 @@ import type { ControlPlanePlan } from '../plan.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
+  controlPlanePorts,
+  homeOfNodes,
   kubeconfigOf,
   localEtcdUrl,
   type NodeRecord,
   nodePlaces,
 } from './cluster-home.ts';
 import { hostPortsComponent, portStatesFile } from './host-ports/port-states.ts';
-import { balancerAddresses, namespacePath } from './network.ts';
+import { balancerAddresses, type Place, wordsIn } from './network.ts';
+import { gatewayComponents } from './outbound/gateway.ts';
+import { enterHolder } from './rootless/holder.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
 
 export function controlPlanePlan(home: ClusterHome, record: ClusterRecord): ControlPlanePlan {
@@ -59,11 +63,14 @@ export function controlPlanePlan(home: ClusterHome, record: ClusterRecord): Cont
   };
 }
 
-/** Returns all components in start order. `gantry down` stops them in reverse order. */
+/**
+ * Returns all components in start order. `gantry down` stops them in reverse order. In a rootless cluster, those that
+ * connect to nodes or tasks run in the namespaces of the process `holderPid`.
+ */
 export function componentsOf(
   home: ClusterHome,
   record: ClusterRecord,
-  installation: Installation,
+  { holderPid, ...installation }: Installation & { holderPid?: number | undefined },
 ): Component[] {
   const plan = controlPlanePlan(home, record);
   const { apiPort, mesosPort, nodes, simulated } = record;
@@ -71,17 +78,26 @@ export function componentsOf(
     ...processOf(installation, program),
     apiPort,
   });
+  const enter = enterHolder(holderPid);
   return [
-    ...etcdComponents(home, record),
-    toComponent(apiServerProgram(plan)),
-    toComponent(controllersProgram(plan, controllersFlags(home, record))),
+    ...gatewayComponents(record, holderPid),
+    ...[
+      ...etcdComponents(home, record),
+      toComponent(apiServerProgram(plan)),
+      toComponent(controllersProgram(plan, controllersFlags(home, record))),
+    ].map((component) => inNamespace({ enter }, component)),
     ...schedulerPrograms(plan, record).map(toComponent),
     ...(mesosPort === undefined ? [] : [toComponent(mesosProgram(home, mesosPort))]),
     ...nodes
       .filter(({ machine }) => !machine?.isLeaving)
-      .map((node) => inNamespace(node, toComponent(nodeProgram(home, record, node)))),
+      .map((node) =>
+        inNamespace(
+          { enter, namespace: node.networkNamespace },
+          toComponent(nodeProgram(home, record, node)),
+        ),
+      ),
     ...(simulated ? [toComponent(simulatedNodesProgram(home))] : []),
-    ...(record.hostPorts ? [toComponent(hostPortsProgram(home))] : []),
+    ...(record.hostPorts || record.rootless ? [toComponent(hostPortsProgram(home, record, enter))] : []),
   ].map((component) => ({ ...component, logFile: logFileOf(home, component.name) }));
 }
 
@@ -142,13 +158,16 @@ function simulatedNodesProgram(home: ClusterHome): ComponentProgram {
   return { name: 'simulated-nodes', entry: 'nodeagent/simulated/main.js', args, role: 'controller' };
 }
 
-function hostPortsProgram(home: ClusterHome): ComponentProgram {
+function hostPortsProgram(home: ClusterHome, record: ClusterRecord, enter: string[]): ComponentProgram {
   const args = [kubeconfigOf(home, 'controllers'), portStatesFile(home)];
-  return { name: hostPortsComponent, entry: 'cluster/host-ports/main.js', args, role: 'agent' };
+  const env = record.rootless
+    ? { GANTRY_ENTER: JSON.stringify(enter), GANTRY_CLUSTER_PORTS: controlPlanePorts(record).join(',') }
+    : undefined;
+  return { name: hostPortsComponent, entry: 'cluster/host-ports/main.js', args, env, role: 'agent' };
 }
 
 export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: NodeRecord): ComponentProgram {
-  const { cgroupParent, ...places } = nodePlaces(home, node);
+  const { cgroupParent, ...places } = nodePlaces(homeOfNodes(home, record), node);
   const userFlags = [...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])];
   const hasCdiSpecs = userFlags.some((flag) => flag.startsWith('cdi-spec-dirs='));
   const plan = {
@@ -162,7 +181,7 @@ export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: Node
     ownsNetwork: node.networkNamespace !== undefined,
     userFlags,
   };
-  return agentProgram(plan, {
+  const program = agentProgram(plan, {
     'log-dir': join(places.rootDirectory, 'logs'),
     'image-dir': home.images,
     'cgroup-parent': cgroupParent,
@@ -182,20 +201,12 @@ export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: Node
     'allowed-unsafe-sysctls': 'net.*,kernel.shm*,kernel.msg*,kernel.sem,fs.mqueue.*',
     mount: record.mounts?.join(',') || undefined,
   });
+  return record.bridge && !record.gateway ? { ...program, env: { GANTRY_OFFLINE: '1' } } : program;
 }
 
 const commaList = (...items: (string | undefined)[]): string => items.filter(Boolean).join(',');
 
-/**
- * Wraps a component's command so that it runs in the node's network namespace. The wrapper is `nsenter`,
- * which replaces itself with the command (exec), so the PID does not change. `ip netns exec` is not used,
- * because it would hide the cgroup mounts from runc.
- */
-function inNamespace({ networkNamespace }: NodeRecord, part: Component): Component {
-  if (networkNamespace === undefined) return part;
-  return {
-    ...part,
-    command: 'nsenter',
-    args: [`--net=${namespacePath(networkNamespace)}`, part.command, ...part.args],
-  };
+function inNamespace(place: Place, part: Component): Component {
+  const [command = '', ...args] = wordsIn(place, [part.command, ...part.args]);
+  return { ...part, command, args };
 }

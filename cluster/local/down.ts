@@ -13,28 +13,24 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
 import { stopComponents } from '../supervisor-control.ts';
+import { closeFirewall } from './bridge-firewall.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
-  clusterCgroup,
-  nodePlaces,
   noSuchCluster,
   readRecord,
+  refuseOtherUser,
 } from './cluster-home.ts';
-import { withMachineLock } from './machine-lock.ts';
+import { runStep } from './cluster-steps.ts';
+import { withClusterLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
-import { clusterVolumes, keepVolumes } from './retained-volumes.ts';
-
-/**
- * The containers' termination grace period when `gantry down` keeps the cluster's data. It gives them time to
- * flush their data to disk.
- */
-const containerGraceMs = 5000;
+import { gatewayNamespace } from './outbound/gateway.ts';
+import { clusterVolumes } from './retained-volumes.ts';
+import { ensureNamespaces, removeNamespaces } from './rootless/namespaces.ts';
 
 export interface DownOptions {
   name: string;
@@ -55,7 +51,7 @@ export interface DownContext {
  * cannot create resources that the removal misses.
  */
 export function down(options: DownOptions, context: DownContext): Promise<number> {
-  return withMachineLock(context.clock, () => removeCluster(options, context));
+  return withClusterLock(context.home, context.clock, () => removeCluster(options, context));
 }
 
 async function removeCluster(
@@ -72,6 +68,7 @@ async function removeCluster(
     output.out(`${await noSuchCluster(home)}; there is nothing to remove\n`);
     return 0;
   }
+  refuseOtherUser(home, record);
   if (!keepData && !deleteVolumes && (await clusterVolumes(home)).some(holdsSharedData))
     throw new ApiError(
       'Conflict',
@@ -81,17 +78,18 @@ async function removeCluster(
   await steps.run('stop the components', async (note) => note(await stopComponents(home, clock)));
   await steps.run('remove containers', async () => {
     const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
-    const graceMs = keepsData ? containerGraceMs : 0;
-    await Promise.all(record.nodes.map((node) => destroyNode({ ...nodePlaces(home, node), graceMs })));
-    await removeCgroup(clusterCgroup(home));
+    if (record.rootless) await ensureNamespaces(home);
+    await runStep(keepsData ? 'stopContainers' : 'killContainers', home, record);
   });
-  await steps.run('remove the network', () => removeNetwork(record));
+  await steps.run('remove the network', () => removeNetwork(home, record));
   const kept = await steps.run(keepData ? 'keep the data' : 'remove the data', async (note) => {
     for (const file of record.kubeconfigs ?? []) await removeContext(file, home.contextName);
     await rm(home.runDirectory, { recursive: true, force: true });
     await removeIfEmpty(dirname(home.runDirectory));
     await rm(home.partsFile, { force: true });
-    const volumes = keepData || deleteVolumes ? '' : await keepVolumes(home, record);
+    const volumes = keepData || deleteVolumes ? '' : await runStep('keepVolumes', home, record);
+    if (!keepData && record.rootless) await runStep('removeNodeFiles', home, record);
+    await removeNamespaces(home, clock);
     if (!keepData) await rm(home.directory, { recursive: true, force: true });
     note(home.directory);
     return volumes;
@@ -105,7 +103,14 @@ async function removeIfEmpty(directory: string): Promise<void> {
   await rmdir(directory).catch(() => undefined);
 }
 
-async function removeNetwork({ nodes, bridge }: ClusterRecord): Promise<void> {
-  await allDone(nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []).map(removeNamespace));
-  if (bridge) await removeBridge(bridge);
+/** The network of a rootless cluster disappears with its namespaces. */
+async function removeNetwork(home: ClusterHome, record: ClusterRecord): Promise<void> {
+  const { nodes, bridge, rootless } = record;
+  if (!bridge || rootless) return;
+  const namespaces = [
+    gatewayNamespace(home),
+    ...nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []),
+  ];
+  await allDone([...namespaces.map(removeNamespace), closeFirewall(record)]);
+  await removeBridge(bridge);
 }

@@ -5,10 +5,13 @@
  * A process takes the lock by binding a fixed UDP port, which no component uses. The kernel lets only one
  * process bind the port, across all users. It releases the port when that process exits.
  */
+import { once } from 'node:events';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
+import { toolOptions } from '../../nodeagent/command.ts';
 import { claimUdpPort } from '../host/ports.ts';
+import { type ClusterHome, readRecord } from './cluster-home.ts';
 
 export const lockPort = 7442;
 const retryMs = 20;
@@ -28,4 +31,32 @@ export async function withMachineLock<T>(clock: Clock, body: () => Promise<T>): 
   } finally {
     lock.close();
   }
+}
+
+/**
+ * Like `withMachineLock`, for a change to one cluster. The node pools of a rootless cluster run in another network
+ * namespace, where the port excludes no command, so that cluster's directory is locked too.
+ */
+export function withClusterLock<T>(home: ClusterHome, clock: Clock, body: () => Promise<T>): Promise<T> {
+  return withMachineLock(clock, async () => {
+    if (!(await readRecord(home))?.rootless) return body();
+    const { execa } = await import('execa');
+    const args = [
+      '--verbose',
+      `--timeout=${timeoutMs / 1000}`,
+      home.directory,
+      'sh',
+      '-c',
+      'echo; read -r _',
+    ];
+    const lock = execa('flock', args, toolOptions);
+    const ended = await Promise.race([lock, once(lock.stdout, 'data').then(() => undefined)]);
+    if (ended) throw new ApiError('Timeout', `cannot lock ${home.directory}: ${ended.stderr}`);
+    try {
+      return await body();
+    } finally {
+      lock.stdin.end();
+      await lock;
+    }
+  });
 }

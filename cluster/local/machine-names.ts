@@ -34,7 +34,8 @@ export async function refuseTakenNames(
   );
 }
 
-async function pathsOf(home: ClusterHome, { nodes }: ClusterRecord): Promise<string[]> {
+async function pathsOf(home: ClusterHome, { nodes, rootless }: ClusterRecord): Promise<string[]> {
+  if (rootless) return [home.runDirectory];
   const cgroups = await detectCgroups();
   const namespaces = nodes.flatMap(({ networkNamespace }) => networkNamespace ?? []);
   return [

@@ -1,17 +1,17 @@
 /**
  * Sets up the network of a local cluster: one bridge, and a network namespace per node that is connected to
- * it by a veth pair. This gives each node its own address and ports. Requires root on Linux.
+ * it by a veth pair. This gives each node its own address and ports. Requires root, of the machine or of a
+ * rootless cluster's user namespace.
  *
- * The host's own interfaces are not changed: no forwarding, filter rules or NAT. The host gets one route, to
- * the Service CIDR (routes.ts).
+ * The host gets no forwarding or NAT, and one route, to the Service CIDR (routes.ts).
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { toolEnvironment } from '../../nodeagent/command.ts';
+import { tryCommand } from '../../nodeagent/command.ts';
 import { localMacOf } from '../../nodeagent/network/local-mac.ts';
 import { pingForAll } from '../../nodeagent/rootless.ts';
+import { chooseRange, machineRoutes } from './address-ranges.ts';
 
 export interface Bridge {
   device: string;
@@ -26,6 +26,14 @@ export interface Bridge {
   prefix?: string;
 }
 
+/** The network namespace in which a command runs. By default, that is the caller's. */
+export interface Place {
+  /** The words that enter a rootless cluster, for a caller outside it. */
+  enter?: readonly string[];
+  /** The name of a node's or the gateway's namespace. */
+  namespace?: string | undefined;
+}
+
 const namespaceDirectory = '/var/run/netns';
 
 /**
@@ -33,42 +41,32 @@ const namespaceDirectory = '/var/run/netns';
  * can.
  */
 export async function networkNamespacesProblem(): Promise<string | undefined> {
-  if (process.platform !== 'linux') return 'this machine does not run Linux';
-  if (process.getuid?.() !== 0) return 'not root';
   const probe = `gantry-probe-${process.pid}`;
   try {
     await ip('netns', 'add', probe);
     await ip('netns', 'delete', probe);
     return undefined;
   } catch (error) {
-    return `cannot create network namespaces: ${(error as Error).message}`;
+    return (error as Error).message;
   }
 }
 
-/**
- * Chooses the name and subnet of the cluster's network bridge. The subnet is a /24 within 10.200.0.0/13 for
- * which the host has no route yet. The search starts at a subnet derived from the cluster's name, so a
- * cluster usually gets the same subnet each time.
- */
+/** Chooses the name and subnet of the cluster's network bridge. */
 export async function chooseBridge(machineName: string): Promise<Bridge> {
-  const routes = JSON.parse((await ip('-json', 'route', 'show')).stdout) as { dst: string }[];
-  const taken = new Set(routes.map(({ dst }) => dst.split('.').slice(0, 3).join('.')));
+  const pool = '10.200.0.0/13';
+  const subnet = chooseRange({ pool, bits: 24 }, machineName, await machineRoutes())?.replace('.0/24', '');
+  if (!subnet)
+    throw new ApiError(
+      'ServiceUnavailable',
+      `cannot create the cluster's bridge: no free /24 left in ${pool}`,
+    );
   const digest = createHash('sha256').update(machineName).digest();
-  for (let attempt = 0; attempt < 2048; attempt++) {
-    const at = (digest.readUInt16BE(0) + attempt) % 2048;
-    const subnet = `10.${200 + (at >> 8)}.${at & 255}`;
-    if (!taken.has(subnet))
-      return {
-        device: `gtry-${digest.toString('hex').slice(0, 8)}`,
-        subnet,
-        address: `${subnet}.1`,
-        ...(hasIpv6() ? { prefix: prefixOf(digest) } : {}),
-      };
-  }
-  throw new ApiError(
-    'ServiceUnavailable',
-    "cannot create the cluster's bridge: no free /24 left in 10.200.0.0/13",
-  );
+  return {
+    device: `gtry-${digest.toString('hex').slice(0, 8)}`,
+    subnet,
+    address: `${subnet}.1`,
+    ...(hasIpv6() ? { prefix: prefixOf(digest) } : {}),
+  };
 }
 
 /** Returns whether the kernel supports IPv6 and enables it on new interfaces. */
@@ -116,7 +114,7 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
   // cut the other nodes off from the host until their ARP entries expire.
   const mac = localMacOf(address);
   await ipBatch(
-    [],
+    {},
     [
       `link add ${device} address ${mac} type bridge\naddr add ${address}/24 dev ${device}\n`,
       second ? `addr add ${second}/64 dev ${device} nodad\n` : '',
@@ -151,9 +149,10 @@ export async function ensureNamespace(
   const peer = peerOf(namespace);
   await ip('netns', 'add', namespace);
   try {
+    // With a fixed MAC address, the neighbours' ARP entries stay valid when the namespace is created again.
     await ipBatch(
-      [],
-      `link add ${peer} type veth peer name eth0 netns ${namespace}\nlink set ${peer} master ${bridge.device} up\n`,
+      {},
+      `link add ${peer} type veth peer name eth0 address ${localMacOf(address)} netns ${namespace}\nlink set ${peer} master ${bridge.device} up\n`,
     );
     // Configure the node's network namespace:
     // - Enable IP forwarding. A connection from the host to a Service enters through one node, and may have
@@ -164,10 +163,10 @@ export async function ensureNamespace(
     const settings = ['net.ipv4.ip_forward=1', pingForAll];
     const ofLink = ['accept_dad=0', 'keep_addr_on_down=1'].map((each) => `net.ipv6.conf.eth0.${each}`);
     if (second) settings.push('net.ipv6.conf.all.forwarding=1', ...ofLink);
-    await ip('netns', 'exec', namespace, 'sysctl', '-qw', ...settings);
+    await runIn({ namespace }, ['sysctl', '-qw', ...settings]);
     const ipv6 = second ? `addr add ${second}/64 dev eth0 nodad\n` : '';
     await ipBatch(
-      ['-n', namespace],
+      { namespace },
       `link set lo up\naddr add ${address}/24 dev eth0\n${ipv6}link set eth0 up\n`,
     );
   } catch (error) {
@@ -198,30 +197,33 @@ export async function removeBridge({ device }: Bridge): Promise<void> {
   if (hasLink(device)) await ip('link', 'delete', device);
 }
 
-async function ip(...args: string[]): Promise<{ stdout: string }> {
-  return run(args);
-}
+const ip = (...args: string[]): Promise<string> => runIn({}, ['ip', ...args]);
 
 /** Runs `ip -batch` with one command per line. */
-export async function ipBatch(args: string[], lines: string): Promise<void> {
-  await run([...args, '-batch', '-'], lines);
+export async function ipBatch(place: Place, lines: string): Promise<void> {
+  await runIn(place, ['ip', '-batch', '-'], lines);
 }
 
-async function run(args: string[], input?: string): Promise<{ stdout: string }> {
-  const options = {
-    env: toolEnvironment,
-    extendEnv: false,
-    ...(input === undefined ? {} : { input }),
-  };
-  try {
-    return await execa('ip', args, options);
-  } catch (error) {
-    const { stderr = '', shortMessage = '' } = error as { stderr?: string; shortMessage?: string };
-    throw new ApiError(
-      'ServiceUnavailable',
-      `ip ${args.join(' ')}: ${stderr.trim() || shortMessage}`,
-      {},
-      error,
-    );
-  }
+export async function linksOf(place: Place): Promise<{ ifname: string; flags: string[] }[]> {
+  return JSON.parse(await runIn(place, ['ip', '-json', 'link']));
+}
+
+/**
+ * Returns the words that run a command in that namespace. `nsenter` replaces itself with the command, so the PID
+ * does not change. `ip netns exec` is not used, because it would hide the cgroup mounts from runc.
+ */
+export function wordsIn({ enter = [], namespace }: Place, words: readonly string[]): string[] {
+  return [...enter, ...(namespace ? ['nsenter', `--net=${namespacePath(namespace)}`] : []), ...words];
+}
+
+/** Returns the command's output. Throws ApiError ServiceUnavailable if it fails. */
+export async function runIn(place: Place, words: readonly string[], input = ''): Promise<string> {
+  const [command = '', ...args] = wordsIn(place, words);
+  const { exitCode, stdout, stderr } = await tryCommand(command, args, { input });
+  if (exitCode === 0) return stdout;
+  // The programs of a script name themselves in their errors.
+  throw new ApiError(
+    'ServiceUnavailable',
+    `${words[0] === 'sh' ? '' : `${words.join(' ')}: `}${stderr.trim()}`,
+  );
 }

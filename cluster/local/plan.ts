@@ -25,6 +25,7 @@ import {
 } from './cluster-home.ts';
 import { nodeProgram } from './components.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
+import { planGateway } from './outbound/gateway.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 import type { UpOptions } from './up-options.ts';
 
@@ -34,6 +35,10 @@ export interface Plan {
   options: UpOptions;
   /** Whether nodes can have network namespaces of their own. */
   namespaces: boolean;
+  /** Whether those namespaces are inside a user namespace. */
+  rootless?: boolean;
+  /** Whether the nodes get a gateway. */
+  online?: boolean;
   driver: Driver;
   /** Returns whether the named component already uses the port or has it reserved. */
   hasPort: (part: string, port: number) => Promise<boolean>;
@@ -41,7 +46,7 @@ export interface Plan {
 }
 
 export async function planCluster(plan: Plan): Promise<ClusterRecord> {
-  const { home, known, options, namespaces, ports } = plan;
+  const { home, known, options, namespaces, rootless = false, online, ports } = plan;
   const simulated = wholeNumber('--sim', options.sim, known?.simulated ?? 0, 10_000);
   const nodeCount = nodeCountOf(options, known);
   if (known) refuseChange(plan, known, { nodeCount, simulated });
@@ -66,6 +71,8 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     apiAddresses: ['127.0.0.1', ...(bridge ? [bridge.address] : [])],
     ...(bridge ? { bridge } : {}),
     ...(offline === undefined ? {} : { offline }),
+    ...(bridge && online ? { gateway: planGateway(home, bridge, rootless) } : {}),
+    ...(rootless ? { rootless } : {}),
     ...(serviceRange ? { serviceRange } : {}),
     driver: known?.nodes.length ? known.driver : plan.driver,
     schedulers: options.scheduler ? await schedulersOf(options.scheduler) : (known?.schedulers ?? {}),

@@ -84,7 +84,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const again = kept.some(({ spec }) => spec?.claimRef)
     ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n${convertHint}`
     : `To use the data again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
-  return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
+  // The files of a rootless cluster can belong to the user's subordinate IDs.
+  const remove = `${record.rootless ? 'unshare --map-auto --map-root-user ' : ''}rm -r`;
+  return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  ${remove} ${directory}\n`;
 }
 
 /**

@@ -4,19 +4,17 @@
  * supervisor restores missing routes.
  */
 
-import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { allDone } from '../../lib/all-done.ts';
-import type { Clock } from '../../lib/clock.ts';
-import { parseRange, rangeText } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { Loop } from '../../lib/loop.ts';
 import { parseIpv6Routes, parseRoutes } from '../../nodeagent/network/service-route.ts';
+import { chooseRange, machineRoutes } from './address-ranges.ts';
 import type { ClusterRecord } from './cluster-home.ts';
 import { type Bridge, ipBatch } from './network.ts';
+import { enterHolder } from './rootless/holder.ts';
 
-type Networks = Pick<ClusterRecord, 'bridge' | 'nodes' | 'serviceRange' | 'agentFlags'>;
+type Networks = Pick<ClusterRecord, 'bridge' | 'gateway' | 'nodes' | 'serviceRange' | 'agentFlags'>;
 
 interface RouteTable {
   /** The node that this routing table belongs to. Unset for the host's table. */
@@ -24,8 +22,6 @@ interface RouteTable {
   /** Maps each destination to its gateway. */
   gateways: Readonly<Record<string, string>>;
 }
-
-const checkEveryMs = 5_000;
 
 /** The IPv4 range from which each node of a local cluster gets its task CIDR. */
 export const taskRange = '10.88.0.0/16';
@@ -52,26 +48,9 @@ export function serviceRangesOf({
   return [...(ipv4 ? [ipv4] : []), ...(bridge?.prefix ? [`${bridge.prefix}:ffff::/112`] : [])];
 }
 
-/**
- * The pool from which Service CIDRs are allocated. It avoids the default Service CIDRs of Kubernetes
- * distributions.
- */
-const servicePool = parseRange('10.112.0.0/12');
-const serviceBits = 18;
-
-/**
- * Chooses a Service CIDR for which the host has no route. The search starts at a range derived from the
- * cluster's name, so the choice is usually stable.
- */
+/** Chooses a Service CIDR, from a pool that avoids the default ones of Kubernetes distributions. */
 export async function chooseServiceRange(machineName: string): Promise<string | undefined> {
-  const taken = new Set(await destinationsOf('self'));
-  const size = 1n << BigInt(32 - serviceBits);
-  const count = Number(servicePool.size / size);
-  const first = createHash('sha256').update(machineName).digest().readUInt16BE(0);
-  const ranges = Array.from({ length: count }, (_, step) =>
-    rangeText({ base: servicePool.base + BigInt((first + step) % count) * size, size }),
-  );
-  return ranges.find((range) => !taken.has(range));
+  return chooseRange({ pool: '10.112.0.0/12', bits: 18 }, machineName, await machineRoutes());
 }
 
 /** Returns the desired routing tables of the nodes and the host. */
@@ -94,7 +73,7 @@ export function routeTables(networks: Networks): RouteTable[] {
     );
     return {
       node: { name, namespace },
-      gateways: { default: bridge.address, ...Object.fromEntries(toTasks) },
+      gateways: { default: (networks.gateway ?? bridge).address, ...Object.fromEntries(toTasks) },
     };
   });
   const [gatewayNode] = routed;
@@ -107,38 +86,34 @@ export function routeTables(networks: Networks): RouteTable[] {
 
 /** Adds or replaces all of the cluster's routes. Idempotent. */
 export async function ensureRoutes(networks: Networks): Promise<void> {
-  await allDone(routeTables(networks).map(putRoutes));
+  await allDone(routeTables(networks).map((table) => putRoutes(table)));
 }
 
-async function putRoutes({ node, gateways }: RouteTable): Promise<void> {
+async function putRoutes({ node, gateways }: RouteTable, enter: readonly string[] = []): Promise<void> {
   const lines = Object.entries(gateways).map(([to, gateway]) => `route replace ${to} via ${gateway}\n`);
-  await ipBatch(node ? ['-n', node.namespace] : [], lines.join(''));
+  await ipBatch({ enter, namespace: node?.namespace }, lines.join(''));
 }
 
 /**
- * Returns a loop that restores missing routes. A node's routing table is read through the process of its node
- * agent. `pidOf` returns the PID of that agent, or undefined if the agent is not running.
+ * Restores missing routes. A node's routing table is read through the process of its node agent. `pidOf` returns the
+ * PID of that agent, or undefined if the agent is not running. `holderPid` is set for a rootless cluster.
  */
-export function keepRoutes(
-  networks: () => Promise<Networks | undefined>,
+export async function restoreRoutes(
+  networks: Networks,
   pidOf: (node: string) => number | undefined,
-  { clock, logger }: { clock: Clock; logger: Logger },
-): Loop {
-  const step = async (): Promise<void> => {
-    const record = await networks();
-    for (const table of record ? routeTables(record) : []) {
-      const pid = table.node ? pidOf(table.node.name) : 'self';
-      const present = pid === undefined ? [] : await destinationsOf(pid);
-      // Check that the interface to the cluster's bridge is up, because routes cannot be added while it is
-      // down.
-      const hasLink = present.includes(`${record?.bridge?.subnet}.0/24`);
-      const missing = Object.keys(table.gateways).filter((to) => !present.includes(to));
-      if (!hasLink || missing.length === 0) continue;
-      await putRoutes(table);
-      logger.info({ node: table.node?.name, missing }, 'restored missing routes');
-    }
-  };
-  return new Loop({ name: 'keep routes', step, intervalMs: checkEveryMs, clock, logger });
+  { holderPid, logger }: { holderPid: number | undefined; logger: Logger },
+): Promise<void> {
+  for (const table of routeTables(networks)) {
+    const pid = table.node ? pidOf(table.node.name) : (holderPid ?? 'self');
+    const present = pid === undefined ? [] : await destinationsOf(pid);
+    // Check that the interface to the cluster's bridge is up, because routes cannot be added while it is
+    // down.
+    const hasLink = present.includes(`${networks.bridge?.subnet}.0/24`);
+    const missing = Object.keys(table.gateways).filter((to) => !present.includes(to));
+    if (!hasLink || missing.length === 0) continue;
+    await putRoutes(table, enterHolder(holderPid));
+    logger.info({ node: table.node?.name, missing }, 'restored missing routes');
+  }
 }
 
 async function destinationsOf(pid: number | 'self'): Promise<string[]> {

@@ -10,7 +10,6 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
-import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
@@ -32,18 +31,29 @@ import {
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
 import { reloadSupervisor, spawnSupervisor } from '../supervisor-control.ts';
+import { machineRoutes, overlapWarnings } from './address-ranges.ts';
+import { firewallWarnings } from './bridge-firewall.ts';
 import { prepareImages } from './cached-images.ts';
 import { ensureCertificates } from './certificates.ts';
-import { type ClusterHome, type ClusterRecord, createHome, ownNodes, readRecord } from './cluster-home.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  createHome,
+  ownNodes,
+  readRecord,
+  refuseOtherUser,
+} from './cluster-home.ts';
+import { runStep } from './cluster-steps.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
-import { withMachineLock } from './machine-lock.ts';
+import { withClusterLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';
 import { monitoringAddresses, monitoringManifest, requireMonitoring } from './monitoring.ts';
-import { ensureBridge, ensureNamespace } from './network.ts';
 import { installProvider } from './node-pool/program.ts';
-import { nodeCountOf, planCluster } from './plan.ts';
+import { gatewayComponentName, isGatewayConnected } from './outbound/gateway.ts';
+import { planCluster } from './plan.ts';
 import { componentHasPort } from './port-reservations.ts';
-import { ensureRoutes } from './routes.ts';
+import { ensureNamespaces, enterCommand } from './rootless/namespaces.ts';
+import { serviceRangesOf, taskRange } from './routes.ts';
 import { showApplied } from './show.ts';
 import type { ObjectCommands, UpOptions } from './up-options.ts';
 
@@ -74,20 +84,23 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   const files = options.filename ?? [];
   const steps = new Steps(6 + (files.length > 0 ? 1 : 0) + (options.monitoring ? 1 : 0), output, clock);
 
-  const machine = await steps.run('machine', async (note) => {
+  const warn = (warnings: readonly string[]): void => {
+    for (const warning of warnings) output.err(`warning: ${warning}\n`);
+  };
+  const machine = await steps.run('machine', async () => {
     const machine = await inspectHost(options, context);
     if (options.monitoring) await requireMonitoring(machine);
-    note(machine.warnings.join('; '));
     return machine;
   });
+  warn(machine.warnings);
   const before = await readComponents(home);
-  const record = await withMachineLock(clock, async () => {
+  const record = await withClusterLock(home, clock, async () => {
     const planned = await steps.run('plan and certificates', async (note) => {
       note(home.directory);
       return prepare(options, machine, context);
     });
     await steps.run('network, supervisor', async (note) => {
-      note(await ensureNetwork(planned));
+      note(await ensureNetwork(home, planned));
       await saveOutboundSettings(home, context.env);
       await startSupervisor(context);
       // Prepare the images while the API server is starting.
@@ -96,6 +109,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     });
     return planned;
   });
+  warn(await networkWarnings(record));
 
   const client = connect(await loadClusterConfig([home.kubeconfigFile]));
   const isEmbedded = record.store.startsWith('embedded:');
@@ -113,6 +127,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     const names = ownNodes(record).map(({ name }) => name);
     await reregisterNodes(client, names, { ...waiting, before });
     await waitForNodes(client, names, waiting);
+    await waitForGateway(home, record, waiting);
     await waitForMesos(record, waiting);
     note('Ready');
   });
@@ -157,20 +172,20 @@ async function startMonitoring(
 
 async function inspectHost(options: UpOptions, { home }: UpContext): Promise<Machine> {
   const known = await readRecord(home);
-  const hasNodes = nodeCountOf(options, known) > 0;
-  return examineMachine(options, hasNodes);
+  refuseOtherUser(home, known);
+  return examineMachine(options, known);
 }
 
 /** Computes the cluster's configuration, saves it to cluster.json, and issues the cluster's certificates. */
 async function prepare(
   options: UpOptions,
-  { namespaces, driver }: Machine,
+  machine: Machine,
   { home, ports, kubeconfigFile, root }: UpContext,
 ): Promise<ClusterRecord> {
   const known = await readRecord(home);
   const running = await readComponents(home);
   const hasPort = (name: string, port: number): Promise<boolean> => componentHasPort(running, name, port);
-  const plan = { home, known, options, namespaces, driver, hasPort, ports };
+  const plan = { ...machine, home, known, options, hasPort, ports };
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs };
   await refuseTakenNames(home, known, record);
@@ -184,21 +199,38 @@ async function prepare(
   return record;
 }
 
-/**
- * Creates the bridge and each node's network namespace, if the host allows it. Returns a description of the
- * network for the user.
- */
-async function ensureNetwork(record: ClusterRecord): Promise<string> {
-  const { bridge, nodes } = record;
+/** Creates the cluster's namespaces and network, if the host allows it. Returns a description for the user. */
+async function ensureNetwork(home: ClusterHome, record: ClusterRecord): Promise<string> {
+  const { bridge, gateway, rootless, offline } = record;
   if (!bridge) return 'host network';
-  await ensureBridge(bridge);
-  await allDone(
-    nodes.map(async ({ networkNamespace, address, secondAddress }) => {
-      if (networkNamespace) await ensureNamespace(networkNamespace, [address, secondAddress], bridge);
-    }),
-  );
-  await ensureRoutes(record);
-  return `${bridge.subnet}.0/24 on ${bridge.device}`;
+  if (rootless) await ensureNamespaces(home);
+  await runStep('createNetwork', home, record);
+  const reach = gateway ? '' : `, offline${offline === false ? '' : ' (--offline=false connects it)'}`;
+  return `${bridge.subnet}.0/24 ${rootless ? 'in a user namespace' : `on ${bridge.device}`}${reach}`;
+}
+
+async function networkWarnings(record: ClusterRecord): Promise<string[]> {
+  const { bridge, gateway } = record;
+  const firewall = await firewallWarnings(record);
+  if (!bridge || !gateway) return firewall;
+  const ranges = [`${bridge.subnet}.0/24`, taskRange, ...serviceRangesOf(record)];
+  return [...firewall, ...overlapWarnings(ranges, bridge.device, await machineRoutes())];
+}
+
+async function waitForGateway(
+  home: ClusterHome,
+  { gateway }: ClusterRecord,
+  waiting: WaitOptions,
+): Promise<void> {
+  if (!gateway) return;
+  await waitFor(gatewayComponentName, waiting, async () => {
+    if (!(await readComponents(home)).parts[gatewayComponentName])
+      throw new Error(
+        "if an earlier version started the cluster, run 'gantry down --keep-data' and 'gantry up'",
+      );
+    const place = { enter: await enterCommand(home), namespace: gateway.namespace };
+    return (await isGatewayConnected(place)) ? undefined : gatewayComponentName;
+  });
 }
 
 /** Starts the supervisor, or signals the running supervisor to reload cluster.json. */

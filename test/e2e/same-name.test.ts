@@ -41,7 +41,7 @@ it('two concurrent up commands for the same cluster create it once', () => {
     const supervisors = twin.traces().filter((trace) => trace.includes('supervisor-main'));
     expect(supervisors).toHaveLength(1);
     expect(twin.traces().filter((trace) => trace.includes('api/server/main.js'))).toHaveLength(1);
-    expect(Object.values(twin.parts.parts).map(({ restarts }) => restarts)).toEqual([0, 0, 0, 0]);
+    expect(new Set(Object.values(twin.parts.parts).map(({ restarts }) => restarts))).toEqual(new Set([0]));
   }
 });
 

@@ -30,7 +30,7 @@ import {
   readRecord,
 } from '../cluster-home.ts';
 import { nodeProgram } from '../components.ts';
-import { withMachineLock } from '../machine-lock.ts';
+import { withClusterLock } from '../machine-lock.ts';
 import { ensureNamespace, removeNamespace } from '../network.ts';
 import { planNode } from '../plan.ts';
 import { ensureRoutes } from '../routes.ts';
@@ -56,7 +56,7 @@ const containerGraceMs = 5_000;
  * supervisor to run its agent.
  */
 export function provisionMachine(request: MachineRequest, { home, clock }: Place): Promise<void> {
-  return withMachineLock(clock, async () => {
+  return withClusterLock(home, clock, async () => {
     const record = await runningRecord(home);
     const known = record.nodes.find(({ name }) => name === request.machine);
     const ports = new ReservedPorts();
@@ -78,7 +78,7 @@ export function provisionMachine(request: MachineRequest, { home, clock }: Place
  * cluster.json.
  */
 export function deprovisionMachine({ machine: name }: MachineRequest, { home, clock }: Place): Promise<void> {
-  return withMachineLock(clock, async () => {
+  return withClusterLock(home, clock, async () => {
     const record = await runningRecord(home);
     const node = record.nodes.find((one) => one.name === name);
     if (!node) return;

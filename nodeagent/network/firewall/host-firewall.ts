@@ -91,20 +91,24 @@ export class HostFirewall {
             `the agent cannot add its rules with ${command}, so that firewall may block DNS, node ports and the traffic of tasks: ${messageOf(error)}`,
           ),
         );
-    for (const table of droppingTables(chains))
-      if (!(await mentionsTaskBridge(table)))
-        problems.push(
-          `the nftables table "${table}" drops packets by default and has no rule for the interface ${taskBridge}, so it may block DNS, node ports and the traffic of tasks; add rules that accept them`,
-        );
+    for (const table of await tablesThatMayBlock(taskBridge, chains))
+      problems.push(
+        `the nftables table "${table}" drops packets by default and has no rule for the interface ${taskBridge}, so it may block DNS, node ports and the traffic of tasks; add rules that accept them`,
+      );
     this.#problems = problems;
   }
 }
 
 /** Removes Gantry's rules from iptables. Idempotent. */
-export async function removeFirewallRules(): Promise<void> {
+export function removeFirewallRules(): Promise<void> {
+  return editIptables(ruleRemoval);
+}
+
+/** Edits each `filter` table in use. `changesFor` turns the output of `iptables -S` into input for iptables-restore. */
+export async function editIptables(changesFor: (listing: string) => string | undefined): Promise<void> {
   const [chains, isLegacy] = [await listChains(), await isLegacyDefault()];
   for (const { family } of Object.values(syntaxByFamily))
-    for (const command of await commandsInUse(family, chains, isLegacy)) await edit(command, ruleRemoval);
+    for (const command of await commandsInUse(family, chains, isLegacy)) await edit(command, changesFor);
 }
 
 async function listChains(): Promise<NftChain[]> {
@@ -142,9 +146,15 @@ async function edit(command: string, changesFor: (listing: string) => string | u
   if (input !== undefined) await runStartCommand(`${command}-restore`, ['--wait', '--noflush'], { input });
 }
 
-/** Returns whether a table names the task bridge. The agent cannot evaluate its rules, so it assumes they allow it. */
-async function mentionsTaskBridge(table: string): Promise<boolean> {
-  return (await tryStartCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')])).stdout.includes(
-    taskBridge,
-  );
+/**
+ * Returns the nftables tables that drop packets by default and do not name the interface. Gantry cannot evaluate
+ * rules, so it assumes that a table which names the interface allows its traffic.
+ */
+export async function tablesThatMayBlock(device: string, chains?: readonly NftChain[]): Promise<string[]> {
+  const tables: string[] = [];
+  for (const table of droppingTables(chains ?? (await listChains()))) {
+    const { stdout } = await tryStartCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')]);
+    if (!stdout.includes(device)) tables.push(table);
+  }
+  return tables;
 }

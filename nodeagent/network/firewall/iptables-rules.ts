@@ -78,4 +78,5 @@ function deletions(lines: readonly string[], unwanted: readonly string[]): strin
   return lines.filter((line) => unwanted.includes(line)).map((line) => line.replace('-A', '-D'));
 }
 
-const transaction = (lines: readonly string[]): string => ['*filter', ...lines, 'COMMIT', ''].join('\n');
+export const transaction = (lines: readonly string[]): string =>
+  ['*filter', ...lines, 'COMMIT', ''].join('\n');
