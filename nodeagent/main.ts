@@ -44,12 +44,14 @@ import {
   checkCertificateMatchesNode,
   ServingCertificate,
 } from './node/node-certificates.ts';
+import { runsContainers } from './node/node-facts.ts';
 import { NodeLease, takenError } from './node/node-lease.ts';
 import { type NodeResources, nodeResources, plainResources } from './node/node-resources.ts';
 import { type AgentContext, type NodeSetup, setUpNode } from './node/node-setup.ts';
 import { Registration } from './node/registration.ts';
 import { securityConditions } from './node/security-conditions.ts';
 import { ReleaseRequests } from './release-requests.ts';
+import { taskProcesses } from './runtime/oci/container-processes.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import { AgentServer } from './server.ts';
 import { ScrapeAccess } from './stats/scrape-access.ts';
@@ -178,7 +180,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     logger,
   });
   const freeImageSpace = () => images.collector.freeSpace();
-  const resources = cgroups
+  const resources = runsContainers(facts)
     ? await nodeResources({
         ...context,
         bound: () => agent.bound(),
@@ -197,17 +199,18 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     evict,
     clock: systemClock,
   });
-  const views =
-    cgroups &&
-    new Views({
-      ...context,
-      node,
-      rootDirectory: flags.rootDirectory,
-      bootId: facts.bootId ?? '',
-      freezerOf: (record) => cgroups.freezer(taskCgroup(facts, record)),
-      evict,
-      clock: systemClock,
-    });
+  const views = runsContainers(facts)
+    ? new Views({
+        ...context,
+        node,
+        rootDirectory: flags.rootDirectory,
+        bootId: facts.bootId ?? '',
+        freezerOf: (record) =>
+          cgroups?.freezer(taskCgroup(facts, record)) ?? { processes: () => taskProcesses(record) },
+        evict,
+        clock: systemClock,
+      })
+    : undefined;
   const agent: NodeAgent = new NodeAgent({
     client,
     node: { ...facts, executors, views },

@@ -63,14 +63,30 @@ export interface MountSharing {
 
 /** Returns the mount that holds a path without symlinks, given a table in /proc/self/mountinfo format. */
 export function mountHolding(path: string, table: string): MountSharing {
-  let found: MountSharing = { mountPoint: '/', isShared: false, isSlave: false };
+  const fields = entryHolding(path, table);
+  const tags = fields.slice(6, fields.indexOf('-')).map((tag) => tag.split(':')[0]);
+  return {
+    mountPoint: unescaped(fields[4] ?? '/'),
+    isShared: tags.includes('shared'),
+    isSlave: tags.includes('master'),
+  };
+}
+
+/** Like `mountHolding`, but returns the mount's options, such as `nosuid`. */
+export function mountOptionsOf(path: string, table: string): string[] {
+  return entryHolding(path, table)[5]?.split(',') ?? [];
+}
+
+function entryHolding(path: string, table: string): string[] {
+  let found: string[] = [];
   for (const line of table.split('\n').filter(Boolean)) {
     const fields = line.split(' ');
-    const mountPoint = unescaped(fields[4] ?? '');
-    if (!`${path}/`.startsWith(join(mountPoint, '/')) || mountPoint.length < found.mountPoint.length)
-      continue;
-    const tags = fields.slice(6, fields.indexOf('-')).map((tag) => tag.split(':')[0]);
-    found = { mountPoint, isShared: tags.includes('shared'), isSlave: tags.includes('master') };
+    const mountPoint = fields[4] ?? '';
+    if (
+      `${path}/`.startsWith(join(unescaped(mountPoint), '/')) &&
+      mountPoint.length >= (found[4] ?? '').length
+    )
+      found = fields;
   }
   return found;
 }

@@ -1,9 +1,10 @@
 /**
  * The cgroup v2 implementation. There is a single hierarchy, and controllers are enabled from the top down.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isRootless } from '../rootless.ts';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../task/limits.ts';
 import {
   type GroupSettings,
@@ -62,6 +63,13 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
   readonly version = 2;
   protected readonly effectiveCpus = 'cpuset.cpus.effective';
   protected readonly controllers = controllers;
+
+  /** cgcreate enables the controllers from the top of the hierarchy, where a rootless agent may not write. */
+  override async create(path: string): Promise<void> {
+    if (!isRootless) return super.create(path);
+    if (!existsSync(this.directory(dirname(path)))) await this.create(dirname(path));
+    await this.createBelow(path);
+  }
 
   /** Creates a child cgroup, after enabling the controllers in its parent's cgroup.subtree_control. */
   async createBelow(path: string): Promise<void> {

@@ -14,7 +14,7 @@ import type { TaskRecord } from '../task/task-record.ts';
  * Returns undefined if the limit was applied, or if the container has no limit.
  */
 export async function limitDisk(
-  node: Pick<NodeFacts, 'cgroups' | 'cgroupParent' | 'disk'>,
+  node: Pick<NodeFacts, 'cgroups' | 'cgroupParent' | 'disk' | 'isRootless'>,
   record: Pick<TaskRecord, 'uid' | 'task'>,
   container: Container,
   cid: string,
@@ -23,7 +23,7 @@ export async function limitDisk(
   if (rate === undefined) return undefined;
   const { cgroups, disk } = node;
   if (!cgroups || disk === undefined)
-    return `the disk bandwidth limit of container ${container.name} is not enforced: the node has no block device that supports I/O limits`;
+    return `the disk bandwidth limit of container ${container.name} is not enforced: the node ${node.isRootless ? 'is rootless' : 'has no block device that supports I/O limits'}`;
   try {
     await cgroups.limitDisk(containerCgroup(node, record, cid), disk, rate);
     return undefined;

@@ -5,6 +5,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { Reserves } from '../node/allocatable.ts';
+import { isRootless } from '../rootless.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { CpuPool } from './cpu-pool.ts';
 import { machineCpus } from './machine-cpus.ts';
@@ -30,6 +31,7 @@ export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | unde
     throw staticPolicyError(
       'requires a cpu amount in --system-reserved or --agent-reserved, such as cpu=1, so that at least one CPU is never assigned exclusively to a container',
     );
+  if (isRootless) throw staticPolicyError('requires a node that runs as root');
   if (cgroups.cpus('/') === undefined)
     throw staticPolicyError('requires the cpuset cgroup controller, which is not mounted on this machine');
   const groupOf = (record: TaskRecord): string => taskCgroup({ cgroupParent }, record);

@@ -6,7 +6,7 @@ import type { Observation } from './decide-eviction.ts';
 import type { Signal } from './thresholds.ts';
 
 export interface ObservedNode {
-  cgroups: Cgroups;
+  cgroups: Pick<Cgroups, 'usage'>;
   cgroupParent: string;
   /** The memory limit for all tasks together. */
   memoryBytes: number;

@@ -14,6 +14,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { processesIn } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { taskProcesses } from '../runtime/oci/container-processes.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { parsed } from './delegated-task.ts';
 import type { Endpoint } from './endpoint.ts';
@@ -21,7 +22,7 @@ import { callerOf } from './executor-environment.ts';
 import { ExecutorServer } from './executor-server.ts';
 import { MessageBox } from './message-box.ts';
 
-export type ExecutorNode = Pick<NodeFacts, 'name' | 'cgroups' | 'cgroupParent'>;
+export type ExecutorNode = Pick<NodeFacts, 'name' | 'isRootless' | 'cgroups' | 'cgroupParent'>;
 
 export interface RunningExecutorOptions {
   record: TaskRecord;
@@ -110,12 +111,12 @@ export class RunningExecutor {
   }
 
   /**
-   * Returns whether the connection comes from a process in the Mesos executor's cgroup. On a node without
-   * cgroups, this cannot be checked, and the result is always true.
+   * Returns whether the connection comes from a process of the Mesos executor. If tasks run as plain
+   * processes, this cannot be checked, and the result is always true.
    */
   async #isOwn(socket: Socket): Promise<boolean> {
     const { node, record } = this.#options;
-    if (!node.cgroups) return true;
+    if (!node.cgroups) return !node.isRootless || isHeldBy(taskProcesses(record), socket);
     return isHeldBy(await processesIn(node.cgroups.directory(taskCgroup(node, record))), socket);
   }
 }

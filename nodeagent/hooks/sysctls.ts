@@ -4,6 +4,7 @@
  */
 import { dottedSysctl, isSafeSysctl, sysctlFile, sysctlNamespace } from '../../api/kinds/tasks/sysctls.ts';
 import { runsContainers } from '../node/node-facts.ts';
+import { highestId } from '../rootless.ts';
 import { userRangeSize } from '../runtime/oci/id-mapping.ts';
 import type { UserRange } from '../runtime/runtime.ts';
 import { tryStartCommand } from '../start-command.ts';
@@ -54,6 +55,8 @@ export const sysctlsHook: StartHook = async ({ record, spec }) => {
 /** Converts a range of the container's group IDs to the node's. A range beyond the container's IDs is kept. */
 function hostGroupRange(value: string, userRange: UserRange | undefined): string {
   const ids = /^\s*(\d+)\s+(\d+)\s*$/.exec(value)?.slice(1).map(Number);
+  // The kernel refuses a range that ends beyond the IDs of a rootless node.
+  if (ids && ids[0]! <= highestId && ids[1]! > highestId) return `${ids[0]} ${highestId}`;
   if (!userRange || !ids?.every((id) => id < userRangeSize)) return value;
   return ids.map((id) => userRange.base + id).join(' ');
 }

@@ -4,14 +4,16 @@
  */
 
 import { fileWithHighOwner } from '../images/file-owners.ts';
+import { highestId } from '../rootless.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
-import type { Start, StartHook } from './hook.ts';
+import type { Postponement, Start, StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async (start) => {
   const { node, record, container, root, spec, tasks } = start;
   // A sandbox (gVisor) has its own user IDs, so it needs no user namespace.
   if (runtimeTypeOf(spec.handler?.name).hasOwnKernel) return undefined;
+  if (node.isRootless) return checkRootless(start);
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
   // With `shareProcessNamespace`, a pause container creates the task's PID namespace. Run that container in
@@ -34,6 +36,27 @@ export const usersHook: StartHook = async (start) => {
     ? refused(problem ?? "the node agent's --driver does not support user namespaces")
     : undefined;
 };
+
+/** All containers of a rootless node run in the agent's user namespace, and have only its IDs. */
+function checkRootless({ node, record, root, spec, onEvent }: Start): Postponement | undefined {
+  const { uid = 0, gid = 0 } = spec.user ?? {};
+  const id = Math.max(uid, gid, ...(spec.security?.groups ?? []));
+  if (id > highestId)
+    return {
+      reason: 'CreateContainerConfigError',
+      message: `the container has the user or group ID ${id}, but rootless node ${node.name} has only the IDs up to ${highestId}; set a lower runAsUser, runAsGroup or fsGroup, or start the cluster as root`,
+    };
+  if (record.task.spec.hostUsers !== false || root.from !== 'image') return undefined;
+  const problem = node.userNamespaces?.problem ?? '';
+  // A local cluster belongs to one person, who tries out manifests that were written for other clusters.
+  if (!node.sharedMachine) return refused(problem);
+  onEvent(
+    'Warning',
+    'SharedUserNamespace',
+    `hostUsers: false gives the task no user IDs of its own: ${problem}`,
+  );
+  return undefined;
+}
 
 /**
  * Reports whether the container should get a user namespace, given the owners of its images' files. In such a

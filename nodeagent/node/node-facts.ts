@@ -55,7 +55,7 @@ export interface NodeFacts {
   claims?: ClaimDirectories;
   /** Mounts the volumes that are not a local directory, such as NFS and CSI volumes. Unset if `claims` is unset. */
   mounts?: VolumeMounts;
-  /** Makes point-in-time views of volumes for data tasks. Unset if the node does not use cgroups. */
+  /** Makes point-in-time views of volumes for data tasks. Unset if tasks run as plain processes. */
   views?: Views | undefined;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];

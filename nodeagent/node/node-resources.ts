@@ -40,7 +40,8 @@ export interface NodeResourcesOptions {
     | 'sharedMachine'
     | 'thresholds'
   >;
-  cgroups: Cgroups;
+  /** Unset on a rootless node without a delegated cgroup, which measures processes instead, and only evicts. */
+  cgroups: Cgroups | undefined;
   runtime: Pick<Runtime, 'filesOf'>;
   capacity: ResourceList;
   records: () => readonly TaskRecord[];
@@ -53,6 +54,8 @@ export interface NodeResourcesOptions {
   logger: Logger;
 }
 
+type MeasuredOptions = Omit<NodeResourcesOptions, 'cgroups'> & Pick<UsageSamplerOptions, 'cgroups'>;
+
 export interface NodeResources {
   usage: UsageSampler;
   /**
@@ -62,7 +65,7 @@ export interface NodeResources {
   evictor?: Evictor;
   /**
    * The component that offers requested but unused resources to other tasks (overcommit). It is unset if the
-   * agent runs with `--lending off`, or if tasks run as plain processes (the `unconfined` driver).
+   * agent runs with `--lending off`, or if the node has no cgroups.
    */
   overcommit?: OvercommitManager;
   start(): void;
@@ -78,17 +81,22 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
   const machineMost = await maxProcesses();
   const most = Math.min(flags.maxProcesses ?? machineMost, machineMost);
   const limits = tasksLimits(capacity, flags.reserves, most);
-  await cgroups.limit(flags.cgroupParent, limits).catch((error: unknown) => {
+  await cgroups?.limit(flags.cgroupParent, limits).catch((error: unknown) => {
     logger.warn(
       { err: error },
       'failed to set the combined resource limits for all tasks on the node, possibly because the tasks already use more than those limits; the agent starts anyway, but those limits may not be enforced',
     );
   });
-  const usage = usageSampler(options);
-  const evictor = createEvictor(options, usage, limits);
-  const overcommit = flags.lending === 'on' ? await createLender(options, usage, limits) : undefined;
-  const boost = new CpuBoost({ ...options, cgroupParent: flags.cgroupParent });
-  const parts = [usage, evictor, boost, ...(overcommit ? [overcommit] : [])];
+  const measured = {
+    ...options,
+    cgroups: cgroups ?? new ProcessUsage({ parent: flags.cgroupParent, records: options.records }),
+  };
+  const usage = usageSampler(measured);
+  const evictor = createEvictor(measured, usage, limits);
+  const overcommit =
+    cgroups && flags.lending === 'on' ? await createLender(measured, usage, limits) : undefined;
+  const boost = cgroups && new CpuBoost({ ...options, cgroups, cgroupParent: flags.cgroupParent });
+  const parts = [usage, evictor, boost, overcommit].filter((part) => !!part);
   return {
     usage,
     evictor,
@@ -109,7 +117,7 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
 const lendingReserve = 0.05;
 
 function createLender(
-  { flags, capacity, ...options }: NodeResourcesOptions,
+  { flags, capacity, ...options }: MeasuredOptions,
   usage: UsageSampler,
   limits: GroupLimits,
 ): Promise<OvercommitManager> {
@@ -146,7 +154,7 @@ export function plainResources({ flags, records, ...options }: PlainOptions): No
 }
 
 function createEvictor(
-  { flags, cgroups, capacity, records, evict, freeImageSpace, onChange, logger }: NodeResourcesOptions,
+  { flags, cgroups, capacity, records, evict, freeImageSpace, onChange, logger }: MeasuredOptions,
   usage: UsageSampler,
   limits: GroupLimits,
 ): Evictor {

@@ -89,7 +89,7 @@ async function openCgroups(cgroupParent: string): Promise<{ cgroups?: Cgroups; c
       cgroupProblem:
         isRootless && cgroups.version === 1
           ? 'limits without root need cgroup v2, but this machine uses cgroup v1'
-          : `failed to create a cgroup: ${messageOf(error)}`,
+          : `${isRootless ? 'no cgroup is delegated to the agent' : 'failed to create a cgroup'}: ${messageOf(error)}`,
     };
   }
 }
@@ -126,8 +126,9 @@ async function containerProblem(
   if (process.platform !== 'linux')
     return `containers require Linux, but this machine runs ${process.platform}`;
   if (process.getuid?.() !== 0) return 'the agent is not running as root';
-  const isTheirs = (tool: string): boolean => criEndpoint !== undefined && tool === 'containerd';
-  const missing = await missingTools(tools[driver].filter((tool) => !isTheirs(tool)));
+  const isUnused = (tool: string): boolean =>
+    (criEndpoint !== undefined && tool === 'containerd') || (isRootless && tool === 'cgcreate');
+  const missing = await missingTools(tools[driver].filter((tool) => !isUnused(tool)));
   if (missing.length > 0) return `required tools are not installed: ${missing.join(', ')}`;
   return overlayProblem(rootDirectory);
 }

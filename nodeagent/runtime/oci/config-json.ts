@@ -89,7 +89,7 @@ export function configJson(
     root: { path: rootPath, readonly: spec.readOnlyRoot },
     ...(usesHostName(spec) ? {} : { hostname: spec.hostname }),
     mounts: [
-      ...systemMounts(privileged, sysfs)
+      ...systemMounts(privileged, sysfs, host)
         .filter(({ type }) => hasCgroups || type !== 'cgroup')
         .map((mount) => (spec.hostIPC ? withHostMemory(mount) : mount)),
       ...bindMounts(spec, host),
@@ -224,13 +224,15 @@ function boundSys(source: string): Mount {
  * Returns the /proc, /dev and /sys mounts. A privileged container gets the host's /dev, except for /dev/shm, and
  * a writable /sys.
  */
-function systemMounts(privileged: boolean, sysfs: string | undefined): Mount[] {
+function systemMounts(privileged: boolean, sysfs: string | undefined, { isRootless }: HostFacts): Mount[] {
   const sys = sysfs === undefined ? ownSys : boundSys(sysfs);
   if (!privileged) return [...ownMounts, sys, cgroupMount];
   const writable = ({ options, ...mount }: Mount): Mount => ({
     ...mount,
     options: options.filter((option) => option !== 'ro'),
   });
+  // A rootless runtime cannot create mount points in the host's /dev, so rootless-mounts.ts adds each device.
+  if (isRootless) return [...ownMounts, writable(ownSys), writable(cgroupMount)];
   // `rslave` keeps the mounts in the container's /dev from the node, even if another mount is Bidirectional.
   const devices = { destination: '/dev', type: 'bind', source: '/dev', options: ['rbind', 'rslave', 'rw'] };
   const own = (path: string): Mount[] => ownMounts.filter(({ destination }) => destination === path);

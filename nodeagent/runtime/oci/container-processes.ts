@@ -8,6 +8,7 @@ import { systemClock } from '../../../lib/clock.ts';
 import { tryOrUndefined } from '../../../lib/errors.ts';
 import { killListed } from '../../cgroup/cgroup-files.ts';
 import { runStartCommand } from '../../start-command.ts';
+import type { TaskRecord } from '../../task/task-record.ts';
 
 const namespaceFile = (pid: number | string): string => `/proc/${pid}/ns/cgroup`;
 const namespaceOf = (pid: number | string): string | undefined =>
@@ -24,6 +25,10 @@ function membersOf(namespace: string | undefined): number[] {
 /** Returns the processes of the container whose main process is `pid`, or none if that process has exited. */
 export function containerProcesses(pid: number): number[] {
   return membersOf(namespaceOf(pid));
+}
+
+export function taskProcesses({ containers }: TaskRecord): number[] {
+  return containers.flatMap(({ life }) => (life.state === 'running' ? containerProcesses(life.pid) : []));
 }
 
 /**

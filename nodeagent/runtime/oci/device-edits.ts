@@ -5,6 +5,7 @@
 import { stat } from 'node:fs/promises';
 import { majorAndMinor } from '../../cgroup/disk-device.ts';
 import type { ContainerEdits, DeviceNode } from '../../cpus-and-devices/cdi-spec.ts';
+import { isRootless } from '../../rootless.ts';
 
 /** A mount entry in the OCI config.json. */
 export interface Mount {
@@ -32,23 +33,36 @@ export async function deviceParts(
   edits: readonly ContainerEdits[],
   user: { uid: number; gid: number } = { uid: 0, gid: 0 },
 ): Promise<DeviceParts> {
-  const nodes = await Promise.all(edits.flatMap(({ deviceNodes = [] }) => deviceNodes.map(numbered)));
+  const all = await Promise.all(edits.flatMap(({ deviceNodes = [] }) => deviceNodes.map(numbered)));
+  // A user namespace cannot create device files, so a rootless node mounts those of the host.
+  const mounted = isRootless ? all.filter(({ type }) => type !== 'p') : [];
+  const nodes = all.filter((node) => !mounted.includes(node));
+  const deviceMounts = mounted
+    .filter(({ permissions }) => permissions !== 'none')
+    .map(({ path, hostPath = path }) => ({
+      destination: path,
+      source: hostPath,
+      type: 'bind',
+      options: ['bind'],
+    }));
   const accessible = nodes.filter(({ type, permissions }) => type !== 'p' && permissions !== 'none');
   const hooks: Record<string, object[]> = {};
   for (const { hookName, ...hook } of edits.flatMap((edit) => edit.hooks ?? []))
     (hooks[hookName] ??= []).push(hook);
   return {
     env: edits.flatMap(({ env = [] }) => env),
-    mounts: edits.flatMap(({ mounts = [] }) =>
-      mounts.map(
-        ({ hostPath, containerPath, type = 'bind', options = ['rbind', 'ro', 'nosuid', 'nodev'] }) => ({
-          destination: containerPath,
-          source: hostPath,
-          type,
-          options,
-        }),
-      ),
-    ),
+    mounts: edits
+      .flatMap(({ mounts = [] }) =>
+        mounts.map(
+          ({ hostPath, containerPath, type = 'bind', options = ['rbind', 'ro', 'nosuid', 'nodev'] }) => ({
+            destination: containerPath,
+            source: hostPath,
+            type,
+            options,
+          }),
+        ),
+      )
+      .concat(deviceMounts),
     devices: nodes.map(({ path, type, major, minor, fileMode, uid, gid }) => ({
       path,
       type,

@@ -33,6 +33,8 @@ export interface HostFacts {
   /** The capabilities that the agent can grant to containers, with the CAP_ prefix. */
   capabilities: readonly string[];
   architecture: NodeJS.Architecture;
+  /** Whether the agent is root only in a user namespace. */
+  isRootless?: boolean;
 }
 
 const capSysResource = 24n;
@@ -53,6 +55,7 @@ export async function readHostFacts(): Promise<HostFacts> {
       .filter((_name, bit) => (capabilities >> BigInt(bit)) & 1n)
       .map((name) => `CAP_${name}`),
     architecture: process.arch,
+    isRootless,
     limitsSwap: hasSwapAccounting(),
     hostPaths: paths.filter((path) => path !== undefined),
   };

@@ -82,8 +82,9 @@ function isPrivate(stats: Stats): boolean {
   return (stats.mode & needed) !== needed;
 }
 
+/** A path that a rootless agent cannot reach is out of its containers' reach too. */
 function isMissing(error: unknown): boolean {
-  return ['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '');
+  return ['ENOENT', 'ENOTDIR', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '');
 }
 
 function privatePathsIn(directory: string, depth: number): string[] {

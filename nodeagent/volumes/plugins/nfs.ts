@@ -9,6 +9,7 @@ import {
 } from '../../../api/kinds/tasks/volume-types/nfs.ts';
 import { urlHost } from '../../../lib/ip-address.ts';
 import { toolEnvironment, tryCommand } from '../../command.ts';
+import { isRootless } from '../../rootless.ts';
 import { isBrokenMount } from '../mount-probes.ts';
 import type { Mounter, VolumeUse } from '../mounter.ts';
 import { isMountPoint, unmountAt } from '../task-directory.ts';
@@ -31,6 +32,8 @@ export const nfsMounter: Mounter = {
     toolEnvironment.PATH.split(':').some((directory) => existsSync(join(directory, program))) ? ['nfs'] : [],
 
   async mount(use, signal) {
+    if (isRootless)
+      throw new Error('only root can mount NFS, and this node is rootless; start the cluster as root');
     const { server, path, readOnly = false } = use.volume.spec.nfs as unknown as NfsSource;
     // If the export was recreated on the server, the old mount has stale file handles and never recovers.
     if (await isBrokenMount(use.mountPoint, signal)) await unmountAt(use.mountPoint);

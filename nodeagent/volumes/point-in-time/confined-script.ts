@@ -4,6 +4,10 @@
  * The script ends when the agent does.
  */
 import { toolOptions } from '../../command.ts';
+import { isRootless } from '../../rootless.ts';
+
+/** A user namespace may not separate a directory from the mounts below it, such as /usr/lib/wsl. */
+const bindPrograms = isRootless ? '--rbind' : '--bind';
 
 /** Sets up the confined root. `pivot_root` also releases the node's other mounts, so a long copy does not hold them. */
 const confine = `
@@ -12,12 +16,12 @@ mount -t tmpfs -o mode=0700,size=1m tmpfs "$root"
 cd "$root"
 for name in usr bin sbin lib lib64; do
   if [ -L /$name ]; then ln -s "$(readlink /$name)" $name
-  elif [ -d /$name ]; then mkdir $name; mount --bind -o ro /$name $name; fi
+  elif [ -d /$name ]; then mkdir $name; mount ${bindPrograms} -o ro,nodev,nosuid /$name $name; fi
 done
 mkdir source work old proc
 mount -t proc proc proc
-mount --bind -o ro,nodev "$source" source
-mount --bind -o nodev "$work" work
+mount --bind -o ro,nodev,nosuid "$source" source
+mount --bind -o nodev,nosuid "$work" work
 pivot_root . old
 umount -n -l /old /proc
 exec sh -euc "$script"`;

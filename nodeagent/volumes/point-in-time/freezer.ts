@@ -1,21 +1,34 @@
 /**
- * Pauses tasks with the cgroup freezer.
+ * Pauses tasks with the cgroup freezer, or with SIGSTOP if they have no cgroup.
  *
  * Invariant: a frozen task always thaws. A small shell process freezes the tasks, and thaws them when its input
  * closes or its time is up. The input also closes if the agent is killed.
  */
+
+import { readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../lib/clock.ts';
+import { tryOrUndefined } from '../../../lib/errors.ts';
 import { poll } from '../../../lib/poll.ts';
+import { procStatSync } from '../../../lib/proc-stat.ts';
+import { readIfExists } from '../../cgroup/cgroup-files.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { toolOptions } from '../../command.ts';
+import { signalProcess } from '../../runtime/process-id.ts';
 
-/** Freezes the cgroups, and thaws them when its input closes. Fails if its timeout made the tasks resume early. */
+/** A task's cgroup, or the processes of a task without one. */
+export type TaskFreezer = Freezer | { processes(): number[] };
+
+/**
+ * Freezes the cgroups, and thaws them when its input closes. It then also continues the processes whose IDs it has read,
+ * youngest first, so that a shell does not notice that its child was stopped. Fails if its timeout made the tasks resume early.
+ */
 const script = `
 trap '' HUP INT TERM PIPE
 seconds=$1 frozen=$2 thawed=$3; shift 3
 for file; do echo "$frozen" >"$file"; done
-timeout -s KILL "$seconds" cat; status=$?
+pids=$(timeout -s KILL "$seconds" cat); status=$?
+[ -z "$pids" ] || kill -CONT $(echo "$pids" | sort -run)
 for file; do echo "$thawed" >"$file"; done
 exit $status`;
 
@@ -26,7 +39,7 @@ export class PauseTooLong extends Error {
 }
 
 export interface Pause {
-  freezers: readonly Freezer[];
+  freezers: readonly TaskFreezer[];
   maxSeconds: number;
   clock: Clock;
 }
@@ -40,14 +53,26 @@ export async function whileFrozen(
   work: (thawed: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const thawed = new AbortController();
-  const [first] = freezers;
-  if (!first) return work(thawed.signal);
+  if (freezers.length === 0) return work(thawed.signal);
+  const groups = freezers.filter((freezer) => 'file' in freezer);
+  const [first] = groups;
   const { execa } = await import('execa');
-  const args = [`${maxSeconds}`, first.frozen, first.thawed, ...freezers.map(({ file }) => file)];
+  const args = [`${maxSeconds}`, first?.frozen ?? '', first?.thawed ?? '', ...groups.map(({ file }) => file)];
   const holder = execa('sh', ['-c', script, 'gantry-freezer', ...args], { ...toolOptions, detached: true });
   const ended = holder.finally(() => thawed.abort());
+  const stop = (pids: readonly number[]): boolean => {
+    const running = pids.filter((pid) => !isStopped(pid));
+    for (const pid of running) {
+      holder.stdin.write(`${pid}\n`);
+      signalProcess(pid, 'STOP');
+    }
+    return running.every(awaitsVfork);
+  };
+  // A process can fork between the listing and its stop, so only a second listing shows that none is left.
+  const isFrozen = (freezer: TaskFreezer): boolean =>
+    'file' in freezer ? freezer.isFrozen() : stop(freezer.processes()) && stop(freezer.processes());
   const failure = await (async () => {
-    const areFrozen = (): boolean => thawed.signal.aborted || freezers.every((freezer) => freezer.isFrozen());
+    const areFrozen = (): boolean => thawed.signal.aborted || freezers.every(isFrozen);
     await poll(areFrozen, { clock, intervalMs: pollMs });
     thawed.signal.throwIfAborted();
     await work(thawed.signal);
@@ -63,6 +88,19 @@ export async function whileFrozen(
 }
 
 /** Thaws cgroups whose freezing process may have been killed. A cgroup that no longer exists is skipped. */
-export async function thaw(freezers: readonly Freezer[]): Promise<void> {
-  for (const { file, thawed } of freezers) await writeFile(file, thawed, { flag: 'r+' }).catch(() => {});
+export async function thaw(freezers: readonly TaskFreezer[]): Promise<void> {
+  for (const freezer of freezers)
+    if ('file' in freezer) await writeFile(freezer.file, freezer.thawed, { flag: 'r+' }).catch(() => {});
+    else for (const pid of freezer.processes().filter(isStopped).reverse()) signalProcess(pid, 'CONT');
+}
+
+/** A process that waits in vfork(2) cannot stop, but cannot run either while its child is stopped. */
+function awaitsVfork(pid: number): boolean {
+  return /kernel_clone|vfork/.test(readIfExists(`/proc/${pid}/wchan`));
+}
+
+/** Reports whether every thread of a process has stopped or exited. */
+function isStopped(pid: number): boolean {
+  const threads = tryOrUndefined(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+  return threads.every((thread) => /[TtZX]/.test(procStatSync(Number(thread))?.state ?? 'X'));
 }

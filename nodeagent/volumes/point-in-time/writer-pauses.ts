@@ -10,13 +10,12 @@ import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { poll } from '../../../lib/poll.ts';
-import type { Freezer } from '../../cgroup/control-groups.ts';
 import { liveCid, type TaskRecord } from '../../task/task-record.ts';
-import { thaw, whileFrozen } from './freezer.ts';
+import { type TaskFreezer, thaw, whileFrozen } from './freezer.ts';
 
 export interface WriterPausesOptions {
   records: () => readonly TaskRecord[];
-  freezerOf: (record: TaskRecord) => Freezer;
+  freezerOf: (record: TaskRecord) => TaskFreezer;
   clock: Clock;
 }
 

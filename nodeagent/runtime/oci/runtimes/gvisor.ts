@@ -14,6 +14,7 @@ import { shellQuoted } from '../../../../lib/shell-quote.ts';
 import type { BoundedOutcome } from '../../../bounded-command.ts';
 import { readIfExists } from '../../../cgroup/cgroup-files.ts';
 import { tryCommand } from '../../../command.ts';
+import { isRootless } from '../../../rootless.ts';
 import { tryStartCommand } from '../../../start-command.ts';
 import { type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
@@ -36,6 +37,7 @@ export const gvisor: RuntimeType = {
   hasOwnKernel: true,
   takesAddresses: usesNetstack,
   async nodeProblem({ name, path }, { hasTaskNetworks }) {
+    if (isRootless) return 'gVisor needs a node that runs as root';
     if (!hasTaskNetworks) return 'gVisor needs task networks; set --task-cidr';
     const { exitCode, stdout: version } = await tryStartCommand(path, ['--version']);
     if (exitCode !== 0) return `${path} --version failed`;

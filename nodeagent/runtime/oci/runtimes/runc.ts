@@ -10,8 +10,10 @@ import { isRunning, type ProcessId, signalProcess } from '../../process-id.ts';
 import type { ContainerSpec, ContainerStartFailure } from '../../runtime.ts';
 import { configJson } from '../config-json.ts';
 import { containerProcesses } from '../container-processes.ts';
+import type { Mount } from '../device-edits.ts';
 import { type ExecCommandLine, type ExecParams, runtimeExec } from '../exec-command-line.ts';
 import { readExecFifo } from '../exec-fifo.ts';
+import { rootlessMounts } from '../rootless-mounts.ts';
 import {
   type ConfigInputs,
   type OciContainer,
@@ -52,7 +54,11 @@ export class Runc extends RuntimeProgram {
     { holderPid, ...inputs }: ConfigInputs,
   ): Promise<object> {
     const processes = holderPid === undefined ? {} : { processesOf: holderPid };
-    return configJson({ ...spec, ...processes }, { ...inputs, needsIdMappings: await this.wantsJoinedIds() });
+    const config = configJson(
+      { ...spec, ...processes },
+      { ...inputs, needsIdMappings: await this.wantsJoinedIds() },
+    ) as { mounts: Mount[] };
+    return inputs.host.isRootless ? { ...config, mounts: rootlessMounts(config.mounts, spec) } : config;
   }
 
   async run(
