@@ -3,16 +3,20 @@
  * have exited first. The teardown is idempotent. The agent's on-disk task records are retained and marked as
  * stopped, so that a later agent can resume from them.
  */
+
+import { access, constants } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { systemClock } from '../lib/clock.ts';
 import { silentLogger } from '../lib/logger.ts';
 import { poll } from '../lib/poll.ts';
+import { succeeds } from '../lib/succeeds.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
 import { endGuard } from './fence/guard.ts';
 import { withdrawLogs } from './logs/pod-logs.ts';
 import { removeNodeNetwork } from './network/remove-network.ts';
 import { unmountTaskNetworks } from './network/task-networks.ts';
+import { isRootless } from './rootless.ts';
 import { knownContainerd } from './runtime/cri/containerd-files.ts';
 import { OciRuntime } from './runtime/oci/oci-runtime.ts';
 import type { Runtime } from './runtime/runtime.ts';
@@ -63,6 +67,8 @@ export async function destroyNode({
 export async function removeCgroup(path: string): Promise<void> {
   const cgroups = await detectCgroups();
   if (!cgroups || process.getuid?.() !== 0) return;
+  // A cgroup that a rootless node cannot write to belongs to another cluster of the same name.
+  if (isRootless && !(await succeeds(access(cgroups.directory(path), constants.W_OK)))) return;
   await cgroups.killAll(path);
   await cgroups.remove(path);
   const parent = dirname(path);

@@ -41,6 +41,11 @@ export function readFields<N extends string>(path: string, names: readonly N[]):
   return fields;
 }
 
+/** Returns the cgroup v2 path in the text of /proc/PID/cgroup. */
+export function unifiedCgroupIn(text: string): string {
+  return /^0::(.+)$/m.exec(text)?.[1] ?? '/';
+}
+
 export function readIfExists(path: string): string {
   try {
     return readFileSync(path, 'utf8');

@@ -8,7 +8,7 @@ import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { userRangeOf } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 
-export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
+export const networkHook: StartHook = async ({ driver, node, record, spec, tasks }) => {
   const {
     containers,
     initContainers = [],
@@ -17,10 +17,15 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     offline = false,
   } = record.task.spec;
   if (hostNetwork) return undefined;
+  if (!node.networks && driver === 'unconfined')
+    return {
+      reason: 'NetworkNotReady',
+      message: `the task needs a network of its own (hostNetwork: false), but node ${node.name} runs tasks as plain processes; ${node.sharedMachine ? "run 'gantry down', and then 'gantry up' as root or after following the advice that it prints" : `the condition Unconfined in 'gantry describe node ${node.name}' says why it cannot run containers`}`,
+    };
   if (!node.networks)
     return {
       reason: 'NetworkNotReady',
-      message: `the task sets hostNetwork: false, but node ${node.name} cannot give tasks their own IP addresses; run its agent with --task-cidr and the oci or cri driver; an external containerd (--cri-endpoint) does not support task IP addresses`,
+      message: `the task sets hostNetwork: false, but node ${node.name} cannot give tasks their own IP addresses; run its agent with --task-cidr; an external containerd (--cri-endpoint) does not support task IP addresses`,
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;

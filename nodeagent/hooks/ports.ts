@@ -19,10 +19,17 @@ export const portsHook: StartHook = async ({ container, node, record }) => {
     const error = await bindError(port);
     if (error === undefined) continue;
     const number = hostPortOf(port);
+    if (error === 'EACCES')
+      return {
+        reason: 'CreateContainerConfigError',
+        message: `permission to listen on port ${number}/${port.protocol} is denied, because node ${node.name} runs without root in the machine's network; use a port above 1023, or allow this one with 'sudo sysctl net.ipv4.ip_unprivileged_port_start=${number}'`,
+      };
+    const messages: Record<string, string> = {
+      EADDRNOTAVAIL: `hostIP ${port.hostIP} is not an address of node ${node.name}`,
+      EADDRINUSE: `port ${number}/${port.protocol} is already in use by another process on node ${node.name}`,
+    };
     const message =
-      error === 'EADDRNOTAVAIL'
-        ? `hostIP ${port.hostIP} is not an address of node ${node.name}`
-        : `port ${number}/${port.protocol} is already in use by another process on node ${node.name}`;
+      messages[error] ?? `cannot listen on port ${number}/${port.protocol} of node ${node.name}: ${error}`;
     return { reason: 'PortInUse', message, isFinal: isDynamicHostPort(number) };
   }
   return undefined;

@@ -3,6 +3,7 @@ import { mkdtemp, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sha256 } from '../../api/registry/digests.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
+import { highestId, isRootless } from '../rootless.ts';
 import { runStartCommand } from '../start-command.ts';
 import { compressionOf, decompressedBytes } from './compression.ts';
 import { requireSpace, timeoutFor } from './disk-space.ts';
@@ -24,7 +25,16 @@ export async function applyLayers(
   layers: readonly Layer[],
   { directory, scratch, rootfs }: UnpackTarget,
 ): Promise<UnpackedSize> {
-  const size = await checkLayers(layers.map(({ digest }) => ({ digest, path: blobPath(directory, digest) })));
+  const unmapped = new Set<number>();
+  const size = await checkLayers(
+    layers.map(({ digest }) => ({ digest, path: blobPath(directory, digest) })),
+    {
+      onEntry({ header }) {
+        const { uid = header.uid, gid = header.gid } = (header.pax ?? {}) as { uid?: string; gid?: string };
+        for (const id of [Number(uid), Number(gid)]) if (isRootless && id > highestId) unmapped.add(id);
+      },
+    },
+  );
   await requireSpace(directory, size.bytes);
   const layout = await mkdtemp(join(scratch, 'layout-'));
   const readable = await readableLayers(directory, layers, layout);
@@ -43,7 +53,7 @@ export async function applyLayers(
   await linkLayout(directory, layout, { manifest, own: readable.files.set(config.digest, configFile) });
   // When not running as root, unpack all files as owned by the current user.
   const isRoot = process.getuid?.() === 0;
-  const owners = isRoot ? [] : ['--rootless'];
+  const owners = isRoot ? ownerFlags(unmapped) : ['--rootless'];
   await runStartCommand('umoci', ['raw', 'unpack', ...owners, '--image', `${layout}:image`, rootfs], {
     timeoutMs: timeoutFor(size.bytes),
   });
@@ -51,6 +61,14 @@ export async function applyLayers(
   if (isRoot)
     await runStartCommand('find', [rootfs, '-type', 'b,c', '-delete'], { timeoutMs: timeoutFor(size.bytes) });
   return size;
+}
+
+/** Gives the user `nobody` the files whose owners a rootless node lacks. A user namespace shows such files that way too. */
+function ownerFlags(unmapped: ReadonlySet<number>): string[] {
+  if (unmapped.size === 0) return [];
+  const nobody = Math.min(65_534, highestId);
+  const ranges = [`0:0:${highestId + 1}`, ...[...unmapped].map((id) => `${id}:${nobody}:1`)];
+  return ranges.flatMap((range) => [`--uid-map=${range}`, `--gid-map=${range}`]);
 }
 
 /**

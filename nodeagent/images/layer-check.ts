@@ -10,6 +10,7 @@
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 import { type ArchiveEntry, isFile } from '../../lib/archive/entry.ts';
+import type { TarEntry } from '../../lib/archive/tar-reader.ts';
 import { decompressedBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 
@@ -31,7 +32,7 @@ export const entryBytes = 512;
 /** Validates the layers and returns their size. Throws ApiError BadRequest. */
 export async function checkLayers(
   layers: readonly (Pick<Descriptor, 'digest'> & { path: string })[],
-  { limits = defaultLimits }: { limits?: LayerLimits } = {},
+  { limits = defaultLimits, onEntry }: { limits?: LayerLimits; onEntry?: (entry: TarEntry) => void } = {},
 ): Promise<UnpackedSize> {
   const { readTar } = await import('../../lib/archive/tar-reader.ts');
   let [bytes, entries] = [0, 0];
@@ -42,6 +43,7 @@ export async function checkLayers(
         if (problem !== undefined) throw refused(`${JSON.stringify(entry.path)} ${problem}`);
         bytes += entryBytes + (isFile(entry) ? entry.size : 0);
         entries++;
+        onEntry?.(entry);
         requireWithinLimits({ bytes, entries }, limits);
       }
     } catch (error) {

@@ -4,8 +4,10 @@
  * client on the same node need not be masqueraded (service-table.ts).
  */
 import { tryOrUndefined } from '../../lib/errors.ts';
+import { isRootless } from '../rootless.ts';
 import { runStartCommand, tryStartCommand } from '../start-command.ts';
-import { familySyntax } from './ip-family.ts';
+import type { CniResult } from './cni.ts';
+import { familySyntax, ofFamily } from './ip-family.ts';
 import { routedMark, taskBridge } from './service-table.ts';
 
 /** Earlier versions installed the table only for network policies. It keeps their name, so that it replaces theirs. */
@@ -35,6 +37,25 @@ export class LocalRouting {
   }
 }
 
+/**
+ * Makes a task send the traffic for its neighbours to the node. Recent kernels forbid rules that rewrite packets in a
+ * user namespace, so the table of a rootless node only drops the packets of a task that bypasses these routes.
+ */
+export async function routeThroughNode(
+  namespace: string,
+  { ips = [] }: CniResult,
+  taskRanges: readonly string[],
+): Promise<void> {
+  const routes = ips.flatMap(({ gateway = '' }) =>
+    ofFamily(taskRanges, familySyntax(gateway).family).map(
+      // The metrics are those of the kernel's own routes to the range.
+      (range) =>
+        `route replace ${gateway} dev eth0\nroute replace ${range} via ${gateway} metric ${range.includes(':') ? 256 : 0}\n`,
+    ),
+  );
+  await runStartCommand('nsenter', [`--net=${namespace}`, 'ip', '-batch', '-'], { input: routes.join('') });
+}
+
 /** Removes the table. Idempotent. */
 export async function removeLocalRouting(): Promise<void> {
   await tryStartCommand('nft', ['delete', 'table', ...table]);
@@ -43,6 +64,7 @@ export async function removeLocalRouting(): Promise<void> {
 /** Renders the table, which addresses each packet between two tasks to the bridge's own MAC address. */
 function bridgeTable(mac: string, taskRanges: readonly string[]): string {
   const name = table.join(' ');
+  const direct = isRootless ? 'drop' : `ether daddr set ${mac} meta pkttype set host`;
   return [
     `add table ${name}`,
     `delete table ${name}`,
@@ -56,7 +78,7 @@ function bridgeTable(mac: string, taskRanges: readonly string[]): string {
       return [
         // Neighbor discovery stops working if its packets are routed.
         ...(family === 6 ? [`add rule ${name} prerouting ${findingNeighbours} accept`] : []),
-        `add rule ${name} prerouting meta pkttype other ${nft} saddr ${range} ${nft} daddr ${range} ether daddr set ${mac} meta pkttype set host`,
+        `add rule ${name} prerouting meta pkttype other ${nft} saddr ${range} ${nft} daddr ${range} ${direct}`,
         `add rule ${name} output ${nft} daddr ${range} ${family === 6 ? 'icmpv6 type nd-redirect' : 'icmp type redirect'} drop`,
       ];
     }),

@@ -23,11 +23,12 @@ import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { makeNamespace } from '../namespaces.ts';
-import { pingForAll } from '../rootless.ts';
+import { isRootless, pingForAll } from '../rootless.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, familySyntax } from './ip-family.ts';
+import { routeThroughNode } from './local-routing.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
 
@@ -210,6 +211,7 @@ export class TaskNetworks {
       throw new ApiError('ServiceUnavailable', 'the node has not been allocated a pod CIDR yet');
     const config = { ...this.#bridge(subnets), ipMasq: !masquerades() };
     const result = (await runPlugin(callOf('ADD', uid, path), config)) ?? {};
+    if (isRootless) await routeThroughNode(path, result, subnets);
     for (const link of linksOf(result)) await this.#options.onLink?.(link);
     const mappings = ports.flatMap(mappingOf);
     if (mappings.length > 0)

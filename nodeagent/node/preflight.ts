@@ -2,13 +2,16 @@
  * Tests which container driver works on this machine, and explains the result in a human-readable message.
  */
 import { access, constants, mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { succeeds } from '../../lib/succeeds.ts';
+import { readIfExists, unifiedCgroupIn } from '../cgroup/cgroup-files.ts';
 import { type Cgroups, detectCgroups } from '../cgroup/cgroups.ts';
 import { toolEnvironment, tryCommand } from '../command.ts';
 import { isRootless, overlayAttributes } from '../rootless.ts';
 import { idMappingProblem } from '../runtime/oci/id-mapping.ts';
+import { isAtOrBelow } from '../runtime/oci/node-files.ts';
 import { rootlessProblem } from '../runtime/rootless-container.ts';
 import type { DriverName } from '../runtime/runtime.ts';
 import { removeTaskDirectory } from '../volumes/task-directory.ts';
@@ -81,17 +84,23 @@ export async function preflight(wanted: DriverChoice, options: PreflightOptions)
 async function openCgroups(cgroupParent: string): Promise<{ cgroups?: Cgroups; cgroupProblem?: string }> {
   const cgroups = await detectCgroups();
   if (!cgroups) return { cgroupProblem: 'no cgroup file system is mounted at /sys/fs/cgroup' };
+  if (isRootless && cgroups.version === 1)
+    return { cgroupProblem: 'only cgroup v2 can be used without root, but this machine has cgroup v1' };
+  if (isRootless && !(await mayMoveTo(cgroupParent, cgroups)))
+    return { cgroupProblem: 'the agent does not run in a delegated cgroup' };
   try {
     await cgroups.create(cgroupParent);
     return { cgroups };
   } catch (error) {
-    return {
-      cgroupProblem:
-        isRootless && cgroups.version === 1
-          ? 'limits without root need cgroup v2, but this machine uses cgroup v1'
-          : `${isRootless ? 'no cgroup is delegated to the agent' : 'failed to create a cgroup'}: ${messageOf(error)}`,
-    };
+    return { cgroupProblem: `failed to create a cgroup: ${messageOf(error)}` };
   }
+}
+
+/** In cgroup v2, moving a process requires write access to the common ancestor of its old and new cgroups. */
+function mayMoveTo(path: string, cgroups: Cgroups): Promise<boolean> {
+  let ancestor = unifiedCgroupIn(readIfExists('/proc/self/cgroup'));
+  while (!isAtOrBelow(path, ancestor) && ancestor !== '/') ancestor = dirname(ancestor);
+  return succeeds(access(join(cgroups.directory(ancestor), 'cgroup.procs'), constants.W_OK));
 }
 
 /** Returns why tasks cannot have user IDs of their own. */

@@ -22,6 +22,15 @@ const isError = (line: string): boolean =>
 export const isLookupError = (text: string): boolean => lookupError.test(text);
 export const isNetworkError = (text: string): boolean => lookupError.test(text) || connectError.test(text);
 
+/** Reports whether a line says that the program may not listen on a port, as opposed to a Unix socket. */
+export function isDeniedPort(line: string): boolean {
+  return (
+    /\b(bind|listen)\b/i.test(line) &&
+    /permission denied|EACCES/i.test(line) &&
+    !/unix|\.sock\b|mount/i.test(line)
+  );
+}
+
 /** Returns the last few errors, newest first, each with its continuation lines but without stack frames. */
 export function errorsIn(log: readonly string[]): string[] {
   const records: string[][] = [];

@@ -11,7 +11,7 @@ import { programFailures } from './causes/tasks.ts';
 import type { Trace } from './causes/trace.ts';
 import type { Details } from './details.ts';
 import type { Remedy } from './diagnosis.ts';
-import { excerptOf } from './log-errors.ts';
+import { excerptOf, isDeniedPort } from './log-errors.ts';
 import type { ObjectGraph } from './object-graph.ts';
 import type { PendingTaskExplanation } from './task-why.ts';
 
@@ -27,6 +27,12 @@ export function refineCause(
   if (!cause || !programFailures.includes(cause.reason)) return cause;
   const log = excerptOf(graph.logOf(root));
   if (log.length === 0) return { ...cause, inspect: new Remedies(root, graph).describe() };
+  if (root.spec.hostNetwork !== false && log.some(isDeniedPort))
+    return {
+      ...cause,
+      isSymptom: false,
+      message: `${cause.message}; its log says that it may not listen on a port: the task uses the network of node ${root.spec.nodeName}, where ports below 1024 need the machine's root user; use a higher port, or run 'sudo sysctl net.ipv4.ip_unprivileged_port_start=80' there`,
+    };
   // Look for a port conflict in the log, because the scheduler cannot prevent one on a port that is not declared.
   if (
     root.spec.hostNetwork === false ||
