@@ -71,6 +71,7 @@ const cachedPrograms = {
   'scheduler/main': 'scheduler',
   'nodeagent/main': 'nodeagent',
   'cluster/supervisor-main': 'local-supervisor',
+  'cluster/host-ports/main': 'host-ports',
   'cluster/machines/main': 'machine-supervisor',
 };
 

@@ -63,6 +63,9 @@ class ClusterLogin(IdentityProvider):
 
     def get_user_cookie(self, handler):
         # Browsers count all notebooks of the domain as one site, and send the cookie with each other's requests.
-        if handler.request.headers.get("Origin", "https://" + HOST) != "https://" + HOST:
+        # The ingress of a local cluster may be on another port than 443.
+        _, colon, port = handler.request.host.partition(":")
+        origins = ("https://" + HOST, "https://" + HOST + colon + port)
+        if handler.request.headers.get("Origin", origins[0]) not in origins:
             return None
         return super().get_user_cookie(handler)

@@ -1,4 +1,5 @@
 /** `gantry app create`, `sync`, `rollback` and `delete`. */
+
 import { currentRelease, releaseName, templateOf } from '../../api/kinds/applications/application-state.ts';
 import type { Application } from '../../api/kinds/resources.ts';
 import { isProblem } from '../../api/meta/health.ts';
@@ -13,6 +14,7 @@ import { parseAssignments } from '../../operations/apps/templates/parameters.ts'
 import { createFromTemplate, releaseTemplate } from '../../operations/apps/templates/release-template.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { allLocalUrls, applicationUrls, localUrlsOf } from '../output/local-urls.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 import { appAccess } from './app-context.ts';
 
@@ -103,15 +105,20 @@ async function syncAndReport(context: CommandContext, access: AppAccess, wait: W
   return report(context, access, await waitForRequest(access, await requestSync(access), wait));
 }
 
-async function report({ io }: CommandContext, access: AppAccess, application: Application): Promise<number> {
+async function report(context: CommandContext, access: AppAccess, application: Application): Promise<number> {
+  const { io } = context;
   const release = currentRelease(application.status)!;
   for (const warning of release.warnings ?? []) printServerWarning(io, warning);
+  const members = (application.status.objects ?? []).map(({ apiVersion, kind, ...metadata }) => ({
+    apiVersion,
+    kind,
+    metadata,
+  }));
+  // Wait for the ports of a new Ingress or route.
+  await localUrlsOf(context, members);
+  const urls = applicationUrls(application, await allLocalUrls(context));
   const verb = release.phase === 'Applied' && release.template ? 'is starting' : 'runs';
-  access.onProgress(
-    [`application/${access.name} ${verb} ${releaseName(release)}`, ...(application.status.urls ?? [])].join(
-      '\n  ',
-    ),
-  );
+  access.onProgress([`application/${access.name} ${verb} ${releaseName(release)}`, ...urls].join('\n  '));
   if (release.notes) access.onProgress(`\n${release.notes}`);
   const health = await healthReader(access.client, access.clock.now())(application);
   if (health && isProblem(health))

@@ -1,4 +1,5 @@
 /** `gantry app list`, `history` and `key`. */
+
 import { ageKeySecrets, previewNameAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Release } from '../../api/kinds/applications/application-shapes.ts';
 import {
@@ -17,6 +18,7 @@ import { ensureRecipient } from '../../operations/apps/age-keys.ts';
 import { readApplication } from '../../operations/apps/app-access.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import type { CommandFunction } from '../command.ts';
+import { allLocalUrls, applicationUrls } from '../output/local-urls.ts';
 import { appAccess } from './app-context.ts';
 
 export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
@@ -28,6 +30,7 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
   const { client, namespace } = await context.session();
   const { items } = await client.list(Application, allNamespaces ? {} : { namespace });
   const readHealth = healthReader(client, clock.now());
+  const local = await allLocalUrls(context);
   const rows: string[][] = [];
   const notes: string[] = [];
   for (const item of items) {
@@ -52,7 +55,7 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
       const health =
         application &&
         (await readHealth({ ...application, apiVersion: Application.apiVersion, kind: Application.kind }));
-      const { release, urls = [], drift = [] } = application?.status ?? {};
+      const { release, drift = [] } = application?.status ?? {};
       const commit = application && currentRelease(application.status)?.commit;
       rows.push([
         name,
@@ -60,7 +63,7 @@ export const listApps: CommandFunction<{ allNamespaces?: boolean }> = async (
         String(release ?? '-'),
         shortCommit(commit ?? '-'),
         health?.state ?? 'Progressing',
-        urls.join(','),
+        application ? applicationUrls(application, local).join(',') : '',
       ]);
       const why = health ? !isWorking(health) && health.message : message;
       notes.push(

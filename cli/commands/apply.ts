@@ -101,7 +101,13 @@ async function applyManifests(
   if (format.type !== 'table' && applied.length > 0)
     await printObjects(io, applied, { format, single: applied.length === 1 });
   if (!follow || dryRun !== 'none') return code;
-  return Math.max(code, await follow(context, client, { applied, deadlineMs }));
+  const outcome = Math.max(code, await follow(context, client, { applied, deadlineMs }));
+  if (outcome === 0 && format.type === 'table')
+    await (await import('../output/local-urls.ts')).printLocalUrls(
+      context,
+      applied.map(({ object }) => object),
+    );
+  return outcome;
 }
 
 function settingsOf(options: ApplyOptions): ApplySettings {

@@ -5,6 +5,7 @@ import { packageRoot } from '../../cluster/host/package-root.ts';
 import { createViewer } from '../../dashboard/server/viewer.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
+import { allLocalUrls } from '../output/local-urls.ts';
 
 export interface DashboardFlags {
   port: string;
@@ -16,5 +17,6 @@ export const dashboard: CommandFunction<DashboardFlags> = async (context, _args,
   const viewer = createViewer(await context.session(), context);
   const { dashboard: serve } = await import('../../dashboard/server/local-dashboard.ts');
   const files = join(packageRoot, 'dist/web');
-  return serve({ ...viewer, files, port: Number(port), signal: context.signal }, context.io);
+  const localUrls = async (): Promise<string[]> => (await allLocalUrls(context)).flatMap(({ urls }) => urls);
+  return serve({ ...viewer, localUrls, files, port: Number(port), signal: context.signal }, context.io);
 };

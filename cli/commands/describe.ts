@@ -1,7 +1,9 @@
 /** `gantry describe`: prints the details of objects, followed by their events. */
 
+import { isKind } from '../../api/kinds/health/related.ts';
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
+  Application,
   type CronJob,
   type CronWorkflow,
   EndpointSlice,
@@ -22,6 +24,7 @@ import {
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
+import type { LocalUrls } from '../../cluster/local/host-ports/local-urls.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { healthReader } from '../../operations/objects/health-reader.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
@@ -43,6 +46,7 @@ import { describeService } from '../describe/service.ts';
 import { describeTask } from '../describe/task.ts';
 import { describeCronWorkflow, describeWorkflow, describeWorkflowTemplate } from '../describe/workflow.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
+import { allLocalUrls, applicationUrls } from '../output/local-urls.ts';
 import type { Session } from '../session.ts';
 
 export interface DescribeOptions {
@@ -51,12 +55,10 @@ export interface DescribeOptions {
   showEvents: boolean;
 }
 
-export const describe: CommandFunction<DescribeOptions> = async (
-  { io, clock, session: connect },
-  args,
-  options,
-) => {
-  const session = await connect();
+export const describe: CommandFunction<DescribeOptions> = async (context, args, options) => {
+  const { io, clock } = context;
+  const session = await context.session();
+  const local = await allLocalUrls(context);
   const targets = await parseTargets(args, session.discovery);
   let code: number = exitCodes.ok;
   let shown = 0;
@@ -68,6 +70,7 @@ export const describe: CommandFunction<DescribeOptions> = async (
           const entries = await describeObject(session, object, {
             nowMs: clock.now(),
             events: options.showEvents,
+            local,
           });
           const text = formatOutline(withHealth(entries, await readHealth(object), clock.now()));
           io.out(printable(`${shown++ > 0 ? '\n\n' : ''}${text}`, io));
@@ -94,13 +97,24 @@ function queriesOf({ resource, names }: Target, session: Session, options: Descr
 async function describeObject(
   session: Session,
   object: AnyObject,
-  { nowMs, events }: { nowMs: number; events: boolean },
+  { nowMs, events, local }: { nowMs: number; events: boolean; local: readonly LocalUrls[] },
 ): Promise<Entry[]> {
   const [entries, happened] = await Promise.all([
     bodyOf(session, object, nowMs),
     events ? eventsOf(session, object) : undefined,
   ]);
-  return happened === undefined ? entries : [...entries, ...eventEntries(happened, nowMs)];
+  return [...entries, ...urlEntries(object, local), ...(happened ? eventEntries(happened, nowMs) : [])];
+}
+
+function urlEntries(object: AnyObject, local: readonly LocalUrls[]): Entry[] {
+  if (local.length === 0) return [];
+  const { namespace, name } = object.metadata;
+  const urls = isKind(object, Application)
+    ? applicationUrls(object, local).filter((url) => local.some((entry) => entry.urls.includes(url)))
+    : local.find(
+        (entry) => entry.kind === object.kind && entry.namespace === namespace && entry.name === name,
+      )?.urls;
+  return urls?.length ? [{ key: 'Local URLs', value: urls }] : [];
 }
 
 async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Promise<Entry[]> {

@@ -6,7 +6,7 @@ import { hostPortsAnnotation, parseHostPorts } from '../../api/kinds/services/ho
 import { ApiError } from '../../api/meta/api-error.ts';
 import { nodePlaces } from '../../cluster/local/cluster-home.ts';
 import { conflicts, type PortState, readPortStates } from '../../cluster/local/host-ports/port-states.ts';
-import { awaitHostPorts, checkHostPort, enableHostPorts } from '../../cluster/local/host-ports/publish.ts';
+import { awaitHostPorts, checkHostPort } from '../../cluster/local/host-ports/publish.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Value } from '../../operations/compose/file/value.ts';
 import { listProjectObjects } from '../../operations/compose/live-objects.ts';
@@ -17,7 +17,7 @@ import type { LocalTarget } from './local-target.ts';
 
 type WantedPort = PortState & { at: Value };
 
-/** Throws if the project cannot run on this machine. Otherwise starts the process that will forward its ports. */
+/** Throws if the project cannot run on this machine. */
 export async function checkMachine(
   context: CommandContext,
   conversion: Conversion,
@@ -28,7 +28,6 @@ export async function checkMachine(
       'BadRequest',
       "the services of a Compose file need their own addresses and DNS, which this local cluster lacks; run 'gantry up' as root on Linux",
     );
-  const { clock } = context;
   const session = await context.session();
   const ports = wantedPorts(conversion, session.namespace);
   if (ports.length === 0 || !record.serviceRange) return;
@@ -46,7 +45,6 @@ export async function checkMachine(
     const problem = await checkHostPort(wanted, { states, isOwn });
     if (problem) throw at.error(`${problem}; free it, or publish another port`);
   }
-  await enableHostPorts(home, clock);
 }
 
 /**

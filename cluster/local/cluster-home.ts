@@ -122,8 +122,6 @@ export interface ClusterRecord extends ApiServerSettings {
    * earlier versions.
    */
   simulated?: number;
-  /** Whether the process that forwards ports of the machine to Services runs. The first published port sets this. */
-  hostPorts?: boolean;
   /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
 }

@@ -97,7 +97,7 @@ export function componentsOf(
         ),
       ),
     ...(simulated ? [toComponent(simulatedNodesProgram(home))] : []),
-    ...(record.hostPorts || record.rootless ? [toComponent(hostPortsProgram(home, record, enter))] : []),
+    ...(record.bridge || record.rootless ? [toComponent(hostPortsProgram(home, record, enter))] : []),
   ].map((component) => ({ ...component, logFile: logFileOf(home, component.name) }));
 }
 

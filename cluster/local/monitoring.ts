@@ -2,6 +2,7 @@
  * Implements `gantry up --monitoring`, which runs Prometheus and Alertmanager as jobs, with the configuration
  * and alerts from docs/examples/monitoring. The jobs run the binaries installed on the host.
  */
+
 import { constants } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { ConfigMap, EndpointSlice } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
+import type { LocalUrls } from './host-ports/local-urls.ts';
 
 const namespace = 'monitoring';
 const programs = ['prometheus', 'prometheus-alertmanager'];
@@ -58,10 +60,14 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
     ['prometheus.yml', 'rules.yml', 'alertmanager.yml'].map(read),
   );
   const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
-    .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
+    .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string; spec?: object }))
     // Skip the StatefulSet in the example monitoring manifests, because it would need to pull an image from a
     // registry. The objects in jobs.yaml take its place.
-    .filter(({ kind }) => kind !== 'StatefulSet');
+    .filter(({ kind }) => kind !== 'StatefulSet')
+    // A load balancer gets a port on localhost.
+    .map((each) =>
+      each.kind === 'Service' ? { ...each, spec: { ...each.spec, type: 'LoadBalancer' } } : each,
+    );
   const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
   const all = [
     { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } },
@@ -120,15 +126,20 @@ export function withKnownTargets(text: string, nodes: readonly string[]): string
 }
 
 /**
- * Returns the addresses of Prometheus and Alertmanager as one line each, such as `prometheus is at
- * http://10.200.3.11:9090`. Returns undefined until both have an endpoint.
+ * Returns the URLs of Prometheus and Alertmanager as one line each, such as `prometheus is at http://localhost:9090`.
+ * Returns undefined until both have an endpoint and a port on localhost.
  */
-export async function monitoringAddresses(client: Client): Promise<string | undefined> {
+export async function monitoringAddresses(
+  client: Client,
+  local: readonly LocalUrls[],
+): Promise<string | undefined> {
   const { items } = await client.list(EndpointSlice, { namespace });
   const lines = ['prometheus', 'alertmanager'].map((name) => {
     const slice = items.find(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
-    const address = slice?.endpoints?.[0]?.addresses[0];
-    return address && `${name} is at http://${address}:${slice?.ports?.[0]?.port}\n`;
+    const url = local.find(
+      (each) => each.kind === 'Service' && each.namespace === namespace && each.name === name,
+    )?.urls[0];
+    return slice?.endpoints?.[0] && url && `${name} is at ${url}\n`;
   });
   return lines.every(Boolean) ? lines.join('') : undefined;
 }

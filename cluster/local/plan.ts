@@ -83,7 +83,6 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     nodes: [...nodes, ...(known?.nodes.filter(({ machine }) => machine) ?? [])],
     ...(simulated > 0 ? { simulated } : {}),
     ...(mesosPort === undefined ? {} : { mesosPort }),
-    ...(known?.hostPorts ? { hostPorts: true } : {}),
   };
   // Validate the agent and API server flags before changing anything.
   for (const node of nodes) parseFlags(nodeProgram(home, record, node).args);

@@ -1,16 +1,29 @@
-/** Prints the summary at the end of `gantry up -f`: jobs, tasks, nodes, and suggested next commands. */
+/** Prints the summary at the end of `gantry up -f`: jobs, tasks, nodes, URLs, and suggested next commands. */
+
 import { existsSync } from 'node:fs';
+import { Gateway, HTTPRoute, Ingress, type Resource, Service } from '../../api/kinds/resources.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { clusterNameFlag } from '../cluster-names.ts';
 import type { Output } from '../output.ts';
 import type { ClusterHome } from './cluster-home.ts';
+import { awaitLocalUrls, urlParagraph } from './host-ports/local-urls.ts';
 import type { ObjectCommands } from './up-options.ts';
 
 export async function showApplied(
   applied: readonly string[],
-  { home, commands, output }: { home: ClusterHome; commands: ObjectCommands; output: Output },
+  client: Client,
+  {
+    home,
+    commands,
+    output,
+    clock,
+  }: { home: ClusterHome; clock: Clock; commands: ObjectCommands; output: Output },
 ): Promise<void> {
   output.out('\n');
   await commands.get(home.kubeconfigFile, 'jobs,tasks,nodes');
+  output.out(urlParagraph(await awaitLocalUrls(home, await entryPoints(applied, client), { clock })));
   // Shorten `job.gantry.dev/web` to `job/web`.
   const first = applied[0]?.replace('.gantry.dev/', '/') ?? 'nodes';
   // In a source checkout, the `gantry` script is in the current directory and not on the PATH, so suggest
@@ -23,4 +36,18 @@ export async function showApplied(
     `${gantry} down${clusterNameFlag(home.name)}`,
   ];
   output.out(`\nNext:  ${next.join('     ')}\n`);
+}
+
+/** Reads the applied objects that can have URLs. Their names are such as `ingress.networking.k8s.io/web`. */
+async function entryPoints(applied: readonly string[], client: Client): Promise<KubeObject[]> {
+  const lists = [Ingress, Gateway, HTTPRoute, Service].map(async (resource: Resource<KubeObject>) => {
+    const { apiVersion, group, kind } = resource;
+    const prefix = `${kind.toLowerCase()}${group && `.${group}`}/`;
+    if (!applied.some((name) => name.startsWith(prefix))) return [];
+    const { items } = await client.list(resource);
+    return items
+      .filter(({ metadata }) => applied.includes(prefix + metadata.name))
+      .map((item) => ({ ...item, apiVersion, kind }));
+  });
+  return (await Promise.all(lists)).flat();
 }

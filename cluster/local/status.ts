@@ -15,6 +15,7 @@ import { isAlive, type ProcessIdentity } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import { readComponents } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
+import { readLocalUrls, urlRows } from './host-ports/local-urls.ts';
 import { readPortStates } from './host-ports/port-states.ts';
 
 /** The timeout for each API request. */
@@ -76,7 +77,16 @@ async function showComponents(home: ClusterHome, record: ClusterRecord, output: 
       `\nscheduler: http://127.0.0.1:${record.schedulerMetricsPort}/metrics, /decisions, /healthz\n`,
     );
   if (record.mesosPort !== undefined) output.out(`\nMesos master: http://127.0.0.1:${record.mesosPort}\n`);
-  for (const { namespace, service, problem } of await readPortStates(home))
-    if (problem) output.out(`\nservice/${service} in namespace ${namespace} is not published: ${problem}\n`);
+  await showPublished(home, output);
   return Object.values(parts).every(isAlive) && supervisor !== undefined && isAlive(supervisor);
+}
+
+async function showPublished(home: ClusterHome, output: Output): Promise<void> {
+  const rows = urlRows(await readLocalUrls(home));
+  if (rows.length > 0) output.out(`\n${formatTable([['NAMESPACE', 'OBJECT', 'URL'], ...rows])}`);
+  const problems = (await readPortStates(home)).flatMap(({ namespace, service, automatic, problem }) => {
+    const subject = automatic === 'Ingress' ? 'the ingress' : `service/${service} in namespace ${namespace}`;
+    return problem ? `\n${subject} is not published: ${problem}\n` : [];
+  });
+  for (const problem of new Set(problems)) output.out(problem);
 }

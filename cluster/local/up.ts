@@ -45,6 +45,7 @@ import {
 } from './cluster-home.ts';
 import { runStep } from './cluster-steps.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
+import { readLocalUrls } from './host-ports/local-urls.ts';
 import { withClusterLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';
 import { monitoringAddresses, monitoringManifest, requireMonitoring } from './monitoring.ts';
@@ -143,11 +144,11 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
       note(names.join(' '));
       return names;
     }));
-  client.close();
   output.out(`cluster ${home.name} is up after ${steps.elapsedSeconds} s\n${watched}`);
   if (record.mesosPort !== undefined)
     output.out(`the Mesos master is at http://127.0.0.1:${record.mesosPort}\n`);
-  if (applied) await showApplied(applied, context);
+  if (applied) await showApplied(applied, client, context);
+  client.close();
   return 0;
 }
 
@@ -164,7 +165,7 @@ async function startMonitoring(
   await waitForJobs(client, await applyFiles([file], context), waiting);
   let addresses: string | undefined;
   await waitFor('monitoring', waiting, async () => {
-    addresses = await monitoringAddresses(client);
+    addresses = await monitoringAddresses(client, await readLocalUrls(context.home));
     return addresses === undefined ? 'monitoring' : undefined;
   });
   return addresses ?? '';

@@ -9,6 +9,7 @@
  *   GET  /why/<namespace>/job/<job>              the same for a job
  *   GET  /clusters, /clusters/<name>             member clusters, and the workloads of one (protocol/clusters.ts)
  *   GET  /catalog                                the templates of applications
+ *   GET  /local-urls                             the URLs of a local cluster on this machine
  *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
  *   POST /actions                                runs an action (response format: action-response.ts)
  *   POST /logout                                 stops the watches that use the token
@@ -230,6 +231,7 @@ function servePerUserRoutes(
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
+  serve('/local-urls', async (_request, { localUrls }) => JSON.stringify((await localUrls?.()) ?? []));
   serve('/catalog', async (_request, { client }) => {
     // An idle dashboard does not need Ajv and CEL, which the parser of templates loads.
     const { listTemplates } = await import('../../operations/apps/templates/catalog.ts');

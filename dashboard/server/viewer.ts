@@ -20,6 +20,8 @@ export interface Viewer {
   allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
   /** Performs an action, such as restarting a job, and returns a success message. */
   runAction: (action: ActionRequest, observer: ActionObserver) => Promise<string>;
+  /** Returns the URLs of a local cluster on the user's machine. Set only in `gantry dashboard`. */
+  localUrls?: () => Promise<string[]>;
   openShell: (place: ShellPlace) => Promise<ChannelSocket>;
 }
 

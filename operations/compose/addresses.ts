@@ -3,7 +3,8 @@
 import { connect } from 'node:net';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
-import type { HostPort } from '../../api/kinds/services/host-ports.ts';
+import { type HostPort, machineAddress } from '../../api/kinds/services/host-ports.ts';
+import { schemeOf } from '../../api/kinds/services/port-scheme.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
 import { poll } from '../../lib/poll.ts';
@@ -40,11 +41,6 @@ interface AddressRequest extends Destination {
 const listenTimeoutMs = 30_000;
 /** The first attempts time out quickly, because a packet sent before the node has the Service's rules is lost. */
 const connectTimeoutMs = { first: 100, most: 500 };
-
-/** The ports of mail, SSH, DNS, databases and brokers. Other TCP ports are assumed to serve HTTP. */
-const otherProtocols = [
-  22, 25, 53, 587, 1025, 1433, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11_211, 27_017,
-];
 
 /** Waits until one port of each service answers, not all, because ports for a debugger or for TLS are often unused. */
 export async function publishedPorts(
@@ -90,7 +86,7 @@ async function portsOf(
           wanted.servicePort === entry.port &&
           wanted.protocol === entry.protocol.toLowerCase(),
       );
-      const url = `${schemeOf(entry)}://${forwarded ? machineAddress(forwarded) : hostAndPort(host, port)}`;
+      const url = `${schemeOf(entry)}://${forwarded ? machineAddress(forwarded.wanted, forwarded.port ?? 0) : hostAndPort(host, port)}`;
       // Try the Service's own address, because a forwarded port accepts connections even if no task does.
       return {
         ...found,
@@ -99,21 +95,6 @@ async function portsOf(
       };
     }),
   );
-}
-
-function machineAddress({ wanted: { ip = '::' }, port = 0 }: MachinePort): string {
-  return hostAndPort(['::', '0.0.0.0'].includes(ip) ? 'localhost' : ip, port);
-}
-
-function schemeOf({
-  protocol,
-  port,
-  targetPort = port,
-  appProtocol,
-}: NonNullable<Service['spec']['ports']>[number]): string {
-  if (appProtocol) return appProtocol;
-  if (protocol !== 'TCP' || otherProtocols.includes(Number(targetPort))) return protocol.toLowerCase();
-  return Number(targetPort) % 1000 === 443 ? 'https' : 'http';
 }
 
 function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {

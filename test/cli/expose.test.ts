@@ -23,7 +23,7 @@ it('expose creates the Ingress and a missing Service', async () => {
   await createJob();
   expect(await line.gantry('expose job/web --host shop.example')).toMatchObject({
     code: 0,
-    out: 'service/web created\ningress/web created\n',
+    out: 'service/web created\ningress/web created\nhttp://shop.example\n',
   });
   expect((await line.cluster.client.get(Service, key)).spec).toMatchObject({
     selector: { 'gantry.dev/job': 'web' },
@@ -43,10 +43,10 @@ it('expose extends an existing Ingress and finds the Service that selects the ta
     spec: { selector: labels, ports: [{ port: 8000 }] },
   } as never);
   expect((await line.gantry('expose deploy/web --host a.example --tls cert')).out).toBe(
-    'ingress/web created\n',
+    'ingress/web created\nhttps://a.example\n',
   );
   expect((await line.gantry('expose deploy/web --host a.example --path /x --tls cert')).out).toBe(
-    'ingress/web changed\n',
+    'ingress/web changed\nhttps://a.example/x\n',
   );
   await line.gantry('expose service/front --host b.example');
   expect(await pathsOf()).toEqual([

@@ -40,9 +40,14 @@ export const gatewayProxies = {
  * returns the namespace of the Gateway. Returns undefined for other objects, or if the Gateway itself is in
  * kube-system.
  */
-export function gatewayNamespaceOf({ metadata }: KubeObject): string | undefined {
-  if (metadata.namespace !== systemNamespace || metadata.labels?.[gatewayLabel] === undefined)
-    return undefined;
-  const { namespace } = splitKey(metadata.annotations?.[gatewayAnnotation] ?? '');
-  return namespace === metadata.namespace ? undefined : namespace || undefined;
+export function gatewayNamespaceOf(object: KubeObject): string | undefined {
+  const { namespace } = splitKey(gatewayOf(object) ?? '');
+  return namespace === systemNamespace ? undefined : namespace || undefined;
+}
+
+/** Returns the `namespace/name` of the Gateway, if the object is the Service in front of a Gateway's proxies. */
+export function gatewayOf({ metadata: { namespace, labels, annotations } }: KubeObject): string | undefined {
+  return namespace === systemNamespace && labels?.[gatewayLabel] !== undefined
+    ? annotations?.[gatewayAnnotation]
+    : undefined;
 }

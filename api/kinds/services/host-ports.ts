@@ -1,5 +1,9 @@
 /** The ports of a local cluster's machine that lead to a Service (docs/design/0117). Pure functions. */
+
 import { familyOf, hostAndPort } from '../../../lib/ip-address.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { builtInLoadBalancerClass } from './load-balancer.ts';
+import type { Service } from './service-schema.ts';
 
 /**
  * Annotation on Service, set by administrators. The ports that the machine of a local cluster forwards to the Service,
@@ -34,4 +38,19 @@ function parseHostPort(entry: string): HostPort | undefined {
   const isAddress = ip === undefined || familyOf(ip) !== undefined;
   if (!isAddress || !(hostPort <= 65_535 && servicePort >= 1 && servicePort <= 65_535)) return undefined;
   return { ip, hostPort, servicePort, protocol: protocol as HostPort['protocol'] };
+}
+
+/** Returns the address at which a client on the machine reaches an entry that is open on `port`. */
+export function machineAddress({ ip = '::' }: HostPort, port: number): string {
+  return hostAndPort(['::', '0.0.0.0'].includes(ip) ? 'localhost' : ip, port);
+}
+
+export const hasHostPorts = ({ metadata }: KubeObject): boolean =>
+  metadata.annotations?.[hostPortsAnnotation] !== undefined;
+
+/** Returns whether a local cluster opens ports of its machine for the Service. */
+export function isPublished(service: Service): boolean {
+  const { type, loadBalancerClass = builtInLoadBalancerClass } = service.spec;
+  const isBalanced = type === 'LoadBalancer' && loadBalancerClass === builtInLoadBalancerClass;
+  return !service.metadata.deletionTimestamp && (isBalanced || hasHostPorts(service));
 }

@@ -1,7 +1,7 @@
 /** Forwards the TCP connections or UDP datagrams of an open port to an address in the cluster. */
 import type { RemoteInfo, Socket as UdpSocket } from 'node:dgram';
 import { connect, Server, Socket } from 'node:net';
-import type { Clock } from '../../../lib/clock.ts';
+import type { Clock, Timer } from '../../../lib/clock.ts';
 import { Watchdog } from '../../../lib/watchdog.ts';
 import { type Listener, udpSocketFor } from './listeners.ts';
 
@@ -23,6 +23,8 @@ export type Forward = (listeners: readonly Listener[], target: Target) => Promis
 
 /** How long an address may take to accept a connection, if there is another address to try. */
 const failoverMs = 1000;
+/** How long a connection waits for the target to get an address, as while the first ingress proxy starts. */
+const addressWaitMs = 20_000;
 const keepAliveMs = 30_000;
 /** How long a UDP client may be silent before its replies are no longer passed on. */
 const udpIdleMs = 90_000;
@@ -49,6 +51,7 @@ export class DirectForwarder implements Forwarder {
   readonly #connections = new Set<Socket>();
   /** Each client has its own socket towards the target, which identifies the replies to it. */
   readonly #sessions = new Map<string, UdpSession>();
+  readonly #waiting = new Map<Socket, Timer>();
   readonly #clock: Clock;
   #target: Target;
   /** The address that accepted the last connection. It is tried first, so that a lost node delays few clients. */
@@ -75,6 +78,11 @@ export class DirectForwarder implements Forwarder {
   setTarget(target: Target): void {
     this.#target = target;
     this.#endSessions();
+    if (target.hosts.length === 0) return;
+    for (const client of this.#waiting.keys()) {
+      this.#endWait(client);
+      this.#dial(client, target.hosts);
+    }
   }
 
   async close(): Promise<void> {
@@ -85,10 +93,19 @@ export class DirectForwarder implements Forwarder {
 
   #accept(client: Socket): void {
     const isLast = (host: string): number => Number(host === this.#lastHost);
-    this.#dial(
-      this.#track(client),
-      [...this.#target.hosts].sort((left, right) => isLast(right) - isLast(left)),
-    );
+    const hosts = this.#target.hosts.toSorted((left, right) => isLast(right) - isLast(left));
+    this.#track(client).once('close', () => this.#endWait(client));
+    if (hosts.length > 0) this.#dial(client, hosts);
+    else
+      this.#waiting.set(
+        client,
+        this.#clock.after(addressWaitMs, () => client.destroy()),
+      );
+  }
+
+  #endWait(client: Socket): void {
+    this.#waiting.get(client)?.cancel();
+    this.#waiting.delete(client);
   }
 
   #dial(client: Socket, [host, ...others]: readonly string[]): void {

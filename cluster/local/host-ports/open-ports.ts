@@ -1,91 +1,122 @@
-/** Keeps exactly those ports of the machine open that the Services of a local cluster ask for. */
-import type { Service } from '../../../api/kinds/resources.ts';
-import {
-  formatHostPort,
-  type HostPort,
-  hostPortsAnnotation,
-  parseHostPorts,
-} from '../../../api/kinds/services/host-ports.ts';
-import { hasCode } from '../../../lib/errors.ts';
-import { sha256Hex } from '../../../lib/sha256.ts';
-import type { Forward, Forwarder, Target } from './forwarder.ts';
+/** Keeps exactly the requested ports of the machine open. */
+import { isDeepStrictEqual } from 'node:util';
+import { formatHostPort, type HostPort } from '../../../api/kinds/services/host-ports.ts';
+import type { PortRequest } from './decide-ports.ts';
+import type { Forward, Forwarder } from './forwarder.ts';
 import { listenOn } from './listeners.ts';
 import { holderOf, type PortState, portProblem } from './port-states.ts';
 
-interface Request {
-  key: string;
-  state: PortState;
-  target: Target;
+interface Opened {
+  request: PortRequest;
+  offset: number;
+  /** One for each of the request's ports. */
+  forwarders: Forwarder[];
 }
 
-/** The dynamic ports of RFC 6335. */
-const dynamicPorts = { first: 49_152, count: 16_384 };
-const maxDynamicAttempts = 20;
-
 export class OpenPorts {
-  readonly #open = new Map<string, { state: PortState; forwarder: Forwarder }>();
+  readonly #open = new Map<string, Opened>();
   /** Looking up the program that holds a port is slow, so a problem is described only once. */
   #problems = new Map<string, string>();
   readonly #forward: Forward;
+  #earlier: readonly PortState[];
 
-  constructor(forward: Forward) {
+  /** `earlier` has the ports of a process that was killed. The first `sync` prefers them, so that URLs stay valid. */
+  constructor(forward: Forward, earlier: readonly PortState[] = []) {
     this.#forward = forward;
+    this.#earlier = earlier;
   }
 
-  /** Opens and closes ports, and retries those that failed. An open port stays with its Service. */
-  async sync(services: readonly Service[]): Promise<PortState[]> {
-    const forwards = services.flatMap(forwardsOf);
-    const keys = new Set(forwards.map(({ key }) => key));
-    for (const [key, { forwarder }] of this.#open) {
-      if (keys.has(key)) continue;
-      await forwarder.close();
-      this.#open.delete(key);
-    }
+  /** Opens and closes ports, and retries those that failed. An open port moves only for a request of higher rank. */
+  async sync(inOrder: readonly PortRequest[]): Promise<PortState[]> {
+    const requests = new Map(inOrder.map((request) => [keyOf(request), request]));
+    for (const [key, { offset }] of this.#open)
+      if (!requests.get(key)?.offsets.includes(offset)) await this.#close(key);
     const problems = new Map<string, string>();
-    for (const forward of forwards.filter(({ key }) => !this.#open.has(key)))
-      await this.#start(forward).catch((error: unknown) => {
-        const { key, state } = forward;
-        const holder = holderOf(
-          state.wanted,
-          [...this.#open.values()].map(({ state }) => state),
-        );
-        problems.set(key, this.#problems.get(key) ?? portProblem(state.wanted, error, holder));
-      });
+    for (const [key, request] of requests) {
+      const opened = this.#open.get(key);
+      if (opened) retarget(opened, request);
+      const problem = opened ? undefined : (request.problem ?? (await this.#start(request)));
+      if (problem) problems.set(key, problem);
+    }
     this.#problems = problems;
-    return forwards.map(
-      ({ key, state }) => this.#open.get(key)?.state ?? { ...state, problem: problems.get(key)! },
-    );
+    this.#earlier = [];
+    return [...requests].flatMap(([key, request]) => {
+      const opened = this.#open.get(key);
+      if (opened) return statesOf(opened);
+      return request.ports.map((wanted) => ({ ...stateOf(request, wanted), problem: problems.get(key)! }));
+    });
   }
 
-  async #start({ key, state, target }: Request): Promise<void> {
-    const ports = state.wanted.hostPort === 0 ? dynamicCandidates(state) : [state.wanted.hostPort];
-    for (const port of ports)
+  /** Returns the problem if the ports cannot be opened with any offset. */
+  async #start(request: PortRequest): Promise<string | undefined> {
+    const known = this.#problems.get(keyOf(request));
+    let describe = (): string => 'one of its ports is reserved, and another is too high for a substitute';
+    for (const offset of this.#offsetsOf(request)) {
+      const opened: Opened = { request, offset, forwarders: [] };
+      const ports = request.ports.map((port) => ({ ...port, hostPort: port.hostPort + offset }));
+      // A request that keeps failing must not keep closing the connections of others.
+      if (known === undefined) await this.#makeRoom(request, ports);
       try {
-        const forwarder = await this.#forward(await listenOn({ ...state.wanted, hostPort: port }), target);
-        this.#open.set(key, { state: { ...state, port }, forwarder });
-        return;
+        for (const port of ports) {
+          const target = { hosts: request.hosts, port: port.servicePort };
+          opened.forwarders.push(await this.#forward(await listenOn(port), target));
+        }
+        this.#open.set(keyOf(request), opened);
+        return undefined;
       } catch (error) {
-        if (port === ports.at(-1) || !hasCode(error, 'EADDRINUSE')) throw error;
+        const failed = ports[opened.forwarders.length]!;
+        describe = () =>
+          portProblem(failed, error, holderOf(failed, [...this.#open.values()].flatMap(statesOf)));
+        await closeAll(opened);
       }
+    }
+    return known ?? describe();
+  }
+
+  #offsetsOf(request: PortRequest): number[] {
+    const key = keyOf({ ...request, ports: request.ports.slice(0, 1) });
+    const earlier = this.#earlier.find((state) => keyOf({ ...state, ports: [state.wanted] }) === key);
+    const kept = request.offsets.filter(
+      (offset) => earlier && earlier.wanted.hostPort + offset === earlier.port,
+    );
+    return [...new Set([...kept, ...request.offsets])];
+  }
+
+  /** Closes the ports of lower rank that are in the way. They come later in the same `sync`, and get substitutes. */
+  async #makeRoom(request: PortRequest, ports: readonly HostPort[]): Promise<void> {
+    for (const [key, other] of this.#open)
+      if (rankOf(other.request) < rankOf(request) && ports.some((port) => holderOf(port, statesOf(other))))
+        await this.#close(key);
+  }
+
+  async #close(key: string): Promise<void> {
+    await closeAll(this.#open.get(key)!);
+    this.#open.delete(key);
   }
 }
 
-/** The candidates depend only on the Service, so that its port normally survives a restart. */
-function dynamicCandidates({ namespace, service, wanted }: PortState): number[] {
-  const start = Number.parseInt(sha256Hex(`${namespace}/${service}:${wanted.servicePort}`, 8), 16);
-  const { first, count } = dynamicPorts;
-  return Array.from({ length: maxDynamicAttempts }, (_, step) => first + ((start + step) % count));
+const rankOf = ({ automatic }: PortRequest): number =>
+  ['LoadBalancer', 'Ingress', undefined].indexOf(automatic);
+
+function keyOf({ automatic, namespace, service, ports }: Omit<PortRequest, 'offsets' | 'hosts'>): string {
+  return [automatic, namespace, service, ...ports.map(formatHostPort)].join(' ');
 }
 
-function forwardsOf({ metadata, spec: { clusterIP: host } }: Service): Request[] {
-  const { namespace = '', name: service, annotations } = metadata;
-  if (!host || host === 'None' || metadata.deletionTimestamp) return [];
-  const entries = new Map<string, HostPort>(
-    parseHostPorts(annotations?.[hostPortsAnnotation])?.map((port) => [formatHostPort(port), port]),
-  );
-  return [...entries].map(([entry, wanted]) => ({
-    key: `${namespace}/${service} ${host} ${entry}`,
-    state: { namespace, service, wanted },
-    target: { hosts: [host], port: wanted.servicePort },
-  }));
+function stateOf({ namespace, service, automatic }: PortRequest, wanted: HostPort): PortState {
+  return { namespace, service, wanted, ...(automatic && { automatic }) };
+}
+
+function statesOf({ request, offset }: Opened): PortState[] {
+  return request.ports.map((wanted) => ({ ...stateOf(request, wanted), port: wanted.hostPort + offset }));
+}
+
+function retarget(opened: Opened, request: PortRequest): void {
+  if (isDeepStrictEqual(opened.request.hosts, request.hosts)) return;
+  opened.request = request;
+  for (const [index, { servicePort }] of request.ports.entries())
+    opened.forwarders[index]?.setTarget({ hosts: request.hosts, port: servicePort });
+}
+
+async function closeAll({ forwarders }: Opened): Promise<void> {
+  await Promise.all(forwarders.map((forwarder) => forwarder.close()));
 }

@@ -11,7 +11,8 @@ export const hostPortsComponent = 'host-ports';
 export interface PortState {
   namespace: string;
   service: string;
-  /** The entry of the Service's annotation. */
+  /** What the port is open for, unless a Service's annotation names it. Such a port yields to one that is named. */
+  automatic?: 'Ingress' | 'LoadBalancer';
   wanted: HostPort;
   /** The port that is open on the machine. Unset if there is a problem. */
   port?: number;
@@ -48,6 +49,8 @@ export function portProblem(wanted: HostPort, error: unknown, holder: PortState 
   const { ip = 'localhost', hostPort, protocol } = wanted;
   const port = `port ${hostPort}/${protocol} of ${ip}`;
   if (hasCode(error, 'EADDRNOTAVAIL')) return `${ip} is not an address of this machine`;
+  if (hasCode(error, 'EACCES'))
+    return `${port} needs root, or 'sudo sysctl net.ipv4.ip_unprivileged_port_start=${hostPort}'`;
   if (!hasCode(error, 'EADDRINUSE')) return `cannot open ${port}: ${messageOf(error)}`;
   if (holder) return `${port} is in use by the Service ${holder.service} in namespace ${holder.namespace}`;
   const listener = protocol === 'tcp' ? listenerOn(hostPort) : undefined;

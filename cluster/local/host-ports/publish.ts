@@ -1,11 +1,8 @@
-/** What a command does to publish ports on the machine: check them, start their forwarding, and wait for it. */
+/** What a command does to publish ports on the machine: check them, and wait until they are open. */
 import { formatHostPort, type HostPort } from '../../../api/kinds/services/host-ports.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { poll } from '../../../lib/poll.ts';
-import { writeJson } from '../../host/json-file.ts';
-import { reloadSupervisor } from '../../supervisor-control.ts';
-import { type ClusterHome, readRecord } from '../cluster-home.ts';
-import { withMachineLock } from '../machine-lock.ts';
+import type { ClusterHome } from '../cluster-home.ts';
 import { listenOn } from './listeners.ts';
 import { holderOf, type PortState, portProblem, readPortStates } from './port-states.ts';
 
@@ -20,23 +17,13 @@ export async function checkHostPort(
   { states, isOwn }: { states: readonly PortState[]; isOwn: (state: PortState) => boolean },
 ): Promise<string | undefined> {
   const holder = holderOf(wanted, states);
-  if (holder && isOwn(holder)) return undefined;
+  if (holder && (holder.automatic || isOwn(holder))) return undefined;
   try {
     for (const listener of await listenOn(wanted)) listener.close();
     return undefined;
   } catch (error) {
     return portProblem(wanted, error, holder);
   }
-}
-
-/** Makes the supervisor run the forwarding process from now on. Clusters that publish nothing do without it. */
-export async function enableHostPorts(home: ClusterHome, clock: Clock): Promise<void> {
-  if (!(await readRecord(home))?.hostPorts)
-    await withMachineLock(clock, async () => {
-      const record = await readRecord(home);
-      if (record) await writeJson(home.recordFile, { ...record, hostPorts: true });
-    });
-  await reloadSupervisor(home);
 }
 
 /** Waits until the ports are open or have failed, and returns their states in the same order. */
@@ -50,7 +37,8 @@ export async function awaitHostPorts(
   const problem = `the cluster does not forward ports; if an older Gantry started it, run 'gantry down --keep-data' and 'gantry up'`;
   let reportedMs: number | undefined;
   const check = async (isLast: boolean): Promise<PortState[] | false> => {
-    const known = new Map((await readPortStates(home)).map((state) => [keyOf(state), state]));
+    const named = (await readPortStates(home)).filter(({ automatic }) => !automatic);
+    const known = new Map(named.map((state) => [keyOf(state), state]));
     const states = ports.map((port) => known.get(keyOf(port)) ?? { ...port, problem });
     if (ports.every((port) => known.has(keyOf(port)))) reportedMs ??= clock.monotonicMs();
     const hasFailed = reportedMs !== undefined && clock.monotonicMs() - reportedMs >= problemTimeoutMs;

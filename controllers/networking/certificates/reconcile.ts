@@ -6,10 +6,12 @@
  * Invariants: a user-created Secret is never modified, and every attempt is recorded (attempt.ts) before the
  * ACME server is contacted.
  */
+
 import {
   acmeRecord,
   certificateStatusAnnotation,
 } from '../../../api/kinds/certificates/certificate-names.ts';
+import { isLocalhostName } from '../../../api/kinds/networking/localhost.ts';
 import { ConfigMap, Ingress, IngressClass, Secret, Task } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey, timestamp } from '../../../api/meta/object-meta.ts';
@@ -132,7 +134,10 @@ class CertificateReconciler {
     const { requester, hosts, problem } = wanted;
     if (problem) await this.#warn(key, { requester, reason: 'CertificateWaits', message: problem }, context);
     if (hosts.length === 0) return { requeueAfterMs: laterMs };
-    const settings = parseAcmeSettings(cache(ConfigMap).get(keyOf({ metadata: acmeRecord })));
+    // No ACME server can validate a name that leads to its own machine.
+    const settings = hosts.every(isLocalhostName)
+      ? undefined
+      : parseAcmeSettings(cache(ConfigMap).get(keyOf({ metadata: acmeRecord })));
     if (settings && 'problem' in settings) {
       await this.#warn(key, { requester, reason: 'CertificateWaits', message: settings.problem }, context);
       return { requeueAfterMs: maxRequeueMs };

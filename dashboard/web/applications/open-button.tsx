@@ -1,9 +1,11 @@
 /** The button that logs the user in to the program behind an Ingress, if the Ingress offers that. */
+
 import { useState } from 'preact/hooks';
 import { loginAccountAnnotation } from '../../../api/kinds/networking/login-account.ts';
 import { authenticatedRequest } from '../data/authenticated-request.ts';
 import { useLive } from '../data/live.ts';
 import { jsonPost } from '../data/request.ts';
+import { fetchLocalUrl } from '../ui/local-url.tsx';
 import { Notice } from '../ui/panels.tsx';
 
 export function OpenButton({ namespace, name }: { namespace?: string | undefined; name: string }) {
@@ -15,7 +17,7 @@ export function OpenButton({ namespace, name }: { namespace?: string | undefined
     const output = await (await authenticatedRequest('/actions', jsonPost(request))).text();
     const url = output.trimEnd().split('\n').at(-1)!;
     if (!url.startsWith('https://')) throw new Error(output);
-    location.assign(url);
+    location.assign(await fetchLocalUrl(url));
   };
   return (
     <>

@@ -5,6 +5,7 @@ import { groupBy } from '../../../lib/group-by.ts';
 import { OpenButton } from '../applications/open-button.tsx';
 import { Summary } from '../objects/generic-cards.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
+import { LocalUrl } from '../ui/local-url.tsx';
 import { nameLink } from '../ui/object-link.tsx';
 import { Card, Facts } from '../ui/panels.tsx';
 import { Table } from '../ui/table.tsx';
@@ -33,7 +34,7 @@ function Overview({ object, address }: ViewProps<Ingress>) {
             <small>Ingress</small>
             {routes.map(({ text, port }, at) => (
               <p key={at}>
-                <code>{text}</code> → port {port}
+                <LocalUrl of={text}>{(url) => <code>{url}</code>}</LocalUrl> → port {port}
               </p>
             ))}
           </ServicePath>

@@ -6,6 +6,7 @@ import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { useLive } from '../data/live.ts';
 import { Summary } from '../objects/generic-cards.tsx';
 import type { KindView, ViewProps } from '../objects/kind-view.ts';
+import { LocalUrl } from '../ui/local-url.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
 import { Card } from '../ui/panels.tsx';
 import { TasksCard } from '../workloads/task-list.tsx';
@@ -32,7 +33,7 @@ function Overview({ object, address }: ViewProps<Service>) {
           <small>Clients</small>
           {routes.map(({ text, to }, at) => (
             <p key={at}>
-              <code>{text}</code> through <ObjectLink to={to} />
+              <LocalUrl of={text}>{(url) => <code>{url}</code>}</LocalUrl> through <ObjectLink to={to} />
             </p>
           ))}
           <p>

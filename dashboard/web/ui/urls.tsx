@@ -1,4 +1,5 @@
 /** URLs that users wrote. Only http and https become links, because other schemes can run scripts or programs. */
+import { LocalUrl } from './local-url.tsx';
 import { countText } from './units.ts';
 
 /** `total` counts the URLs that are not given, too. */
@@ -8,9 +9,13 @@ export function Urls({ of: urls, total = urls.length }: { of: readonly string[];
       {urls.map((url, at) => (
         <li key={at}>
           {/^https?:\/\/\S+$/i.test(url) ? (
-            <a href={url} target="_blank" rel="noreferrer">
-              {url}
-            </a>
+            <LocalUrl of={url}>
+              {(local) => (
+                <a href={local} target="_blank" rel="noreferrer">
+                  {local}
+                </a>
+              )}
+            </LocalUrl>
           ) : (
             url
           )}

@@ -40,8 +40,16 @@ it('reports the Prometheus and Alertmanager URLs once both have endpoints', asyn
   const { client, stop } = await testCluster();
   const namespace = 'monitoring';
   await client.create(Namespace, { metadata: { name: namespace } } as never);
-  for (const [name, port] of Object.entries({ prometheus: 9090, alertmanager: 9093 })) {
-    expect(await monitoringAddresses(client)).toBeUndefined();
+  const ports = Object.entries({ prometheus: 9090, alertmanager: 9093 });
+  const local = ports.map(([name, port]) => ({
+    kind: 'Service',
+    namespace,
+    name,
+    resourceVersion: '1',
+    urls: [`http://localhost:${port}`],
+  }));
+  for (const [name, port] of ports) {
+    expect(await monitoringAddresses(client, local)).toBeUndefined();
     await client.create(EndpointSlice, {
       metadata: { name, namespace, labels: { 'kubernetes.io/service-name': name } },
       addressType: 'IPv4',
@@ -49,8 +57,9 @@ it('reports the Prometheus and Alertmanager URLs once both have endpoints', asyn
       ports: [{ port }],
     } as never);
   }
-  expect(await monitoringAddresses(client)).toBe(
-    'prometheus is at http://10.200.3.11:9090\nalertmanager is at http://10.200.3.11:9093\n',
+  expect(await monitoringAddresses(client, [])).toBeUndefined();
+  expect(await monitoringAddresses(client, local)).toBe(
+    'prometheus is at http://localhost:9090\nalertmanager is at http://localhost:9093\n',
   );
   await stop();
 });

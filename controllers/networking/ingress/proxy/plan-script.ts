@@ -5,6 +5,7 @@
  * The script's text is fixed, and it reads the plans from an HAProxy map. Each thread has its own Lua state,
  * so threads do not block each other.
  */
+import { substituteOffsets } from '../../../../api/kinds/networking/localhost.ts';
 import { patternScript } from './pattern-script.ts';
 
 /**
@@ -130,11 +131,23 @@ core.register_action("answer", { "http-req" }, function(txn)
   txn:done(reply)
 end)
 
+local substitute_offsets = { ${substituteOffsets.map((offset) => `[${offset}] = true`).join(', ')} }
+
+-- Returns the start of a redirect's URL. If a local cluster has moved this port on localhost, it has moved the
+-- proxy's other ports by the same offset.
+local function origin_of(txn, scheme, host, port)
+  local asked = ("." .. (txn.f:req_fhdr("host") or "")):lower():match("%.localhost:(%d+)$")
+  local offset = asked and tonumber(asked) - (tonumber(txn.f:dst_port()) or 0)
+  if substitute_offsets[offset] and ("." .. host):find("%.localhost$") then
+    port = (tonumber(port) or scheme == "https" and 443 or 80) + offset
+  end
+  return scheme .. "://" .. host .. (port ~= "" and ":" .. port or "")
+end
+
 local function send_elsewhere(txn, plan, redirect)
   local host = redirect.host ~= "" and redirect.host or txn:get_var("txn.host") or ""
-  local port = redirect.port ~= "" and ":" .. redirect.port or ""
   local query = txn.f:query()
-  local place = redirect.scheme .. "://" .. host .. port .. changed_path(txn.f:path(), redirect.path)
+  local place = origin_of(txn, redirect.scheme, host, redirect.port) .. changed_path(txn.f:path(), redirect.path)
   answer(txn, plan, redirect.status, { { "s", "location", place .. (query and query ~= "" and "?" .. query or "") } })
 end
 

@@ -136,7 +136,7 @@ core.register_action("admit_request", { "http-req" }, function(txn)
   if not policy then return respond(txn, 503) end
   local is_challenge = (txn.f:path() or ""):find("^/%.well%-known/acme%-challenge/")
   if policy.https and header(txn, "x-forwarded-proto") ~= "https" and not is_challenge then
-    return respond(txn, 308, expanded(txn, "https://\${host}\${request_uri}"))
+    return respond(txn, 308, origin_of(txn, "https", txn:get_var("txn.host") or "", "") .. (txn.f:pathq() or "/"))
   end
   -- A subrequest is sent for the author of an Ingress, who must not borrow the address of an allowed client.
   state.is_allowed = policy.allowed and txn.f:fe_name() ~= "${subrequestFrontendName}" and is_listed(txn, policy, "allowed")

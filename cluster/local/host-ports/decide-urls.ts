@@ -1,0 +1,133 @@
+/** Derives the URLs under which objects answer on the machine from the ports that are open. Pure functions. */
+
+import { names } from '../../../api/kinds/names.ts';
+import { isLocalhostName } from '../../../api/kinds/networking/localhost.ts';
+import type { Gateway, HTTPRoute, Ingress, Service } from '../../../api/kinds/resources.ts';
+import { gatewayOf } from '../../../api/kinds/services/gateway-proxies.ts';
+import { isPublished, machineAddress } from '../../../api/kinds/services/host-ports.ts';
+import { schemeOf } from '../../../api/kinds/services/port-scheme.ts';
+import { isConditionTrue } from '../../../api/meta/conditions.ts';
+import { type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
+import { commonHosts } from '../../../controllers/networking/gateway/hostnames.ts';
+import { groupBy } from '../../../lib/group-by.ts';
+import type { PortSources } from './decide-ports.ts';
+import type { LocalUrls } from './local-urls.ts';
+import type { PortState } from './port-states.ts';
+
+export interface UrlSources extends PortSources {
+  /** The Ingresses of other controllers. They are listed without URLs, so that no command waits for them. */
+  unserved: readonly Ingress[];
+  gateways: readonly Gateway[];
+  routes: readonly HTTPRoute[];
+}
+
+/** A Gateway's listener, with its port on the machine. */
+type OpenListener = Gateway['spec']['listeners'][number] & { localPort: number | undefined };
+
+const maxUrlsOfObject = 100;
+
+export function decideUrls(sources: UrlSources, states: readonly PortState[]): LocalUrls[] {
+  const owned = groupBy(states, ({ automatic, namespace, service }) =>
+    automatic === 'Ingress' ? automatic : `${namespace}/${service}`,
+  );
+  const statesOf = (service: Service): PortState[] => owned.get(keyOf(service)) ?? [];
+  const services = groupBy(sources.services.filter(isPublished), (service) => gatewayOf(service) ?? '');
+  const listenersOf = (gateway: Gateway): OpenListener[] => {
+    const own = services.get(keyOf(gateway))?.flatMap(statesOf) ?? [];
+    return gateway.spec.listeners.map((listener) => ({
+      ...listener,
+      localPort: portFor(listener.port, own),
+    }));
+  };
+  const listeners = new Map(sources.gateways.map((gateway) => [keyOf(gateway), listenersOf(gateway)]));
+  return [
+    ...entries(names.Ingress, sources.ingresses, (ingress) =>
+      ingressUrls(ingress, owned.get('Ingress') ?? []),
+    ),
+    ...entries(names.Ingress, sources.unserved, () => []),
+    ...entries(names.Gateway, sources.gateways, (gateway) =>
+      listenersOf(gateway).flatMap((each) => listenerUrls(each)),
+    ),
+    ...entries(names.HTTPRoute, sources.routes, (route) => routeUrls(route, listeners)),
+    ...entries(names.Service, [...services.values()].flat(), (service) =>
+      gatewayOf(service) ? [] : serviceUrls(service, statesOf(service)),
+    ),
+  ];
+}
+
+function entries<T extends KubeObject>(
+  { kind }: { kind: string },
+  objects: readonly T[],
+  urlsOf: (object: T) => string[],
+): LocalUrls[] {
+  return objects.map((object) => {
+    const { namespace = '', name, resourceVersion = '' } = object.metadata;
+    return {
+      kind,
+      namespace,
+      name,
+      resourceVersion,
+      urls: [...new Set(urlsOf(object))].slice(0, maxUrlsOfObject),
+    };
+  });
+}
+
+function ingressUrls(
+  { spec: { rules = [], tls = [] } = {} }: Ingress,
+  states: readonly PortState[],
+): string[] {
+  const secured = new Set(tls.flatMap(({ hosts = [] }) => (hosts.length > 0 ? hosts : '')));
+  const hosts = rules.length > 0 ? rules.map(({ host = '' }) => host) : [''];
+  return hosts.flatMap((host) =>
+    ['', host, host.replace(/^[^.]+/, '*')].some((pattern) => secured.has(pattern))
+      ? hostUrls('https', host, portFor(443, states))
+      : hostUrls('http', host, portFor(80, states)),
+  );
+}
+
+function routeUrls(
+  { metadata, spec, status }: HTTPRoute,
+  listeners: ReadonlyMap<string, OpenListener[]>,
+): string[] {
+  const attached = (status?.parents ?? [])
+    .filter(({ conditions }) => isConditionTrue(conditions, 'Accepted'))
+    .flatMap(({ parentRef: { namespace = metadata.namespace, name, sectionName, port } }) =>
+      (listeners.get(`${namespace}/${name}`) ?? []).filter(
+        (each) =>
+          each.protocol.startsWith('HTTP') &&
+          (sectionName ?? each.name) === each.name &&
+          (port ?? each.port) === each.port,
+      ),
+    );
+  return attached.slice(0, maxUrlsOfObject).flatMap((listener) => listenerUrls(listener, spec.hostnames));
+}
+
+function listenerUrls(
+  { protocol, hostname = '', localPort }: OpenListener,
+  routeHosts?: readonly string[],
+): string[] {
+  return commonHosts(hostname, routeHosts).flatMap((host) =>
+    hostUrls(protocol.toLowerCase(), host, localPort),
+  );
+}
+
+function serviceUrls({ spec: { ports = [] } }: Service, states: readonly PortState[]): string[] {
+  return states.flatMap(({ wanted, port }) => {
+    const entry = ports.find(
+      (each) => each.port === wanted.servicePort && each.protocol.toLowerCase() === wanted.protocol,
+    );
+    return entry && port ? `${schemeOf(entry)}://${machineAddress(wanted, port)}` : [];
+  });
+}
+
+function portFor(servicePort: number, states: readonly PortState[]): number | undefined {
+  return states.find(({ wanted }) => wanted.servicePort === servicePort)?.port;
+}
+
+/** Returns the URL of a host, if its name leads to the machine. The empty host stands for any name. */
+function hostUrls(scheme: string, host: string, port: number | undefined): string[] {
+  const name = host || 'localhost';
+  if (port === undefined || name.startsWith('*') || !isLocalhostName(name)) return [];
+  const isDefault = ['http:80', 'https:443'].includes(`${scheme}:${port}`);
+  return [`${scheme}://${name}${isDefault ? '' : `:${port}`}`];
+}
