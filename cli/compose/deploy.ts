@@ -3,6 +3,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { Namespace } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { enterCommand } from '../../cluster/local/rootless/namespaces.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
 import { type MachinePort, type PublishedPort, publishedPorts } from '../../operations/compose/addresses.ts';
 import { withKeptClaims } from '../../operations/compose/bind-claims.ts';
@@ -106,8 +107,10 @@ export async function addressLines(
 ): Promise<string[]> {
   const { client, namespace, namespaceFlag } = await context.session();
   const { clock, signal } = context;
+  const local = hostPorts && (await localClusterOf(context));
+  const enter = local && (await enterCommand(local.home));
   return portLines(
-    await publishedPorts(conversion, { client, namespace, hostPorts, clock, signal }),
+    await publishedPorts(conversion, { client, namespace, hostPorts, enter, clock, signal }),
     namespaceFlag,
   );
 }

@@ -27,7 +27,8 @@ export const internalPrograms = {
   'operations/apps/deployer/main': 'Deploys an application from Git, in the task of its deployer.',
   'cluster/supervisor-main': 'Supervises the components of a local cluster.',
   'cluster/machines/main': 'Supervises the components of a server or node.',
-  'cluster/host-ports/main': 'Forwards published ports of the machine to the Services of a local cluster.',
+  'cluster/host-ports/main':
+    'Forwards ports of the machine to the Ingresses and Services of a local cluster.',
   'cluster/host-ports/relay-main': 'Carries those ports into the network namespace of a rootless cluster.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',

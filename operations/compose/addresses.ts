@@ -1,6 +1,5 @@
 /** Finds the addresses of a deployed project's published ports, and waits until they accept connections. */
 
-import { connect } from 'node:net';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
 import { type HostPort, machineAddress } from '../../api/kinds/services/host-ports.ts';
@@ -10,6 +9,7 @@ import { hostAndPort } from '../../lib/ip-address.ts';
 import { poll } from '../../lib/poll.ts';
 import { type Destination, serviceOf } from './live-objects.ts';
 import type { Conversion } from './objects/convert.ts';
+import { accepts } from './port-probe.ts';
 
 export interface PublishedPort {
   /** The name of the job. */
@@ -31,8 +31,10 @@ export interface MachinePort {
 }
 
 interface AddressRequest extends Destination {
-  /** Set if the cluster runs on this machine, which then reaches all its addresses. */
+  /** Set if the cluster runs on this machine. */
   hostPorts?: readonly MachinePort[] | undefined;
+  /** The words that run a command in the network of a rootless cluster. */
+  enter?: readonly string[] | undefined;
   clock: Clock;
   signal: AbortSignal;
 }
@@ -64,7 +66,7 @@ export async function publishedPorts(
 
 async function portsOf(
   name: string,
-  { client, namespace, hostPorts }: AddressRequest,
+  { client, namespace, hostPorts, enter = [] }: AddressRequest,
   timeoutMs: number,
 ): Promise<PublishedPort[]> {
   const service = await client.get(Service, { namespace, name });
@@ -91,17 +93,9 @@ async function portsOf(
       return {
         ...found,
         url,
-        ...(hostPorts && entry.protocol === 'TCP' && { answers: await accepts(host, port, timeoutMs) }),
+        ...(hostPorts &&
+          entry.protocol === 'TCP' && { answers: await accepts({ host, port, timeoutMs }, enter) }),
       };
     }),
   );
-}
-
-function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {
-  const socket = connect({ host, port, timeout: timeoutMs });
-  return new Promise<boolean>((resolve) => {
-    socket.once('connect', () => resolve(true));
-    socket.once('timeout', () => resolve(false));
-    socket.on('error', () => resolve(false));
-  }).finally(() => socket.destroy());
 }

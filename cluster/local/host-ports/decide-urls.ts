@@ -40,36 +40,39 @@ export function decideUrls(sources: UrlSources, states: readonly PortState[]): L
     }));
   };
   const listeners = new Map(sources.gateways.map((gateway) => [keyOf(gateway), listenersOf(gateway)]));
+  const isClosed = (gateway: string): boolean => !listeners.get(gateway)?.some(({ localPort }) => localPort);
+  const isUnattached = ({ metadata, status }: HTTPRoute): boolean =>
+    (status?.parents ?? []).every(({ parentRef: { namespace = metadata.namespace, name } }) =>
+      isClosed(`${namespace}/${name}`),
+    );
   return [
-    ...entries(names.Ingress, sources.ingresses, (ingress) =>
-      ingressUrls(ingress, owned.get('Ingress') ?? []),
+    ...sources.ingresses.map((ingress) =>
+      entryOf(names.Ingress, ingress, ingressUrls(ingress, owned.get('Ingress') ?? [])),
     ),
-    ...entries(names.Ingress, sources.unserved, () => []),
-    ...entries(names.Gateway, sources.gateways, (gateway) =>
-      listenersOf(gateway).flatMap((each) => listenerUrls(each)),
-    ),
-    ...entries(names.HTTPRoute, sources.routes, (route) => routeUrls(route, listeners)),
-    ...entries(names.Service, [...services.values()].flat(), (service) =>
-      gatewayOf(service) ? [] : serviceUrls(service, statesOf(service)),
-    ),
+    ...sources.unserved.map((ingress) => entryOf(names.Ingress, ingress, [])),
+    ...sources.gateways.map((gateway) => ({
+      ...entryOf(
+        names.Gateway,
+        gateway,
+        listenersOf(gateway).flatMap((each) => listenerUrls(each)),
+      ),
+      isPending: isClosed(keyOf(gateway)),
+    })),
+    ...sources.routes.map((route) => ({
+      ...entryOf(names.HTTPRoute, route, routeUrls(route, listeners)),
+      isPending: isUnattached(route),
+    })),
+    ...[...services.values()]
+      .flat()
+      .map((service) =>
+        entryOf(names.Service, service, gatewayOf(service) ? [] : serviceUrls(service, statesOf(service))),
+      ),
   ];
 }
 
-function entries<T extends KubeObject>(
-  { kind }: { kind: string },
-  objects: readonly T[],
-  urlsOf: (object: T) => string[],
-): LocalUrls[] {
-  return objects.map((object) => {
-    const { namespace = '', name, resourceVersion = '' } = object.metadata;
-    return {
-      kind,
-      namespace,
-      name,
-      resourceVersion,
-      urls: [...new Set(urlsOf(object))].slice(0, maxUrlsOfObject),
-    };
-  });
+function entryOf({ kind }: { kind: string }, { metadata }: KubeObject, urls: readonly string[]): LocalUrls {
+  const { namespace = '', name, resourceVersion = '' } = metadata;
+  return { kind, namespace, name, resourceVersion, urls: [...new Set(urls)].slice(0, maxUrlsOfObject) };
 }
 
 function ingressUrls(

@@ -20,10 +20,13 @@ export interface LocalUrls {
   resourceVersion: string;
   /** Without paths. */
   urls: string[];
+  /** Whether the gateway controller has yet to act on the object. It never does if the Gateway is of another class. */
+  isPending?: boolean;
 }
 
 /** Long enough for the forwarding process to start on a busy machine. */
 const catchUpMs = 15_000;
+const pendingMs = 5000;
 
 export const localUrlsFile = ({ runDirectory }: Pick<ClusterHome, 'runDirectory'>): string =>
   join(runDirectory, 'local-urls.json');
@@ -48,6 +51,7 @@ export async function awaitLocalUrls(
 ): Promise<LocalUrls[]> {
   if (!(await readComponents(home)).parts[hostPortsComponent]) return [];
   const awaited = objects.filter(mayHaveLocalUrls);
+  const startMs = clock.monotonicMs();
   const check = async (isLast: boolean): Promise<LocalUrls[] | false> => {
     const entries = await readLocalUrls(home);
     const found = awaited.flatMap(({ kind, metadata: { namespace, name, resourceVersion = 0 } }) =>
@@ -59,7 +63,8 @@ export async function awaitLocalUrls(
           Number(entry.resourceVersion) >= Number(resourceVersion),
       ),
     );
-    return (isLast || found.length === awaited.length) && found;
+    const isSettled = !found.some(({ isPending }) => isPending) || clock.monotonicMs() - startMs >= pendingMs;
+    return (isLast || (found.length === awaited.length && isSettled)) && found;
   };
   return (await poll(check, { clock, intervalMs: 50, timeoutMs: catchUpMs, signal }))!;
 }

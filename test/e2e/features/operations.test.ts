@@ -77,6 +77,15 @@ describe.concurrent('a cluster', () => {
           names: 'DNS:shop.example',
         }),
       );
+      expect(await team.output('expose', 'service/shop', '--host=shop.localhost', '--tls=auto')).toContain(
+        '\nhttps://shop.localhost\n',
+      );
+      await eventuallyPasses(async () =>
+        expect(await certificateAt('127.0.0.1', 'shop.localhost')).toEqual({
+          issuer: expect.stringContaining('Gantry ingress'),
+          names: 'DNS:shop.localhost',
+        }),
+      );
       const rival = await TestNamespace.create(cluster, 'rival');
       await cluster.kubectl(
         'create',

@@ -54,6 +54,18 @@ const eventsOf = async (name: string) =>
     ({ involvedObject }) => involvedObject.name === name,
   );
 
+test("the cluster's ingress CA issues the certificate of a .localhost name despite ACME settings", async () => {
+  await plane.client.create(ConfigMap, {
+    metadata: { namespace: 'kube-system', name: 'gantry-acme' },
+    data: { directory: 'https://acme.invalid/' },
+  });
+  plane.startControllers();
+  await createIngress('shop', 'shop.localhost');
+  const made = await eventually('the Secret', () => secret('shop-cert'));
+  const { data } = await plane.client.get(ConfigMap, root);
+  expect(certificateOf(made).checkIssued(new X509Certificate(data!['ca.crt']!))).toBe(true);
+});
+
 test("without ACME settings, the cluster's ingress CA issues the certificate, and any user can read the CA certificate", async () => {
   plane.startControllers();
   await createIngress('shop', 'shop.example');
