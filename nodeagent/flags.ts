@@ -335,6 +335,16 @@ const rows = {
     read.text,
     "Docker config file with the node's credentials for image registries",
   ),
+  supervisorSocket: optional(
+    '--supervisor-socket <path>',
+    read.text,
+    "socket that provides the user's registry logins and the registries on the machine's localhost; 'gantry up' sets this",
+  ),
+  layerCacheDirectory: optional(
+    '--layer-cache <dir>',
+    read.text,
+    "directory in which the agents of one machine share and keep downloaded layers; 'gantry up' sets this",
+  ),
   imageGcHighPercent: flag(
     '--image-gc-high-percent <n>',
     read.percent,

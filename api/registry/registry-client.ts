@@ -86,6 +86,16 @@ export class RegistryClient {
     return this.#request(from, `blobs/${digest}`, { headers, signal });
   }
 
+  /** Throws the same errors as the `blob` method, without downloading the blob. */
+  async confirmBlob(from: Repository, digest: string, signal: AbortSignal): Promise<void> {
+    try {
+      (await this.#request(from, `blobs/${digest}`, { method: 'HEAD', signal })).resume();
+    } catch {
+      // Some registries redirect to a storage URL that is signed only for GET.
+      (await this.#request(from, `blobs/${digest}`, { headers: { range: 'bytes=0-0' }, signal })).destroy();
+    }
+  }
+
   /** Returns the index of the artifacts that refer to a manifest. Not every registry has this endpoint. */
   async referrers(from: Repository, digest: string, signal: AbortSignal): Promise<Buffer> {
     const response = await this.#request(from, `referrers/${digest}`, { headers: { accept }, signal });

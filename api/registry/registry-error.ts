@@ -15,11 +15,14 @@ const reasonsByStatus: Record<number, Reason> = {
   429: 'TooManyRequests',
 };
 
+/** The server responded with an error status. */
+export class RegistryResponseError extends ApiError {}
+
 export async function registryError(response: IncomingMessage, who: string): Promise<ApiError> {
   const { statusCode = 0 } = response;
   const reason = reasonsByStatus[statusCode] ?? 'ServiceUnavailable';
   const serverMessage = firstError(await readBody(response, maxErrorBytes).catch(() => Buffer.alloc(0)));
-  return new ApiError(
+  return new RegistryResponseError(
     reason,
     `${who}: ${statusCode} ${serverMessage ?? response.statusMessage ?? ''}`.trim(),
   );

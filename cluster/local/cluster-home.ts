@@ -10,11 +10,12 @@
  *     logs/                   <component>.log and audit.log
  *     store/ etcd-<n>/        the cluster's data
  *     images/ nodes/<node>/   the image cache, and task files and logs
+ *     sockets/                the supervisor's socket for image pulls (pull-socket.ts)
  *     machine-providers/      programs that node pools may run to provision nodes
  *     dns-programs/           programs that may set DNS records for certificate issuance
  *
  * Invariant: a cluster stores nothing elsewhere, except runtime state that must not survive a reboot, which
- * is under `runDirectory`.
+ * is under `runDirectory`, and the downloaded layers that all clusters share in $GANTRY_HOME/.layer-cache.
  */
 
 import { existsSync } from 'node:fs';
@@ -138,6 +139,8 @@ export interface ClusterHome extends ClusterNames, SupervisedHome {
   storePki: string;
   kubeconfigs: string;
   images: string;
+  layerCache: string;
+  pullSocket: string;
   machineProviders: string;
   dnsPrograms: string;
   path: (...parts: string[]) => string;
@@ -170,6 +173,8 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
     kubeconfigs: path('kubeconfigs'),
     logs: path('logs'),
     images: path('images'),
+    layerCache: path('..', '.layer-cache'),
+    pullSocket: path('sockets', 'pulls'),
     machineProviders: path('machine-providers'),
     dnsPrograms: path('dns-programs'),
     path,

@@ -184,6 +184,8 @@ export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: Node
   const program = agentProgram(plan, {
     'log-dir': join(places.rootDirectory, 'logs'),
     'image-dir': home.images,
+    'layer-cache': home.layerCache,
+    'supervisor-socket': home.pullSocket,
     'cgroup-parent': cgroupParent,
     'shared-machine': true,
     // The nodes share the machine's GPUs, so only the first node detects them. The others offer only the

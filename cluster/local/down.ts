@@ -13,6 +13,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { trimLayerCache } from '../../nodeagent/images/layer-cache.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
@@ -91,6 +92,7 @@ async function removeCluster(
     if (!keepData && record.rootless) await runStep('removeNodeFiles', home, record);
     await removeNamespaces(home, clock);
     if (!keepData) await rm(home.directory, { recursive: true, force: true });
+    await trimLayerCache(home.layerCache, clock.now());
     note(home.directory);
     return volumes;
   });

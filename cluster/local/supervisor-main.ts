@@ -1,4 +1,5 @@
 /** Entry point of a local cluster's supervisor: `supervisor-main.js <cluster> <gantry home>`. */
+
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -15,6 +16,7 @@ import { withClusterLock } from './machine-lock.ts';
 import { throughGateway } from './outbound/local-proxy.ts';
 import { OutboundRules } from './outbound/outbound-rules.ts';
 import { machinePorts, PortReservations } from './port-reservations.ts';
+import { servePullSocket } from './pull-socket.ts';
 import { enterHolder } from './rootless/holder.ts';
 import { restoreHolder, runningHolder } from './rootless/namespaces.ts';
 import { restoreRoutes, serviceRangesOf, taskRange } from './routes.ts';
@@ -80,7 +82,18 @@ const ports = new Loop({
   logger,
 });
 
+let closePullSocket: (() => Promise<void>) | undefined;
+
 async function start(): Promise<void> {
+  closePullSocket = await servePullSocket(home.pullSocket, { env: process.env, logger }).catch(
+    (error: unknown) => {
+      logger.warn(
+        { err: error },
+        "cannot open the socket for image pulls, so nodes pull without the user's logins",
+      );
+      return undefined;
+    },
+  );
   await supervisor.start(await prepareParts());
   network.start();
   firewall.start();
@@ -89,7 +102,7 @@ async function start(): Promise<void> {
 
 /** Leaves the components running, because `gantry down` stops them. */
 async function stop(): Promise<void> {
-  await Promise.all([supervisor.stop(), network.stop(), firewall.stop(), ports.stop()]);
+  await Promise.all([supervisor.stop(), network.stop(), firewall.stop(), ports.stop(), closePullSocket?.()]);
 }
 
 async function reload(): Promise<void> {

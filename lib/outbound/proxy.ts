@@ -47,8 +47,10 @@ export function proxyRequestOptions(proxy: URL, headers: OutgoingHttpHeaders): R
   };
 }
 
-export function unreachableProxy(proxy: URL, cause: unknown): Error {
-  return new Error(`cannot connect through the proxy ${proxy.host}: ${messageOf(cause)}`, { cause });
+export class ProxyUnreachableError extends Error {
+  constructor(proxy: URL, cause: unknown) {
+    super(`cannot connect through the proxy ${proxy.host}: ${messageOf(cause)}`, { cause });
+  }
 }
 
 /** Resolves to a TCP connection to the endpoint through the proxy. */
@@ -73,7 +75,9 @@ export function openTunnel(
     request.once('timeout', () =>
       request.destroy(new Error(`no response within ${tunnelTimeoutMs / 1000} s`)),
     );
-    request.on('error', (error) => reject(signal?.aborted ? signal.reason : unreachableProxy(proxy, error)));
+    request.on('error', (error) =>
+      reject(signal?.aborted ? signal.reason : new ProxyUnreachableError(proxy, error)),
+    );
     request.once('connect', ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0);
       if (statusCode >= 200 && statusCode < 300) return resolve(socket);

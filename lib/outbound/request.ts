@@ -9,11 +9,11 @@ import { messageOf } from '../errors.ts';
 import { connectOptions } from './connect-options.ts';
 import { ConnectionPool, type TunnelOption } from './connection-pool.ts';
 import { outboundVariables } from './environment.ts';
-import { openTunnel, ProxyRefusedError, proxyRequestOptions, unreachableProxy } from './proxy.ts';
+import { openTunnel, ProxyRefusedError, ProxyUnreachableError, proxyRequestOptions } from './proxy.ts';
 import { type Endpoint, endpointOf, type Guard, proxyRoute } from './route.ts';
 import { systemSecureContext } from './system-cas.ts';
 
-export interface OutboundRequest {
+export interface OutboundRequest extends TunnelOption {
   method?: string;
   headers?: Readonly<Record<string, string>>;
   body?: string | Uint8Array | undefined;
@@ -49,7 +49,7 @@ export async function sendOutbound(url: URL, request: OutboundRequest = {}): Pro
     const { proxy } = route;
     const options = { ...proxyRequestOptions(proxy, headers), path: url.origin + url.pathname + url.search };
     const response = await exchange(url, { ...options, protocol: proxy.protocol }, request).catch(
-      (error: unknown) => Promise.reject(signal?.aborted ? error : unreachableProxy(proxy, error)),
+      (error: unknown) => Promise.reject(signal?.aborted ? error : new ProxyUnreachableError(proxy, error)),
     );
     if (response.statusCode !== 407) return response;
     response.destroy();
@@ -62,7 +62,7 @@ export async function sendOutbound(url: URL, request: OutboundRequest = {}): Pro
     ...(isTls ? tlsOptions(request) : {}),
     ...(guard ? { lookup: guard.lookup } : {}),
     ...(endpoint ? { hostname: endpoint.host, port: endpoint.port } : {}),
-    ...(route ? { tunnel: () => openTunnel(route, endpointOf(url), signal) } : {}),
+    tunnel: route ? () => openTunnel(route, endpointOf(url), signal) : request.tunnel,
   };
   return exchange(url, options, request);
 }
@@ -77,6 +77,12 @@ function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): P
     const abort = (): void => reject(signal?.reason);
     signal?.addEventListener('abort', abort, { once: true });
     result.then(resolve, reject).finally(() => signal?.removeEventListener('abort', abort));
+  });
+}
+
+function idleError(timeoutMs: number): Error {
+  return Object.assign(new Error(`timed out: no data received for ${timeoutMs / 1000} s`), {
+    code: 'ETIMEDOUT',
   });
 }
 
@@ -98,9 +104,7 @@ function exchange(
       reject(error);
     });
     if (idleTimeoutMs !== undefined)
-      request.once('timeout', () =>
-        (received ?? request).destroy(new Error(`timed out: no data received for ${idleTimeoutMs / 1000} s`)),
-      );
+      request.once('timeout', () => (received ?? request).destroy(idleError(idleTimeoutMs)));
     onRequest?.(request);
     request.end(body);
   });

@@ -2,6 +2,7 @@
  * Types for start hooks. A hook is one step of starting a container, and fills in its part of the container's
  * spec.
  */
+import type { PullFailure } from '../../api/kinds/tasks/pull-failure.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Members } from '../distributed/members.ts';
 import type { ImageConfig } from '../images/image-config.ts';
@@ -57,6 +58,7 @@ export interface Postponement extends ContainerStartFailure {
    * any events about the failure. If the field is unset, the task runner retries with backoff.
    */
   retryAtMs?: number;
+  pullFailure?: PullFailure;
 }
 
 /**

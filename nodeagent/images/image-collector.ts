@@ -2,6 +2,7 @@
  * Image garbage collection, as in the kubelet: when disk usage exceeds the high threshold, unused images are
  * removed until it falls to the low threshold. Other code that needs disk space calls `freeSpace`.
  */
+
 import { statfs } from 'node:fs/promises';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Happening } from '../../client/event-recorder.ts';
@@ -10,11 +11,13 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { collectImages, type ImageGcOptions, type ImageGcResult } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
+import type { LayerCache } from './layer-cache.ts';
 
 export interface CollectorOptions {
   directory: string;
   /** Returns the image references (names or digests) that tasks on this node need. */
   references: () => string[];
+  layerCache?: LayerCache | undefined;
   highPercent: number;
   lowPercent: number;
   minAgeMs: number;
@@ -63,6 +66,7 @@ export class ImageCollector {
     // Update the last-used time of the images that this node's tasks need, so that other agents that share
     // the image store do not remove them.
     for (const digest of await this.#inUse()) await touchImage(directory, digest, this.#options.clock.now());
+    await this.#options.layerCache?.trim();
     const disk = await statfs(directory);
     const usedPercent = 100 * (1 - disk.bavail / disk.blocks);
     if (usedPercent < highPercent) return;
@@ -72,7 +76,9 @@ export class ImageCollector {
   async #collect(how: Omit<ImageGcOptions, 'inUse' | 'nowMs'>, purpose: string): Promise<ImageGcResult> {
     const { directory, onEvent, clock, logger } = this.#options;
     const inUse = (): Promise<Set<string>> => this.#inUse();
-    const collected = await collectImages(directory, { ...how, inUse, nowMs: clock.now() });
+    const cachedBytes = (await this.#options.layerCache?.trim(0)) ?? 0;
+    const bytes = how.bytes && how.bytes - cachedBytes;
+    const collected = await collectImages(directory, { ...how, bytes, inUse, nowMs: clock.now() });
     for (const { names, digest, sizeBytes } of collected.removed)
       logger.info({ names, digest, sizeBytes }, 'removed an unused image');
     const images = collected.removed.map(({ names, digest }) => shortestOf(names) ?? digest);
@@ -80,7 +86,9 @@ export class ImageCollector {
       const message = `removed unused images (${formatMebibytes(collected.freedBytes)}) ${purpose}: ${images.join(', ')}`;
       onEvent({ type: 'Normal', reason: 'ImagesRemoved', message });
     }
-    return collected;
+    // The blobs of a removed image free no space while the cache links to them.
+    await this.#options.layerCache?.trim(0);
+    return { ...collected, freedBytes: collected.freedBytes + cachedBytes };
   }
 
   async #inUse(): Promise<Set<string>> {

@@ -1,17 +1,19 @@
 /**
  * Downloads the blobs that an image's manifest lists, and then verifies and unpacks them. The blobs come from
- * other nodes or from the registry.
+ * other nodes, from the layer cache or from the registry.
  *
  * Invariant: a failed pull adds neither an image nor an image name to the store. Complete and partial blobs
  * are retained for the next attempt, unless the disk is nearly full.
  */
+
 import { mkdir, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
-import type { FoundManifest } from '../../api/registry/registry-client.ts';
+import type { FoundManifest, Repository } from '../../api/registry/registry-client.ts';
 import { hasCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { isLoopback } from '../../lib/ip-address.ts';
 import { succeeds } from '../../lib/succeeds.ts';
 import {
   type BlobUser,
@@ -26,6 +28,7 @@ import { grantPrivateAccess } from './image-access.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';
 import type { ResolvedImage } from './image-resolve.ts';
 import { addBlob, blobPath, inScratch, makeBlobDirectory } from './image-store.ts';
+import type { LayerCache } from './layer-cache.ts';
 import type { ProgressReporter } from './progress-report.ts';
 import { type Download, downloadBlob } from './registry/download.ts';
 import type { PeerFetch } from './registry/image-peers.ts';
@@ -39,6 +42,7 @@ export interface FetchOptions extends BlobUser {
    * used.
    */
   fromPeers?: PeerFetch;
+  layerCache?: LayerCache | undefined;
   /** Tries to free disk space for the image. */
   freeDiskSpace?: FreeDiskSpace;
   layerUnpacker?: readonly string[] | undefined;
@@ -60,7 +64,7 @@ export async function fetchImage(
   manifest: FoundManifest,
   options: FetchOptions,
 ): Promise<void> {
-  const { directory, fingerprint, report } = options;
+  const { directory, fingerprint, report, signal, layerCache } = options;
   const { config, layers } = parseManifest(manifest.bytes);
   const digests = [config, ...layers].map(({ digest }) => digest);
   const reusable = await reusableBlobs(options);
@@ -80,7 +84,8 @@ export async function fetchImage(
       // Grant access after the download has proved the credential, and before unpacking, or the image would be public.
       if (fingerprint !== undefined) await grantPrivateAccess(directory, manifest.digest, fingerprint);
       report(`unpacking ${formatMebibytes(sizeOf(layers))}`);
-      await unpackImage(directory, manifest.digest, scratch, options.layerUnpacker);
+      const unpack = () => unpackImage(directory, manifest.digest, scratch, options.layerUnpacker);
+      await (layerCache?.inTurn({ store: directory, digest: manifest.digest, signal }, unpack) ?? unpack());
       await forgetDownloads(options, digests);
     } catch (error) {
       isFull = hasCode(error, 'ENOSPC') || (await freeBytes(directory)) < bytes;
@@ -155,15 +160,18 @@ async function fetchBlobs(
 async function fetchBlob(
   { client, from, others }: ResolvedImage,
   blob: Descriptor,
-  { fromPeers, download, ...options }: ScratchOptions & { download: Download },
+  { fromPeers, layerCache, download, ...options }: ScratchOptions & { download: Download },
 ): Promise<void> {
   const isBegun = await takePart(options, blob);
   if (!isBegun && (await fromPeers?.(blob, download))) return;
   let problem: unknown;
   for (const place of [from, ...others]) {
     try {
-      return await downloadBlob(
-        (offset) => client.blob(place, blob.digest, offset, download.signal),
+      const open = (offset: number) => client.blob(place, blob.digest, offset, download.signal);
+      if (!layerCache || !isCacheable(place)) return await downloadBlob(open, blob, download);
+      const confirmAccess = () => client.confirmBlob(place, blob.digest, download.signal);
+      return await layerCache.download(
+        { registryUrl: place.endpoint.url, open, confirmAccess },
         blob,
         download,
       );
@@ -174,6 +182,11 @@ async function fetchBlob(
     }
   }
   throw problem ?? new ApiError('NotFound', blob.digest);
+}
+
+/** A loopback address does not identify a registry, because any task can listen there, and its blobs are local anyway. */
+export function isCacheable({ endpoint }: Repository): boolean {
+  return !isLoopback(new URL(endpoint.url).host);
 }
 
 /** Returns whether another repository or credential may succeed where a download has failed. */

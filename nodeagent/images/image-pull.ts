@@ -13,22 +13,30 @@ import type { FoundManifest, Repository } from '../../api/registry/registry-clie
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { FreeDiskSpace } from './disk-space.ts';
 import { isAllowed, makePublic, readAccess } from './image-access.ts';
-import { fetchImage, isUnavailable } from './image-fetch.ts';
+import { fetchImage, isCacheable, isUnavailable } from './image-fetch.ts';
 import { lookUpImageName, writeName } from './image-names.ts';
 import { manifestOf, type ResolvedImage, resolveImage } from './image-resolve.ts';
 import { imageAt } from './image-store.ts';
+import type { LayerCache } from './layer-cache.ts';
 import type { ProgressReporter } from './progress-report.ts';
+import { withDiagnosis } from './pull-diagnosis.ts';
 import { namespaceFingerprint, resolveStoredImage, type StoredSource } from './registry/cluster-registry.ts';
 import { Connections } from './registry/connections.ts';
 import type { ImagePeers, PeerFetch } from './registry/image-peers.ts';
 import { nodeRegistryCredentials } from './registry/node-credentials.ts';
-import { noRegistries, type Registries } from './registry/registries.ts';
+import { endpointsOf, noRegistries, type Registries, registryAt } from './registry/registries.ts';
+import { type UserLogins, userLoginsFor } from './registry/supervisor-client.ts';
 
 export interface PullOptions {
   directory: string;
   registries?: Registries;
   /** The path of a Docker config file with the node's registry credentials. It is read on every pull. */
   authFile?: string;
+  /** Set in a local cluster; see registry/supervisor-client.ts. */
+  supervisorSocket?: string | undefined;
+  /** Whether the cluster was started with `--offline`. */
+  isOffline?: boolean;
+  layerCache?: LayerCache | undefined;
   freeDiskSpace?: FreeDiskSpace;
   /** Peer nodes that may have the image. If unset, only registries are used. */
   peers?: Pick<ImagePeers, 'during'>;
@@ -81,39 +89,66 @@ export class ImagePulls {
 
   /** Pulls an image and returns its digests. Throws ApiError on failure. */
   async pull(params: PullParams): Promise<PulledImage> {
+    const { supervisorSocket, registries, isOffline = false } = this.#options;
+    const { name, stored } = params;
+    params.report('contacting the registry');
+    const { logins, isIncomplete } = await this.#nodeLogins(params);
     try {
-      return await this.#pull(params);
+      return await this.#pull(params, logins);
     } catch (error) {
       // Make the next pull reload the TLS certificates, because the currently loaded certificates may have
       // caused this failure.
       this.#connections = undefined;
-      throw error;
+      if (stored) throw error;
+      throw withDiagnosis(error, {
+        name,
+        taskLogins: params.logins,
+        nodeLogins: [...logins, ...endpointsOf(registries, name).flatMap(({ login }) => login ?? [])],
+        hasUnreadableLogin: isIncomplete,
+        isLocalCluster: supervisorSocket !== undefined,
+        isOffline,
+      });
     }
   }
 
-  async #resolve({ name, logins, stored, signal }: PullParams): Promise<Source[]> {
-    const { directory, registries, authFile, cluster } = this.#options;
+  /** Returns the node's own credentials, and then those of a local cluster's user. */
+  async #nodeLogins({ name, stored, signal }: PullParams): Promise<UserLogins> {
+    const { registries, authFile, supervisorSocket } = this.#options;
+    const own = stored ? [] : await nodeRegistryCredentials(authFile, name);
+    if (stored || supervisorSocket === undefined) return { logins: own, isIncomplete: false };
+    const hosts = endpointsOf(registries, name).map(({ url, mirrorOf }) =>
+      mirrorOf ? registryAt(url) : name.registry,
+    );
+    const user = await userLoginsFor(supervisorSocket, hosts, signal);
+    return { ...user, logins: [...own, ...user.logins] };
+  }
+
+  async #resolve(
+    { name, logins, stored, signal }: PullParams,
+    nodeLogins: readonly Credential[],
+  ): Promise<Source[]> {
+    const { directory, registries, supervisorSocket, cluster } = this.#options;
     if (stored) {
       if (!cluster)
         throw new ApiError('ServiceUnavailable', "this agent has no connection to the cluster's registry");
       return [{ resolved: resolveStoredImage(cluster, name), print: namespaceFingerprint(stored) }];
     }
-    this.#connections ??= new Connections(registries);
+    this.#connections ??= new Connections(registries, supervisorSocket);
     const resolved = await resolveImage(name, {
       registries,
       connections: this.#connections,
-      logins: [...logins, ...(await nodeRegistryCredentials(authFile, name))],
+      logins,
+      nodeLogins,
       signal,
       mayBeCached: (await lookUpImageName(directory, formatReference(name))) !== undefined,
     });
     return sourcesOf(resolved, { name, logins });
   }
 
-  async #pull(params: PullParams): Promise<PulledImage> {
+  async #pull(params: PullParams, nodeLogins: readonly Credential[]): Promise<PulledImage> {
     await mkdir(this.#options.directory, { recursive: true, mode: 0o711 });
-    params.report('contacting the registry');
     let problem: unknown;
-    for (const source of await this.#resolve(params))
+    for (const source of await this.#resolve(params, nodeLogins))
       try {
         return await this.#pullFrom(source, params);
       } catch (error) {
@@ -125,14 +160,14 @@ export class ImagePulls {
 
   async #pullFrom(
     { resolved, print }: Source,
-    { name, signal, report, isVolume }: PullParams,
+    { name, signal, report, isVolume, stored }: PullParams,
   ): Promise<PulledImage> {
     const { directory } = this.#options;
     const normal = formatReference(name);
     const { namedDigest } = resolved;
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
-      (await this.#ensureLocal(resolved, { signal, report, print, isVolume }));
+      (await this.#ensureLocal(resolved, { signal, report, print, isVolume, stored }));
     // Make the image public only after the download. Access is recorded by manifest digest, and a registry could
     // serve a private image's manifest without having its layers.
     if (print === undefined) await makePublic(directory, digest);
@@ -190,10 +225,11 @@ export class ImagePulls {
   async #fetch(
     image: ResolvedImage,
     manifest: FoundManifest,
-    { signal, print, report, isVolume }: FetchParams,
+    { signal, print, report, isVolume, stored }: FetchParams,
   ): Promise<void> {
     const { directory, freeDiskSpace, peers } = this.#options;
     const layerUnpacker = isVolume ? undefined : this.#options.layerUnpacker;
+    const layerCache = stored ? undefined : this.#options.layerCache;
     const fetch = (fromPeers?: PeerFetch): Promise<void> =>
       fetchImage(image, manifest, {
         directory,
@@ -203,10 +239,12 @@ export class ImagePulls {
         layerUnpacker,
         freeDiskSpace,
         fromPeers,
+        layerCache,
       });
     // Download from peer nodes only if the image is public, because nodes do not serve private images to each
-    // other.
-    await (peers && print === undefined ? peers.during(manifest, signal, fetch) : fetch());
+    // other. Nodes that share a cache have nothing else to offer.
+    const asksPeers = peers && print === undefined && !(layerCache && isCacheable(image.from));
+    await (asksPeers ? peers.during(manifest, signal, fetch) : fetch());
   }
 }
 
@@ -227,7 +265,7 @@ function sourcesOf(resolved: ResolvedImage, { name, logins }: Pick<PullParams, '
   });
 }
 
-interface FetchParams extends Pick<PullParams, 'signal' | 'report' | 'isVolume'> {
+interface FetchParams extends Pick<PullParams, 'signal' | 'report' | 'isVolume' | 'stored'> {
   /**
    * The fingerprint of the task's registry credential. It restricts the downloaded image to tasks that have
    * the same credential. Undefined for a pull that is anonymous or uses the node's own credentials; any task

@@ -13,6 +13,7 @@ import {
   parseReference,
   pinToDigest,
 } from '../../api/kinds/tasks/image-reference.ts';
+import type { PullFailure } from '../../api/kinds/tasks/pull-failure.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { type Credential, credentialsFor, fingerprint } from '../../api/registry/credentials.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -23,6 +24,7 @@ import { lookUpImageName } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';
 import { findImage, imageAt, type ReadyImage, touchImage } from './image-store.ts';
 import { type ProgressReporter, silentReport } from './progress-report.ts';
+import { DiagnosedPullError } from './pull-diagnosis.ts';
 import { defaultPullPolicy, type PullPolicy, storedPullPolicy } from './pull-policy.ts';
 import { namespaceFingerprint, type StoredSource, storedName } from './registry/cluster-registry.ts';
 
@@ -49,14 +51,29 @@ export interface ImageRequest {
   onEvent: (type: 'Normal' | 'Warning', reason: string, message: string) => void;
 }
 
-export type EnsureImageResult =
-  | { state: 'ready'; image: ReadyImage; imageID: string }
-  | { state: 'waiting'; reason: string; message: string; retryAtMs: number };
+export type EnsureImageResult = { state: 'ready'; image: ReadyImage; imageID: string } | Waiting;
+
+interface Waiting {
+  state: 'waiting';
+  reason: string;
+  message: string;
+  retryAtMs: number;
+  pullFailure?: PullFailure;
+}
+
+interface FailedPull {
+  state: 'failed';
+  failures: number;
+  failedMs: number;
+  reason: string;
+  message: string;
+  pullFailure?: PullFailure;
+}
 
 type Pull = { image: string } & (
-  | { state: 'pulling'; progress: string }
+  | { state: 'pulling'; progress: string; previous: FailedPull | undefined }
   | { state: 'pulled'; imageID: string; digest: string }
-  | { state: 'failed'; failures: number; failedMs: number; reason: string; message: string }
+  | FailedPull
 );
 
 const pullsAtOnce = 3;
@@ -94,7 +111,7 @@ export class ImagePuller {
     const done = this.#takePulled(request.owner);
     if (done) return this.#ready(done.digest, done.imageID);
     const running = this.#pulls.get(request.owner);
-    if (running?.state === 'pulling') return this.#pulling(normal, running.progress);
+    if (running?.state === 'pulling') return this.#pulling(normal, running.progress, running.previous);
 
     const here = await findImage(directory, normal);
     const known = await lookUpImageName(directory, normal);
@@ -119,9 +136,9 @@ export class ImagePuller {
     }
     const failed = running?.state === 'failed' ? running : undefined;
     const pause = failed && this.#pauseAfter(failed, normal);
-    if (pause) return pause;
-    this.#start(name, request, failed?.failures ?? 0);
-    return this.#pulling(normal, '');
+    if (pause) return { ...pause, pullFailure: failed.pullFailure };
+    this.#start(name, request, failed);
+    return this.#pulling(normal, '', failed);
   }
 
   /**
@@ -172,14 +189,15 @@ export class ImagePuller {
     return this.#wait('InvalidImageName', message);
   }
 
-  #pulling(normal: string, progress: string): EnsureImageResult {
-    return this.#wait(
-      'ContainerCreating',
-      `pulling image ${normal}${progress === '' ? '' : `: ${progress}`}`,
-    );
+  #pulling(normal: string, progress: string, previous: FailedPull | undefined): Waiting {
+    const message = `pulling image ${normal}${progress === '' ? '' : `: ${progress}`}`;
+    if (!previous?.pullFailure) return this.#wait('ContainerCreating', message);
+    // The cause stays visible, because a retry against a host that drops packets takes a minute.
+    const retrying = this.#wait('ContainerCreating', `${message}; the last attempt ${previous.message}`);
+    return { ...retrying, pullFailure: previous.pullFailure };
   }
 
-  #wait(reason: string, message: string, pauseMs = recheckMs): EnsureImageResult {
+  #wait(reason: string, message: string, pauseMs = recheckMs): Waiting {
     return { state: 'waiting', reason, message, retryAtMs: this.#options.clock.now() + pauseMs };
   }
 
@@ -187,7 +205,7 @@ export class ImagePuller {
    * Returns the container's waiting state (reason and message) after a failed image pull. Returns undefined
    * once the backoff has expired.
    */
-  #pauseAfter(pull: Extract<Pull, { state: 'failed' }>, normal: string): EnsureImageResult | undefined {
+  #pauseAfter(pull: FailedPull, normal: string): Waiting | undefined {
     const { failedMs, failures, reason, message } = pull;
     const agoMs = this.#options.clock.monotonicMs() - failedMs;
     if (agoMs < failureShownMs) return this.#wait(reason, message, failureShownMs - agoMs);
@@ -196,10 +214,10 @@ export class ImagePuller {
     return leftMs > 0 ? this.#wait('ImagePullBackOff', backOff, leftMs) : undefined;
   }
 
-  #start(name: ImageName, request: ImageRequest, failures: number): void {
+  #start(name: ImageName, request: ImageRequest, previous: FailedPull | undefined): void {
     const { clock } = this.#options;
     const image = formatReference(name);
-    const pull: Pull = { state: 'pulling', image, progress: '' };
+    const pull: Pull = { state: 'pulling', image, progress: '', previous };
     this.#pulls.set(request.owner, pull);
     const quoted = JSON.stringify(image);
     request.onEvent('Normal', 'Pulling', `pulling image ${quoted}`);
@@ -223,12 +241,10 @@ export class ImagePuller {
       },
       (error: unknown) => {
         const message = `failed to pull image ${quoted}: ${asApiError(error).message}`;
-        const failure = { reason: 'ErrImagePull', message, failedMs: clock.monotonicMs() };
-        settle({ state: 'failed', image, failures: failures + 1, ...failure }, [
-          'Warning',
-          'Failed',
-          message,
-        ]);
+        const pullFailure = error instanceof DiagnosedPullError ? error.failure : undefined;
+        const failures = (previous?.failures ?? 0) + 1;
+        const failure = { reason: 'ErrImagePull', message, pullFailure, failedMs: clock.monotonicMs() };
+        settle({ state: 'failed', image, failures, ...failure }, ['Warning', 'Failed', message]);
       },
     );
   }

@@ -2,6 +2,7 @@
  * Resolves an image name to a digest. Tries the registry's mirrors first and then the registry itself. For
  * each mirror or registry, tries every matching credential.
  */
+
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readBody } from '../../api/meta/bounded-body.ts';
@@ -9,6 +10,7 @@ import { type Credential, credentialsFor } from '../../api/registry/credentials.
 import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
 import type { Endpoint } from '../../api/registry/exchange.ts';
 import { type FoundManifest, RegistryClient, type Repository } from '../../api/registry/registry-client.ts';
+import { RegistryResponseError } from '../../api/registry/registry-error.ts';
 import { type ImagePlatform, indexEntries, parseManifest } from './image-manifest.ts';
 import { compatibleManifests, isSupportedPlatform, unsupportedPlatformError } from './platform.ts';
 import type { Connections } from './registry/connections.ts';
@@ -20,6 +22,8 @@ export interface ResolveOptions {
   endpoints?: readonly Endpoint[];
   connections: Connections;
   logins: readonly Credential[];
+  /** Tried after `logins`, even if they match the image more closely. */
+  nodeLogins?: readonly Credential[];
   signal: AbortSignal;
   /**
    * Whether the image may already be on the node. If so, the agent asks the registry only for the digest,
@@ -68,25 +72,35 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
         // Prefer the error from an authenticated request, because it is more informative than the error from
         // an anonymous request.
         if (from.login || problem === undefined) problem = error;
-        if (!hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) break;
+        // Token services also refuse an expired login with 400 or 429, and the image may need no login.
+        const mayBeStale =
+          error instanceof RegistryResponseError && options.nodeLogins?.some((login) => login === from.login);
+        if (!mayBeStale && !hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) break;
       }
     }
     problems.push(problem);
   }
   if (problems.length === 1) throw problems[0];
   const errors = problems.map(asApiError);
-  throw new ApiError(errors.at(-1)!.reason, errors.map(({ message }) => message).join('; '));
+  throw new ApiError(
+    errors.at(-1)!.reason,
+    errors.map(({ message }) => message).join('; '),
+    {},
+    new AggregateError(problems),
+  );
 }
 
 /** Returns, for each endpoint, the credentials to try in order. Anonymous access comes last. */
 function repositoriesToTry(
   name: ImageName,
-  { registries, endpoints, logins }: ResolveOptions,
+  { registries, endpoints, logins, nodeLogins = [] }: ResolveOptions,
 ): Repository[][] {
   return (endpoints ?? endpointsOf(registries, name)).map((endpoint) => {
     // Credentials are per host: never send the upstream registry's credentials to a mirror.
     const registry = endpoint.mirrorOf === undefined ? name.registry : registryAt(endpoint.url);
-    const own = credentialsFor(logins, { registry, repository: endpoint.repository });
+    const own = [logins, nodeLogins].flatMap((all) =>
+      credentialsFor(all, { registry, repository: endpoint.repository }),
+    );
     const users = [...own, ...(endpoint.login ? [endpoint.login] : [])];
     return [...users.map((login) => ({ endpoint, login })), { endpoint }];
   });

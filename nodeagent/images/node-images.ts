@@ -11,6 +11,7 @@ import { BlobUploads } from './blob-uploads.ts';
 import { ImageCollector } from './image-collector.ts';
 import { ImagePuller, type PullerOptions } from './image-puller.ts';
 import { ImageRequests, type ImageUse } from './image-requests.ts';
+import { LayerCache } from './layer-cache.ts';
 import { referenceOnNode } from './registry/cluster-registry.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
 import { readRegistries } from './registry/registries.ts';
@@ -20,6 +21,8 @@ export interface NodeImagesOptions {
   preloadDirectory: string;
   registriesFile?: string;
   registryAuthFile?: string;
+  supervisorSocket?: string;
+  layerCacheDirectory?: string;
   /**
    * Image garbage collection starts when disk usage exceeds the high percentage, and stops at the low one.
    */
@@ -60,6 +63,7 @@ export class NodeImages {
       logger,
       onEvent,
       references: () => uses().map(({ reference }) => reference),
+      layerCache: pulling.layerCache,
       highPercent: options.imageGcHighPercent,
       lowPercent: options.imageGcLowPercent,
       minAgeMs: options.imageGcMinAgeSeconds * 1000,
@@ -79,6 +83,7 @@ export class NodeImages {
     const registries = await readRegistries(registriesFile);
     const { clock, peers, cluster, layerUnpacker, logger } = parts;
     for (const warning of registries.warnings) logger.warn({ file: registriesFile }, warning);
+    const { supervisorSocket, layerCacheDirectory: cache } = options;
     return new NodeImages(options, parts, {
       directory,
       clock,
@@ -86,6 +91,9 @@ export class NodeImages {
       cluster,
       registries,
       layerUnpacker,
+      supervisorSocket,
+      isOffline: process.env['GANTRY_OFFLINE'] === '1',
+      layerCache: cache ? new LayerCache({ directory: cache, clock, logger }) : undefined,
       ...(authFile ? { authFile } : {}),
     });
   }

@@ -173,7 +173,7 @@ export class ContainerStart {
    * missing or in use.
    */
   async #postpone(container: ContainerRecord, postponement: Postponement): Promise<void> {
-    const { reason } = postponement;
+    const { reason, pullFailure } = postponement;
     const message = this.#userMessage(postponement);
     if (postponement.retryAtMs === undefined) {
       container.refusals++;
@@ -181,7 +181,7 @@ export class ContainerStart {
     }
     const retryAtMs =
       postponement.retryAtMs ?? this.#options.clock.now() + preparationDelayMs(container.refusals);
-    container.life = { state: 'waiting', reason, message, retryAtMs };
+    container.life = { state: 'waiting', reason, message, retryAtMs, ...(pullFailure && { pullFailure }) };
     await this.#options.file.save();
   }
 

@@ -5,9 +5,11 @@
  * Invariant: a container's ID is saved in the record before the container is created. A container that no
  * record references is an orphan and is removed.
  */
+
 import { finalContainerAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskOutputs } from '../../api/kinds/tasks/output-values.ts';
+import type { PullFailure } from '../../api/kinds/tasks/pull-failure.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { PluginAllocation } from '../cpus-and-devices/device-plugins/plugin-allocation.ts';
@@ -40,7 +42,7 @@ export interface Termination {
 
 export type ContainerLife =
   /** The container is not running. It will be started at `retryAtMs`, or immediately if `retryAtMs` is 0. */
-  | { state: 'waiting'; reason: string; message?: string; retryAtMs: number }
+  | { state: 'waiting'; reason: string; message?: string; retryAtMs: number; pullFailure?: PullFailure }
   /** The container is being created, and its process is not running yet. */
   | { state: 'starting'; cid: string }
   | {

@@ -217,6 +217,7 @@ function containerStatus(record: TaskRecord, container: ContainerRecord): Contai
     state: stateOf(container),
     ...(last ? { lastState: { terminated: terminated(last) } } : {}),
     ...(running?.health?.readinessFailure ? { readinessFailure: running.health.readinessFailure } : {}),
+    ...(life.state === 'waiting' && life.pullFailure ? { pullFailure: life.pullFailure } : {}),
     ...(ended?.failedProbe ? { failedProbe: ended.failedProbe } : {}),
     ...(ended?.peakMemoryBytes ? { peakMemory: formatRoundedBytes(ended.peakMemoryBytes) } : {}),
     ...(running && container.cpus !== undefined ? { cpus: container.cpus } : {}),

@@ -3,6 +3,7 @@
  *
  * Invariant: every node either passes a step or is named in a problem of that step or of an earlier one.
  */
+
 import { randomBytes } from 'node:crypto';
 import { Job, Node, PersistentVolumeClaim, Service, StorageClass, Task } from '../../api/kinds/resources.ts';
 import { defaultClassAnnotation, localProvisioner } from '../../api/kinds/storage/volume-names.ts';
@@ -18,6 +19,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { counted } from '../../lib/plural.ts';
 import { growingInterval, poll } from '../../lib/poll.ts';
 import { readUpTo } from '../../lib/read-all.ts';
+import { reportFailedPulls } from './failed-pulls.ts';
 import {
   concurrency,
   forEach,
@@ -72,6 +74,7 @@ export async function runClusterTest(access: TestAccess, namespace: string): Pro
     job = await client.create(Job, ownerJob(run));
     // The job controller would take a task that the job controls for one of its own.
     const owner = { ...ownerReference(job), controller: false, blockOwnerDeletion: false };
+    await reportFailedPulls({ ...access, results });
     await testNodes({ ...access, results, run: { ...run, owner } }, tested, nodes.length === 1);
   } catch (error) {
     results.add(setupFailure(error, namespace));

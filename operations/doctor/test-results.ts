@@ -6,13 +6,24 @@
 import { groupBy } from '../../lib/group-by.ts';
 import { someNames } from '../../lib/name-list.ts';
 
-const steps = ['setup', 'tasks', 'logs', 'exec', 'network', 'dns', 'services', 'volume', 'cleanup'] as const;
+const steps = [
+  'setup',
+  'tasks',
+  'logs',
+  'exec',
+  'network',
+  'dns',
+  'services',
+  'volume',
+  'outbound',
+  'cleanup',
+] as const;
 export type TestStep = (typeof steps)[number];
 
 /** Its fields are also the keys of the command's JSON output. */
 export interface TestFinding {
   check: TestStep;
-  /** A warning means that the step could not be tested. */
+  /** A warning means that the step could not be tested, or that the cluster may not be at fault. */
   status: 'ok' | 'warning' | 'failure';
   message: string;
   /** What the user should look at. Set for every warning and failure. */
@@ -47,8 +58,12 @@ export class TestResults {
     this.#observations.push({ check, node, status: 'failure', ...problem });
   }
 
+  warn(check: TestStep, node: string, problem: Problem): void {
+    this.#observations.push({ check, node, status: 'warning', ...problem });
+  }
+
   skip(check: TestStep, node: string, { message, advice }: Problem): void {
-    this.#observations.push({ check, node, status: 'warning', message: `not tested: ${message}`, advice });
+    this.warn(check, node, { message: `not tested: ${message}`, advice });
   }
 
   /** Adds a finding that does not concern exactly one node. */
@@ -64,7 +79,7 @@ export class TestResults {
     );
     const merged = [...groups.values()].map((group): TestFinding => {
       const { node: _node, ...finding } = group[0]!;
-      const nodes = group.map(({ node }) => node).sort();
+      const nodes = [...new Set(group.map(({ node }) => node))].sort();
       if (finding.status === 'ok')
         return { ...finding, message: `${nodes.length} of ${this.#nodeCount} nodes: ${finding.message}` };
       const names = `${nodes.length > 1 ? 'nodes' : 'node'} ${someNames(nodes)}`;

@@ -23,7 +23,13 @@ const hiddenFields = new Set([
   'connectedServices',
 ]);
 
-const hiddenContainerFields = new Set(['pid', 'failedProbe', 'peakMemory', 'readinessFailure']);
+const hiddenContainerFields = new Set([
+  'pid',
+  'failedProbe',
+  'peakMemory',
+  'readinessFailure',
+  'pullFailure',
+]);
 
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
 

@@ -1,4 +1,5 @@
 /** The Task schema and the types derived from it. Defaulting, validation and columns are in task.ts. */
+
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { names } from '../names.ts';
@@ -19,6 +20,7 @@ import {
 } from '../shapes.ts';
 import { gangShape } from './gang.ts';
 import { membershipShape } from './membership.ts';
+import { pullFailureCauses } from './pull-failure.ts';
 import { runPolicyShape } from './run-policy.ts';
 import { resourcesShape } from './task-container.ts';
 import { ephemeralContainerShape } from './task-ephemeral.ts';
@@ -250,6 +252,22 @@ const containerStatusShape = closedObject(
     lastState: optional(containerStateShape),
     readinessFailure: optional(
       text('A recent error of the failing readiness probe. Unset once the probe passes.'),
+    ),
+    pullFailure: optional(
+      closedObject(
+        {
+          cause: oneOf([...pullFailureCauses], 'The cause that the node agent determined.'),
+          image: text('The image of the container, or of one of its volumes.'),
+          host: text('The registry, or the mirror, token service or blob storage that could not be reached.'),
+          localCluster: optional(
+            flag("Whether the node uses the network and the logins of the user who ran 'gantry up'."),
+          ),
+        },
+        {
+          description:
+            'Why the last pull failed, if the network or the registry caused it. Unset once a pull succeeds.',
+        },
+      ),
     ),
     failedProbe: optional(
       oneOf(

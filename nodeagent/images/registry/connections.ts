@@ -4,6 +4,7 @@
  * configuration file. A host that is not listed there inherits the settings of the registry that directed the
  * client to it.
  */
+
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -14,27 +15,44 @@ import { isLoopback } from '../../../lib/ip-address.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { ProxyRefusedError } from '../../../lib/outbound/proxy.ts';
 import { type OutboundRequest, sendOutbound } from '../../../lib/outbound/request.ts';
+import { endpointOf } from '../../../lib/outbound/route.ts';
 import { systemCaCertificates } from '../../../lib/outbound/system-cas.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
+import { connectToLocalhost } from './supervisor-client.ts';
 
 /** A request times out if its connection is idle for this long. */
 const idleTimeoutMs = 60_000;
 /** Connections are kept alive for reuse, and close automatically when idle. */
 const idle = { keepAlive: true, timeout: 5000 };
 
+type Connection = Pick<OutboundRequest, 'pool' | 'tls' | 'tunnel'>;
+
 interface TlsPool {
   pool: ConnectionPool;
   secureContext: SecureContext;
 }
 
+/** A request got no response. `cause` is the error of Node.js or of the proxy. */
+export class ConnectionError extends ApiError {
+  readonly host: string;
+
+  constructor(host: string, cause: unknown) {
+    super('ServiceUnavailable', `${host}: ${messageOf(cause)}`, {}, cause);
+    this.host = host;
+  }
+}
+
 export class Connections {
+  readonly #supervisorSocket: string | undefined;
   readonly #registries: Registries;
   readonly #tlsPools = new Map<string, Promise<TlsPool>>();
   readonly #plainPool = new ConnectionPool(idle);
   /** Hosts that turned out to support only plain HTTP. */
   readonly #plain = new Set<string>();
 
-  constructor(registries: Registries) {
+  /** With `supervisorSocket`, localhost is the machine of a local cluster. */
+  constructor(registries: Registries, supervisorSocket?: string) {
+    this.#supervisorSocket = supervisorSocket;
     this.#registries = registries;
   }
 
@@ -46,9 +64,9 @@ export class Connections {
     const settings = this.#settingsOf(url, exchange.namedBy);
     const isPlain = this.#plain.has(url.host) || (url.protocol === 'http:' && !settings.hasTls);
     try {
-      if (isPlain) return await sendRequest(over('http:', url), exchange, { pool: this.#plainPool });
+      if (isPlain) return await this.#send(over('http:', url), exchange, { pool: this.#plainPool });
       const { pool, secureContext } = await this.#tlsPool(settings);
-      return await sendRequest(over('https:', url), exchange, {
+      return await this.#send(over('https:', url), exchange, {
         pool,
         tls: { secureContext, rejectUnauthorized: settings.verify },
       });
@@ -59,7 +77,7 @@ export class Connections {
         return this.exchange(url, exchange);
       }
       exchange.signal.throwIfAborted();
-      throw new ApiError('ServiceUnavailable', `${url.host}: ${messageOf(error)}`);
+      throw new ConnectionError(url.host, error);
     }
   }
 
@@ -72,6 +90,18 @@ export class Connections {
       namedBy?.startsWith('http:') && !this.#settingsOf(new URL(namedBy), undefined).hasTls;
     if (isNamedInPlain) return false;
     return this.#settingsOf(url, namedBy).verify;
+  }
+
+  #send(url: URL, exchange: Exchange, connection: Connection): Promise<IncomingMessage> {
+    const socket = this.#supervisorSocket;
+    // An outside registry must not redirect the agent to a service on the user's machine.
+    const isLocal = isLoopback(url.host) && isLoopback(new URL(exchange.namedBy ?? url).host);
+    if (socket === undefined || !isLocal) return sendRequest(url, exchange, connection);
+    // The connection stays out of the pool, from which such a redirect could take it.
+    return sendRequest(url, exchange, {
+      tls: connection.tls,
+      tunnel: () => connectToLocalhost(socket, endpointOf(url)),
+    });
   }
 
   #settingsOf({ host }: URL, namedBy: string | undefined) {
@@ -112,7 +142,7 @@ export class Connections {
 function sendRequest(
   url: URL,
   { method = 'GET', headers = {}, body, signal }: Exchange,
-  connection: Pick<OutboundRequest, 'pool' | 'tls'>,
+  connection: Connection,
 ): Promise<IncomingMessage> {
   return sendOutbound(url, {
     ...connection,

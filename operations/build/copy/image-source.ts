@@ -11,8 +11,8 @@ import { type ResolvedImage, resolveImage } from '../../../nodeagent/images/imag
 import { resolveStoredImage } from '../../../nodeagent/images/registry/cluster-registry.ts';
 import { Connections } from '../../../nodeagent/images/registry/connections.ts';
 import { registryAt } from '../../../nodeagent/images/registry/registries.ts';
+import { userLogins } from '../../../nodeagent/images/registry/user-logins.ts';
 import { type Retrying, withRetries } from './retries.ts';
-import { userLogins } from './user-logins.ts';
 import { type Environment, userEndpoints } from './user-registries.ts';
 
 export interface ImageSource extends Omit<RepositoryReader, 'digest'> {

@@ -3,7 +3,6 @@
  * Podman and Docker: registries.conf and the directories certs.d. All of them are optional.
  */
 import { readdir, readFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { ImageName } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -16,6 +15,7 @@ import {
   type Registries,
   registryAt,
 } from '../../../nodeagent/images/registry/registries.ts';
+import { homeOf } from '../../../nodeagent/images/registry/user-logins.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -31,10 +31,6 @@ interface RegistryRule extends Location {
   'mirror-by-digest-only'?: boolean;
   mirror?: (Location & { 'pull-from-mirror'?: string })[];
   file: string;
-}
-
-export function homeOf(env: Environment): string {
-  return env['HOME'] || env['USERPROFILE'] || homedir();
 }
 
 /** Returns the places to try in order, with their TLS settings. Throws ApiError BadRequest or Forbidden. */

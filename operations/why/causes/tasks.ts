@@ -14,6 +14,7 @@ import { formatRoundedBytes, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
+import { listImages, pullRemedies } from './pulls.ts';
 import { brokenReference } from './references.ts';
 import { Remedies, templateRemedies } from './remedies.ts';
 import { claimNamesOf, examineUnscheduled, hostPortAdvice } from './scheduling.ts';
@@ -122,6 +123,7 @@ const exitCodeHints: Readonly<Record<number, string>> = {
 function adviceFor(container: FailingContainer, reason: string, graph: ObjectGraph): Partial<Cause> {
   const { spec, status } = container;
   const { exitCode = 1 } = status.state.terminated ?? status.lastState?.terminated ?? {};
+  if (status.pullFailure) return pullRemedies(status.pullFailure, container.task, graph);
   switch (reason) {
     case 'OOMKilled':
       return memoryAdvice(container, graph);
@@ -147,7 +149,7 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
             '.',
           ),
         };
-      return { inspect: { description: 'List the images that are available', command: 'gantry image list' } };
+      return { inspect: listImages };
     case 'PortInUse':
       return hostPortAdvice(container.task, graph);
     case 'ContainerCannotRun':

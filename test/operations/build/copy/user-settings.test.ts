@@ -2,8 +2,8 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
+import { userLogins } from '../../../../nodeagent/images/registry/user-logins.ts';
 import { requireReference } from '../../../../operations/build/cluster-images.ts';
-import { userLogins } from '../../../../operations/build/copy/user-logins.ts';
 import { userEndpoints } from '../../../../operations/build/copy/user-registries.ts';
 import { needs, root } from '../../../kit/prerequisites.ts';
 import { scratchPath } from '../../../kit/scratch-path.ts';

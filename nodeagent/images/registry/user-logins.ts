@@ -3,12 +3,15 @@
  * helper. Under sudo, the login of the user who ran sudo counts too.
  */
 import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Credential } from '../../../api/registry/credentials.ts';
 import { parseDockerConfig } from '../../../api/registry/docker-config.ts';
+import { systemClock } from '../../../lib/clock.ts';
 import { messageOf, undefinedIfCode } from '../../../lib/errors.ts';
-import { credentialFromHelper } from '../../../nodeagent/images/registry/node-credentials.ts';
-import { type Environment, homeOf } from './user-registries.ts';
+import type { Environment } from '../../../lib/outbound/environment.ts';
+import type { CommandOutcome } from '../../command.ts';
+import { credentialFromHelper } from './node-credentials.ts';
 
 interface LoginFile {
   path: string;
@@ -16,29 +19,27 @@ interface LoginFile {
   owner?: { uid: number; gid: number; home: string };
 }
 
-/** Long enough to unlock a keychain. */
-const helperTimeoutMs = 60_000;
+interface LoginOptions {
+  env: Environment;
+  signal: AbortSignal;
+  onOutput: (line: string) => void;
+  /** The default is long enough to unlock a keychain. */
+  helperTimeoutMs?: number;
+}
+
+export function homeOf(env: Environment): string {
+  return env['HOME'] || env['USERPROFILE'] || homedir();
+}
 
 /** A file or helper that fails causes only a warning, because most images need no login. */
 export async function userLogins(
   registries: readonly string[],
-  { env, signal, onOutput }: { env: Environment; signal: AbortSignal; onOutput: (line: string) => void },
+  options: LoginOptions,
 ): Promise<Credential[]> {
+  const { env, signal, onOutput } = options;
   const found: Credential[] = [];
   for (const { path, owner } of await loginFiles(env)) {
-    const run = async (program: string, input: string) => {
-      const { execa } = await import('execa');
-      const { exitCode, stdout, stderr, code, timedOut } = await execa(program, ['get'], {
-        input,
-        env: owner ? { ...env, HOME: owner.home, XDG_RUNTIME_DIR: `/run/user/${owner.uid}` } : env,
-        ...(owner && { uid: owner.uid, gid: owner.gid }),
-        timeout: helperTimeoutMs,
-        cancelSignal: signal,
-        reject: false,
-      });
-      const failure = (code === 'ENOENT' && 'it is not on the PATH') || (timedOut && 'it did not respond');
-      return { exitCode, stdout: stdout ?? '', stderr: failure || (stderr ?? '') };
-    };
+    const run = (program: string, input: string) => runHelper(program, input, { ...options, owner });
     try {
       const text = await readFile(path, 'utf8').catch(undefinedIfCode('ENOENT', 'ENOTDIR', 'EACCES'));
       if (text === undefined) continue;
@@ -58,6 +59,33 @@ export async function userLogins(
   return found;
 }
 
+async function runHelper(
+  program: string,
+  input: string,
+  { env, signal, owner, helperTimeoutMs = 60_000 }: LoginOptions & Pick<LoginFile, 'owner'>,
+): Promise<CommandOutcome> {
+  const { execa } = await import('execa');
+  const helper = execa(program, ['get'], {
+    input,
+    env: owner ? { ...env, HOME: owner.home, XDG_RUNTIME_DIR: `/run/user/${owner.uid}` } : env,
+    ...(owner && { uid: owner.uid, gid: owner.gid }),
+    cancelSignal: signal,
+    reject: false,
+  });
+  let isLate = false;
+  // The timeout of execa would wait for the pipes to close, which a child such as gpg keeps open.
+  const timer = systemClock.after(helperTimeoutMs, () => {
+    isLate = true;
+    helper.kill();
+    helper.stdout.destroy();
+    helper.stderr.destroy();
+  });
+  const { exitCode, stdout = '', stderr = '', code } = await helper;
+  timer.cancel();
+  const failure = (code === 'ENOENT' && 'it is not on the PATH') || (isLate && 'it did not respond');
+  return failure ? { exitCode: undefined, stdout: '', stderr: failure } : { exitCode, stdout, stderr };
+}
+
 async function loginFiles(env: Environment): Promise<LoginFile[]> {
   const home = homeOf(env);
   const runtime = env['XDG_RUNTIME_DIR'];
@@ -70,9 +98,15 @@ async function loginFiles(env: Environment): Promise<LoginFile[]> {
     join(home, '.dockercfg'),
   ];
   const owner = await sudoUser(env);
-  const invoking = owner ? [{ path: join(owner.home, '.docker', 'config.json'), owner }] : [];
-  const own = paths.flatMap((path) => (path && path !== invoking[0]?.path ? [{ path }] : []));
-  return [...own, ...invoking];
+  const invoking = owner
+    ? [
+        `/run/user/${owner.uid}/containers/auth.json`,
+        join(owner.home, '.config', 'containers', 'auth.json'),
+        join(owner.home, '.docker', 'config.json'),
+      ]
+    : [];
+  const own = paths.flatMap((path) => (path && !invoking.includes(path) ? [{ path }] : []));
+  return [...own, ...invoking.map((path) => ({ path, owner }))];
 }
 
 async function sudoUser(env: Environment): Promise<LoginFile['owner']> {

@@ -1,0 +1,76 @@
+/**
+ * Asks a local cluster's supervisor for what an agent cannot reach from its own namespaces: the user's registry logins,
+ * and registries on the machine's localhost. cluster/local/pull-socket.ts is the server.
+ */
+import { once } from 'node:events';
+import { open } from 'node:fs/promises';
+import { type IncomingMessage, request } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import { basename, dirname } from 'node:path';
+import type { Credential } from '../../../api/registry/credentials.ts';
+import { hostAndPort } from '../../../lib/ip-address.ts';
+import { connectOptions } from '../../../lib/outbound/connect-options.ts';
+import type { Endpoint } from '../../../lib/outbound/route.ts';
+import { readAll } from '../../../lib/read-all.ts';
+
+export interface UserLogins {
+  logins: Credential[];
+  /** Whether a file or a credential helper failed. Only the supervisor's log has the details. */
+  isIncomplete: boolean;
+}
+
+const timeoutMs = 45_000;
+
+/** Throws only if the signal aborts, because most images need no login. */
+export async function userLoginsFor(
+  socketPath: string,
+  registries: readonly string[],
+  signal: AbortSignal,
+): Promise<UserLogins> {
+  try {
+    const query = new URLSearchParams(registries.map((registry): [string, string] => ['registry', registry]));
+    const socket = await connectTo(socketPath);
+    const asking = request({ path: `/logins?${query}`, createConnection: () => socket, signal });
+    const [response] = await once(asking.on('error', () => {}).end(), 'response');
+    return JSON.parse(String(await readAll(response)));
+  } catch {
+    signal.throwIfAborted();
+    return { logins: [], isIncomplete: true };
+  }
+}
+
+/** Connects to a loopback port of the machine, or to that of the node if the machine's is closed. */
+export async function connectToLocalhost(socketPath: string, endpoint: Endpoint): Promise<Socket> {
+  return (await openRelay(socketPath, endpoint).catch(() => undefined)) ?? connectTcp(endpoint);
+}
+
+export async function connectTcp(endpoint: Endpoint): Promise<Socket> {
+  const socket = connect({ ...connectOptions, ...endpoint });
+  await once(socket, 'connect');
+  return socket;
+}
+
+async function openRelay(socketPath: string, { host, port }: Endpoint): Promise<Socket | undefined> {
+  const socket = await connectTo(socketPath);
+  const asking = request({
+    method: 'CONNECT',
+    path: hostAndPort(host, port),
+    createConnection: () => socket,
+  });
+  const [{ statusCode }] = (await once(asking.end(), 'connect')) as [IncomingMessage];
+  if (statusCode === 200) return socket.setTimeout(0).removeAllListeners('timeout');
+  socket.destroy();
+  return undefined;
+}
+
+async function connectTo(socketPath: string): Promise<Socket> {
+  // Connect through a handle of the directory, because a socket's path is limited to 107 bytes.
+  const directory = await open(dirname(socketPath));
+  try {
+    const socket = connect(`/proc/self/fd/${directory.fd}/${basename(socketPath)}`).on('error', () => {});
+    await once(socket, 'connect');
+    return socket.setTimeout(timeoutMs, () => socket.destroy());
+  } finally {
+    await directory.close();
+  }
+}
