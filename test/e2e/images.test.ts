@@ -1,8 +1,11 @@
 // @module-tag ci
-import { rmSync } from 'node:fs';
+
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
+import { TestRegistry } from '../kit/registry.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 describe('images of a local cluster', () => {
@@ -57,6 +60,26 @@ describe('images of a local cluster', () => {
     const { stdout } = await cluster.succeed('image', 'list');
     expect(stdout).toContain('copy:1');
     expect(stdout).not.toContain('mine');
+  });
+
+  it("are pulled from the machine's localhost, after the docker login that 'gantry why' suggests", async () => {
+    const home = cluster.environment['HOME']!;
+    const registry = await new TestRegistry(home).up();
+    onTestFinished(() => registry.down());
+    const archive = join(home, 'private.tar');
+    await buildBusyboxImage({ binary: '/bin/busybox', archive });
+    const image = await registry.push(`oci-archive:${archive}`, 'private:1');
+    const spec = { template: { spec: { containers: [{ name: 'main', image, command: ['true'] }] } } };
+    const job = { apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'private' }, spec };
+    await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(job) });
+    await eventuallyPasses(async () =>
+      expect((await cluster.gantry(['why', 'job/private'])).stdout).toContain(
+        `docker login ${registry.host}`,
+      ),
+    );
+    mkdirSync(join(home, '.docker'));
+    writeFileSync(join(home, '.docker/config.json'), registry.dockerConfig());
+    await cluster.succeed('wait', 'job/private', '--for=condition=Complete', '--timeout=90s');
   });
 
   it('are rejected for an invalid archive or an unknown node', async () => {

@@ -22,11 +22,14 @@ export const isIsolated: boolean = hostNetwork !== undefined;
 /** Every `gantry up` needs these flags, so that its cluster stays offline even if this process is not isolated. */
 export const offlineUnlessIsolated: string[] = isIsolated ? [] : ['--offline'];
 
+/** The namespace's address other than loopback. */
+export const isolatedAddress = '192.0.2.2';
+
 /** Some programs refuse to use loopback, so the namespace also has an interface that leads nowhere. */
 const setUp = `ip -batch - <<END
 link set lo up
 link add eth0 type veth peer name eth0-peer
-address add 192.0.2.2/24 dev eth0
+address add ${isolatedAddress}/24 dev eth0
 link set eth0-peer up
 link set eth0 up
 END

@@ -29,11 +29,17 @@ export class TestRegistry {
     this.caFile = join(this.directory, 'trusted', 'ca.crt');
   }
 
-  async up({ open = false }: { open?: boolean } = {}): Promise<this> {
-    this.host = `127.0.0.1:${(await freePorts(1))[0]}`;
+  async up({
+    open = false,
+    address = '127.0.0.1',
+  }: {
+    open?: boolean;
+    address?: string;
+  } = {}): Promise<this> {
+    this.host = `${address}:${(await freePorts(1))[0]}`;
     mkdirSync(join(this.directory, 'trusted'), { recursive: true });
     const ca = await createCertificateAuthority();
-    const hosts = ['127.0.0.1', 'localhost'];
+    const hosts = [address, 'localhost'];
     const pair = await issueCertificate(ca, { commonName: 'registry', hosts, usage: 'server', days: 2 });
     const file = (name: string, text: string): string => {
       writeFileSync(join(this.directory, name), text);

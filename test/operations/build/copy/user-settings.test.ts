@@ -63,6 +63,16 @@ it("a helper's login comes before those in the files of Docker", async () => {
   expect(logins.map(({ auth = '' }) => atob(auth))).toEqual(['buildah:x', 'helper:x', 'docker:x']);
 });
 
+it("under sudo, the invoking user's podman login counts", needs(root), async () => {
+  write(
+    'bob/.config/containers/auth.json',
+    JSON.stringify({ auths: { 'a.example': { auth: btoa('bob:x') } } }),
+  );
+  expect(await loginsWith({ SUDO_UID: '65534', SUDO_GID: '65534', SUDO_HOME: join(HOME, 'bob') })).toEqual([
+    { scope: 'a.example', auth: btoa('bob:x') },
+  ]);
+});
+
 it("under sudo, the invoking user's helper runs as that user", needs(root), async () => {
   write('alice/.docker/config.json', '{"credsStore": "own"}');
   const helper = write(
