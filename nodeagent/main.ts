@@ -169,6 +169,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
 
   const peers = new ImagePeers({ client, config, node, logger });
   const images = await NodeImages.open(flags, {
+    isOffline: process.env['GANTRY_OFFLINE'] === '1',
     records,
     peers,
     cluster: config,

@@ -31,7 +31,7 @@ export interface NodeImagesOptions {
   imageGcMinAgeSeconds: number;
 }
 
-export interface NodeImagesDependencies extends Pick<PullerOptions, 'layerUnpacker'> {
+export interface NodeImagesDependencies extends Pick<PullerOptions, 'layerUnpacker' | 'isOffline'> {
   records: () => TaskRecord[];
   peers: ImagePeers;
   cluster: ClusterConfig;
@@ -92,7 +92,7 @@ export class NodeImages {
       registries,
       layerUnpacker,
       supervisorSocket,
-      isOffline: process.env['GANTRY_OFFLINE'] === '1',
+      isOffline: parts.isOffline,
       layerCache: cache ? new LayerCache({ directory: cache, clock, logger }) : undefined,
       ...(authFile ? { authFile } : {}),
     });
