@@ -34,7 +34,7 @@ export interface PullOptions {
   authFile?: string;
   /** Set in a local cluster; see registry/supervisor-client.ts. */
   supervisorSocket?: string | undefined;
-  /** Whether the cluster was started with `--offline`. */
+  /** Whether the local cluster has no outbound traffic, as with `--offline`. */
   isOffline?: boolean;
   layerCache?: LayerCache | undefined;
   freeDiskSpace?: FreeDiskSpace;

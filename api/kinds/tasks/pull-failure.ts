@@ -41,8 +41,8 @@ export function explainPullFailure({ cause, image, host, localCluster }: PullFai
   const useProxy = `if the network needs a proxy, run ${start} again with HTTPS_PROXY set`;
   const texts: Record<PullFailureCause, [problem: string, advice: string]> = {
     Offline: [
-      `the cluster was started with --offline, so it cannot reach ${host}`,
-      `copy the image into the cluster with 'gantry image copy ${image}'`,
+      `the cluster is offline, so it cannot reach ${host}`,
+      `copy the image into the cluster with 'gantry image copy ${image}', or connect the cluster with 'gantry up --offline=false'`,
     ],
     DNSUnavailable: [
       `no DNS server resolves ${host}`,
