@@ -10,6 +10,7 @@ import { systemClock } from '../lib/clock.ts';
 import { silentLogger } from '../lib/logger.ts';
 import { poll } from '../lib/poll.ts';
 import { succeeds } from '../lib/succeeds.ts';
+import { buildCgroupOf } from './cgroup/build-cgroup.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
 import { endGuard } from './fence/guard.ts';
@@ -57,6 +58,7 @@ export async function destroyNode({
   await removeMountPoints(rootDirectory);
   // Unmount anything else that a killed agent left mounted, for example during its startup.
   await unmountBelow(rootDirectory);
+  await removeCgroup(buildCgroupOf(cgroupParent));
   await removeCgroup(cgroupParent);
 }
 

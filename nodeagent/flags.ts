@@ -122,7 +122,7 @@ const rows = {
   cgroupParent: optional(
     '--cgroup-parent <path>',
     read.text,
-    'parent cgroup of all tasks (default: /gantry/<node-name>)',
+    'parent cgroup of the tasks; builds run beside it, in <path>_builds (default: /gantry/<node-name>)',
   ),
   labels: flag('--labels <name=value,…>', read.labels, '', 'labels to set on the node'),
   taints: flag(

@@ -232,7 +232,9 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const shutdown = new NodeShutdown({ agent, graceSeconds, clock: systemClock, logger, onBegin: onChange });
   const registration = await createRegistration(context, { setup, resources, shutdown, events });
   const { claims } = facts;
-  const volumes = claims && new LocalVolumes({ client, node, claims, events, records, evict, logger });
+  const volumes =
+    claims &&
+    new LocalVolumes({ client, node, claims, events, records, evict, logger, thresholds: flags.thresholds });
   const logFiles = logRotation({ runtime, records, logDirectory, logger });
   const archive =
     flags.logArchive &&

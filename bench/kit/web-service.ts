@@ -27,10 +27,10 @@ const object = (apiVersion: string, kind: string, spec: object) => ({
 const gatewayApi = 'gateway.networking.k8s.io/v1';
 
 /** `taskSpec` adds fields to the spec of the backend's tasks. */
-export const webObjects = (taskSpec: object = {}): { kind: string }[] => [
+export const webObjects = (taskSpec: object = {}, replicas = 4): { kind: string }[] => [
   object('gantry.dev/v1', 'Job', {
     type: 'Service',
-    replicas: 4,
+    replicas,
     update: { maxSurge: 1 },
     template: template(taskSpec),
   }),

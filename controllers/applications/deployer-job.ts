@@ -1,5 +1,10 @@
 /** The job that runs an application's deployer (operations/apps/deployer). Pure functions. */
-import { deployerLabel, deployerName, webhookPort } from '../../api/kinds/applications/application-names.ts';
+import {
+  deployerCommand,
+  deployerLabel,
+  deployerName,
+  webhookPort,
+} from '../../api/kinds/applications/application-names.ts';
 import type { Application, Job } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
@@ -35,7 +40,7 @@ export function deployerJob(application: Application): Draft<Job> & Pick<Job, 'a
           containers: [
             {
               name: 'deployer',
-              command: ['gantry-deploy', name],
+              command: [deployerCommand, name],
               workingDir: workDirectory,
               env: [{ name: 'HOME', value: workDirectory }],
               ports: [{ name: 'webhook', containerPort: webhookPort }],

@@ -38,6 +38,8 @@ export interface Candidate {
   isEnding?: boolean;
   /** Whether the task runs on reclaimed resources, which other tasks have reserved but are not using. */
   usesReclaimed?: boolean;
+  /** Positive for builders and deployers. When memory is short, the task with the highest value goes first. */
+  expendability?: number;
 }
 
 /** The state carried from one eviction check to the next. */
@@ -209,6 +211,7 @@ export function rank(tasks: readonly Candidate[], signal: Signal): Candidate[] {
   return [...tasks].sort(
     (a, b) =>
       Number(b.usesReclaimed ?? false) - Number(a.usesReclaimed ?? false) ||
+      (signal === 'memory.available' ? (b.expendability ?? 0) - (a.expendability ?? 0) : 0) ||
       bandRank(b.priority) - bandRank(a.priority) ||
       Number(over(b) > 0) - Number(over(a) > 0) ||
       a.priority - b.priority ||

@@ -11,6 +11,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
+import { expendableScore } from '../task/limits.ts';
 import {
   allContainersTerminated,
   type Eviction,
@@ -209,5 +210,6 @@ function candidate({ record, measured, disk }: TaskUsage): Candidate {
     processes: measured.usage.pids,
     isEnding: record.stop !== undefined,
     usesReclaimed: spec.lent ?? false,
+    expendability: Math.min(...spec.containers.map((container) => expendableScore(container) ?? 0)),
   };
 }

@@ -1,5 +1,6 @@
 /** Measures the eviction signals: the node's available memory, disk space, inodes and PIDs. */
 import { stat } from 'node:fs/promises';
+import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { availableMemoryBytes, fileSystemUsage, maxProcesses, processCount } from '../stats/machine-usage.ts';
 import type { Observation } from './decide-eviction.ts';
@@ -25,7 +26,7 @@ export interface ObservedNode {
  */
 export async function observe(node: ObservedNode): Promise<Partial<Record<Signal, Observation>>> {
   const { cgroups, cgroupParent, rootDirectory, imageDirectory } = node;
-  const group = cgroups.usage(cgroupParent);
+  const group = usageOfAllTasks(cgroups, cgroupParent);
   const [available, disk, images, processes, machineMost, sameDisk] = await Promise.all([
     availableMemoryBytes(),
     fileSystemUsage(rootDirectory),

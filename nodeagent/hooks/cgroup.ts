@@ -1,9 +1,11 @@
 /**
  * Creates the task's cgroup and applies the task-level limits. The task's cgroup is a child of the node's
- * cgroup, and the parent of its containers' cgroups.
+ * cgroup or of that of its builds, and the parent of its containers' cgroups.
  */
 
+import { isBuildTask } from '../../api/kinds/images/builder-task.ts';
 import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
+import { buildCgroupOf, prepareBuildCgroup } from '../cgroup/build-cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
 import { holderId } from '../runtime/shared-processes.ts';
@@ -16,6 +18,8 @@ export const cgroupHook: StartHook = async ({ node, record, spec, tasks }) => {
   const path = taskCgroup(node, record);
   spec.cgroupPath = path;
   if (!node.cgroups) return undefined;
+  if (node.tasksLimits && isBuildTask(record.task.spec))
+    await prepareBuildCgroup(node.cgroups, node.cgroupParent, node.tasksLimits);
   await node.cgroups.createBelow(path);
   const limits = isDataTask(record.task)
     ? await dataTaskLimits(node, record, tasks())
@@ -33,9 +37,9 @@ export async function removeTaskCgroup(node: NodeFacts, record: TaskRecord): Pro
 
 export function taskCgroup(
   { cgroupParent }: Pick<NodeFacts, 'cgroupParent'>,
-  { uid }: Pick<TaskRecord, 'uid'>,
+  { uid, task }: Pick<TaskRecord, 'uid' | 'task'>,
 ): string {
-  return `${cgroupParent}/${uid}`;
+  return `${isBuildTask(task.spec) ? buildCgroupOf(cgroupParent) : cgroupParent}/${uid}`;
 }
 
 /** Returns the cgroup in which a container runs. In a sandbox (gVisor), all containers share the sandbox's cgroup. */

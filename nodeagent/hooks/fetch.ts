@@ -7,6 +7,7 @@
  * task's namespace. No other command gets write access to that cache.
  */
 import { join } from 'node:path';
+import { deployerCommand } from '../../api/kinds/applications/application-names.ts';
 import { builderCommand } from '../../api/kinds/images/builder-task.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { shellQuoted } from '../../lib/shell-quote.ts';
@@ -20,7 +21,7 @@ const ownPrograms = new Map([
   // `gantry-ingress` configures HAProxy in the cluster's ingress proxy. It has nothing to do with downloads,
   // but the node provides it to containers in the same way as `gantry-fetch`.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
-  ['gantry-deploy', 'operations/apps/deployer/main.js'],
+  [deployerCommand, 'operations/apps/deployer/main.js'],
   ['gantry-storage', 'controllers/shared-storage/main.js'],
   [builderCommand, 'operations/builder/main.js'],
 ]);

@@ -3,7 +3,7 @@
  * networks and device pools. The agent needs these to run a task.
  */
 import type { Service } from '../../api/kinds/resources.ts';
-import type { Cgroups } from '../cgroup/cgroups.ts';
+import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
 import type { NodeDevices } from '../cpus-and-devices/node-devices.ts';
 import type { TaskResolution } from '../dns/resolv-conf.ts';
@@ -96,6 +96,8 @@ export interface NodeFacts {
   cpus?: Pick<CpuPool, 'assign'>;
   /** The parent cgroup of all tasks. */
   cgroupParent: string;
+  /** The limits of all tasks together. Unset if the node has no cgroups. */
+  tasksLimits?: GroupLimits;
   /**
    * Whether tasks on this node can have their own user namespaces. `{}` means yes, and `{ problem }` says why
    * not. Leaving the field out also means no, without a reason.

@@ -72,15 +72,24 @@ export interface NodeResources {
   stop(): Promise<void>;
 }
 
+export async function limitsOfAllTasks(
+  flags: NodeResourcesOptions['flags'],
+  capacity: ResourceList,
+): Promise<GroupLimits> {
+  return tasksLimits(
+    capacity,
+    flags.reserves,
+    Math.min(flags.maxProcesses ?? Infinity, await maxProcesses()),
+  );
+}
+
 /**
  * Creates the node's resource managers, and sets the limits on the parent cgroup of all tasks. These limits
  * also apply to tasks that are already running.
  */
 export async function nodeResources(options: NodeResourcesOptions): Promise<NodeResources> {
   const { flags, cgroups, capacity, logger } = options;
-  const machineMost = await maxProcesses();
-  const most = Math.min(flags.maxProcesses ?? machineMost, machineMost);
-  const limits = tasksLimits(capacity, flags.reserves, most);
+  const limits = await limitsOfAllTasks(flags, capacity);
   await cgroups?.limit(flags.cgroupParent, limits).catch((error: unknown) => {
     logger.warn(
       { err: error },

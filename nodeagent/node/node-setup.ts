@@ -47,6 +47,7 @@ import { VolumeMounts } from '../volumes/volume-mounts.ts';
 import { bootId, diskCapacity, machineCapacity } from './machine.ts';
 import type { ServingCertificate } from './node-certificates.ts';
 import type { AgentPrograms, NodeFacts } from './node-facts.ts';
+import { limitsOfAllTasks } from './node-resources.ts';
 import { type Preflight, preflight } from './preflight.ts';
 
 /** The dependencies shared by all components of the agent. */
@@ -218,6 +219,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     }),
     imageDirectory,
     cgroupParent,
+    ...(cgroups && { tasksLimits: await limitsOfAllTasks(flags, capacity) }),
     ownDirectories: [runDirectory, logDirectory, imageDirectory, rootDirectory],
     allowedHostPaths: [...allowedHostPaths, ...sharedDirectories],
     allowsAnyHostPath: flags.hostPathPolicy === 'any',

@@ -23,7 +23,9 @@ import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
+import { taskCgroup } from '../hooks/cgroup.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
 import { type Amounts, quantities } from '../stats/usage-window.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
@@ -217,9 +219,9 @@ export class OvercommitManager {
       return;
     }
     const available = await availableBytes();
-    const used = cgroups.usage(cgroupParent).workingSetBytes;
+    const used = usageOfAllTasks(cgroups, cgroupParent).workingSetBytes;
     const overcommitted = lent.map((record) =>
-      guestOf(record, cgroups.usage(`${cgroupParent}/${record.uid}`)),
+      guestOf(record, cgroups.usage(taskCgroup(this.#options, record))),
     );
     const left = memoryBytes - used;
     const now: MemoryView = {

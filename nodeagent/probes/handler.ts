@@ -54,6 +54,8 @@ export interface HandlerTarget extends TaskAddress {
 export const maxResponseBytes = 10 * 1024;
 const maxRedirects = 10;
 
+export const timeoutMessage = (timeoutMs: number): string => `timed out after ${timeoutMs / 1000} s`;
+
 /**
  * Runs the action of a probe or lifecycle hook, with a timeout. Never throws; any error is returned as a
  * failed outcome.
@@ -75,7 +77,7 @@ export async function runHandler(
     }
     return await attempt(handler, target, ended.signal);
   } catch (error) {
-    if (ended.signal.aborted) return { isSuccess: false, message: `timed out after ${timeoutMs / 1000} s` };
+    if (ended.signal.aborted) return { isSuccess: false, message: timeoutMessage(timeoutMs) };
     return { isSuccess: false, message: messageOf(error) };
   } finally {
     timer.cancel();

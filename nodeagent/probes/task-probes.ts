@@ -1,5 +1,6 @@
 /** Manages a task's probe workers: one for each running container that has probes. */
 
+import { cpuWaitSuffix } from '../../api/kinds/tasks/container-health.ts';
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -8,7 +9,14 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';
 import { firstHealth } from './decide-probe.ts';
-import { type ContainerVariables, runHandler, type TaskAddress } from './handler.ts';
+import {
+  type ContainerVariables,
+  type HandlerTarget,
+  type Outcome,
+  runHandler,
+  type TaskAddress,
+  timeoutMessage,
+} from './handler.ts';
 import { type ProbeResult, ProbeWorker } from './probe-worker.ts';
 
 export interface TaskProbesOptions {
@@ -18,6 +26,8 @@ export interface TaskProbesOptions {
   variablesOf: ContainerVariables;
   /** Reports whether the agent has paused the task since the given time, to copy one of its volumes. */
   wasFrozenSince?: (monotonicMs: number) => boolean;
+  /** Starts to measure whether a container waits for CPU (cpu-wait.ts). */
+  measureCpuWait?: (container: { cid: string; pid: number }) => (elapsedMs: number) => boolean;
   onChange: () => void;
   onFailure: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
   onWarning: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
@@ -82,7 +92,7 @@ export class TaskProbes {
   #start(record: ContainerRecord, container: Container): ProbeWorker {
     const { runtime, place, variablesOf, clock, logger, onChange, onFailure, onWarning } = this.#options;
     const life = record.life as Extract<ContainerRecord['life'], { state: 'running' }>;
-    const target = { container, cid: life.cid, ...place(), variablesOf, runtime };
+    const target = { container, cid: life.cid, pid: life.pid, ...place(), variablesOf, runtime };
     return new ProbeWorker({
       container,
       health: life.health ?? firstHealth(container),
@@ -91,11 +101,7 @@ export class TaskProbes {
         const startMs = clock.monotonicMs();
         const isPaused = (): boolean => this.#options.wasFrozenSince?.(startMs) ?? false;
         if (isPaused()) return skipped;
-        const outcome = await runHandler(probe, target, {
-          timeoutMs: probe.timeoutSeconds * 1000,
-          clock,
-          signal,
-        });
+        const outcome = await this.#run(probe, target, signal);
         return !outcome.isSuccess && isPaused() ? skipped : outcome;
       },
       onChange,
@@ -105,6 +111,21 @@ export class TaskProbes {
       clock,
       logger,
     }).start();
+  }
+
+  /** Only a slow probe pays for measuring the container's waits. */
+  async #run(probe: Probe, target: HandlerTarget & { pid: number }, signal: AbortSignal): Promise<Outcome> {
+    const { clock, measureCpuWait } = this.#options;
+    const timeoutMs = probe.timeoutSeconds * 1000;
+    let hasWaited = (): boolean => false;
+    const timer = clock.after(timeoutMs / 4, () => {
+      const [finish, startMs] = [measureCpuWait?.(target), clock.monotonicMs()];
+      if (finish) hasWaited = () => finish(clock.monotonicMs() - startMs);
+    });
+    const outcome = await runHandler(probe, target, { timeoutMs, clock, signal });
+    timer.cancel();
+    const isStarved = outcome.message === timeoutMessage(timeoutMs) && hasWaited();
+    return isStarved ? { ...outcome, message: `${outcome.message}${cpuWaitSuffix}` } : outcome;
   }
 
   #count({ container, kind, result }: Omit<ProbeCount, 'count'>): void {

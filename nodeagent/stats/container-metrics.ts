@@ -14,7 +14,7 @@ import {
   type GroupLimits,
   wholeTaskLimits,
 } from '../task/limits.ts';
-import { containerSpec } from '../task/task-record.ts';
+import { containerSpec, type TaskRecord } from '../task/task-record.ts';
 import type { FileSystemUsage } from './machine-usage.ts';
 import type { InterfaceTraffic, Traffic } from './network-usage.ts';
 import type { ContainerUsage, NodeUsage, TaskUsage } from './usage-sampler.ts';
@@ -26,8 +26,8 @@ export interface Machine {
   memoryBytes: number;
   /** The file system of the agent's root directory, which holds the containers' writable layers. */
   fileSystem: FileSystemUsage & { device: string };
-  /** Returns the counters of a cgroup: `[]` is the node, `[uid]` a task and `[uid, cid]` a container. */
-  detailsOf(group: readonly string[]): GroupDetails | undefined;
+  /** Returns the counters of the cgroup of the node, of a task, or of one of its containers. */
+  detailsOf(task?: TaskRecord, cid?: string): GroupDetails | undefined;
   trafficOf(pid: number | 'self'): readonly InterfaceTraffic[];
   /** Returns the path of the block device with this number, such as `/dev/sda` for `8:0`. */
   deviceOf(number: string): string;
@@ -205,7 +205,7 @@ export function containerMetrics(
   tasks: readonly TaskUsage[],
 ): string {
   const rows: Row[] = [
-    ...(node ? [{ labels: { id: '/' }, measured: node.measured, details: machine.detailsOf([]) }] : []),
+    ...(node ? [{ labels: { id: '/' }, measured: node.measured, details: machine.detailsOf() }] : []),
     ...tasks.flatMap((task) => rowsOf(task, machine)),
   ];
   const each = <Source>(read: (row: Row) => Source | undefined): [Labels, Source][] =>
@@ -276,16 +276,13 @@ function rowsOf(task: TaskUsage, machine: Machine): Row[] {
       name: life.cid,
     },
     measured: container.measured,
-    details: machine.detailsOf([record.uid, life.cid]),
+    details: machine.detailsOf(record, life.cid),
     // During a resize, the spec has the desired resources and `life` has the applied ones.
     limits: containerLimits({ ...spec, resources: life.resources ?? spec.resources }, machine.memoryBytes),
     container,
   }));
   const limits = wholeTaskLimits(record.task.spec, machine.memoryBytes);
-  return [
-    { labels: labelsOf(task), measured, details: machine.detailsOf([record.uid]), limits },
-    ...containers,
-  ];
+  return [{ labels: labelsOf(task), measured, details: machine.detailsOf(record), limits }, ...containers];
 }
 
 /**

@@ -7,6 +7,7 @@
  */
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
+import { taskCgroup } from '../hooks/cgroup.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { type ProcessRow, processTable } from './process-table.ts';
 
@@ -68,13 +69,14 @@ export class ProcessUsage implements Pick<Cgroups, 'usage'> {
       groups.set(path, { ...known, ...memory, cpuNanos: known.cpuNanos + cpuNanos, pids: known.pids + pids });
     };
     add(parent, { cpuNanos: 0, memoryBytes: 0, pids: 0 });
-    for (const { uid, containers } of records())
-      for (const { life } of containers) {
+    for (const record of records())
+      for (const { life } of record.containers) {
         if (life.state !== 'running') continue;
         const { cpuNanos, ...counted } = sumOf(familyOf(life.pid, rows));
         const grown = Math.max(0, cpuNanos - (this.#before.get(life.cid) ?? 0));
         before.set(life.cid, Math.max(cpuNanos, this.#before.get(life.cid) ?? 0));
-        for (const path of [parent, `${parent}/${uid}`, `${parent}/${uid}/${life.cid}`])
+        const group = taskCgroup({ cgroupParent: parent }, record);
+        for (const path of [parent, group, `${group}/${life.cid}`])
           add(path, { ...counted, cpuNanos: grown });
       }
     [this.#groups, this.#before] = [groups, before];

@@ -4,8 +4,10 @@
  */
 import { stat } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
+import { join } from 'node:path';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { deviceNumber, devicePath } from '../cgroup/disk-device.ts';
+import { taskCgroup } from '../hooks/cgroup.ts';
 import { type ClaimUsage, claimMetrics } from './claim-usage.ts';
 import { containerMetrics, type Machine } from './container-metrics.ts';
 import { fileSystemUsage, maxProcesses } from './machine-usage.ts';
@@ -68,6 +70,7 @@ export class StatsServer {
     const { cgroups, flags } = this.#options;
     const { rootDirectory, cgroupParent, sharedMachine } = flags;
     const [fileSystem, { dev }] = await Promise.all([fileSystemUsage(rootDirectory), stat(rootDirectory)]);
+    const nodeGroup = sharedMachine ? cgroupParent : '/';
     const devices = new Map<string, string>();
     const deviceOf = (number: string): string => {
       if (!devices.has(number)) devices.set(number, devicePath(number));
@@ -77,8 +80,7 @@ export class StatsServer {
       cores: availableParallelism(),
       memoryBytes: totalmem(),
       fileSystem: { ...fileSystem, device: deviceOf(deviceNumber(dev)) },
-      detailsOf: (group) =>
-        cgroups?.details(group.length > 0 || sharedMachine ? [cgroupParent, ...group].join('/') : '/'),
+      detailsOf: (task, cid = '') => cgroups?.details(task ? join(taskCgroup(flags, task), cid) : nodeGroup),
       trafficOf: interfaceTraffic,
       deviceOf,
     };

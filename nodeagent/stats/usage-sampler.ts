@@ -10,8 +10,9 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { usageOfAllTasks } from '../cgroup/build-cgroup.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
-import { containerCgroup } from '../hooks/cgroup.ts';
+import { containerCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';
 import { machineUsage } from './machine-usage.ts';
@@ -239,7 +240,7 @@ export class UsageSampler {
   async #sample(): Promise<void> {
     this.#sampledMs = this.#clock.monotonicMs();
     const { cgroups, cgroupParent, sharedMachine, records } = this.#options;
-    const parent = cgroups.usage(cgroupParent);
+    const parent = usageOfAllTasks(cgroups, cgroupParent);
     this.#add(this.#allTasks, parent);
     const { diskBytes } = parent;
     this.#add(this.#node, {
@@ -250,7 +251,7 @@ export class UsageSampler {
     const tasks: Series = new Map();
     const containers: Series = new Map();
     for (const record of records().filter(isLive)) {
-      const group = `${cgroupParent}/${record.uid}`;
+      const group = taskCgroup(this.#options, record);
       // A task's containers share one network interface. All traffic on that interface is therefore
       // attributed to the task's first running container.
       const first = record.containers.find(({ life }) => life.state === 'running');

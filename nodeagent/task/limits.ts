@@ -1,5 +1,7 @@
 /** Converts API resource requests and limits to cgroup settings. Pure functions. */
 
+import { deployerCommand } from '../../api/kinds/applications/application-names.ts';
+import { isBuilder } from '../../api/kinds/images/builder-task.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type QosClass, qosClass } from '../../api/kinds/tasks/task-qos.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -45,7 +47,7 @@ export function containerLimits(
     cpuShares: cpuShares(requests['cpu'] ?? 0),
     ...(limits['memory'] ? { memoryBytes: limits['memory'] } : {}),
     pids: limits['pids'] || defaultPids,
-    oomScoreAdj: oomScoreAdj(qos, requests['memory'] ?? 0, nodeMemoryBytes),
+    oomScoreAdj: expendableScore(container) ?? oomScoreAdj(qos, requests['memory'] ?? 0, nodeMemoryBytes),
   };
 }
 
@@ -127,13 +129,28 @@ export function cpuQuotaMicros(cpuMilli: number): number {
   return Math.max(minQuotaMicros, Math.floor((cpuMilli * cpuPeriodMicros) / 1000));
 }
 
+/** Returns the OOM score adjustment of a builder or a deployer. Their work can be repeated, so they are killed first. */
+export function expendableScore(container: Container): number | undefined {
+  if (isBuilder(container)) return 1000;
+  return container.image === undefined && container.command?.[0] === deployerCommand ? 990 : undefined;
+}
+
 /**
- * Returns the OOM score adjustment, following the kubelet. Guaranteed tasks are killed last, and BestEffort
+ * The kubelet's scores go up to 1000, which leaves no room above them. With this gap, the kernel prefers a service's
+ * process to a build's only if it is larger by a quarter of the memory.
+ */
+const bestEffortScore = 750;
+
+/**
+ * Returns the OOM score adjustment, in the kubelet's order. Guaranteed tasks are killed last, and BestEffort
  * tasks first. Burstable tasks are in between: the larger their memory request relative to the node's memory,
  * the later they are killed.
  */
 function oomScoreAdj(qos: QosClass, memoryRequest: number, nodeMemoryBytes: number): number {
-  if (qos === 'BestEffort') return 1000;
+  if (qos === 'BestEffort') return bestEffortScore;
   if (qos === 'Guaranteed') return -997;
-  return Math.min(999, Math.max(3, Math.floor(1000 - (1000 * memoryRequest) / nodeMemoryBytes)));
+  return Math.min(
+    bestEffortScore - 1,
+    Math.max(3, Math.floor(bestEffortScore - (1000 * memoryRequest) / nodeMemoryBytes)),
+  );
 }

@@ -10,9 +10,11 @@ import type { Happening } from '../../client/event-recorder.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { containerCgroup } from '../hooks/cgroup.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
+import { measureCpuWait } from '../probes/cpu-wait.ts';
 import type { ContainerVariables, TaskAddress } from '../probes/handler.ts';
 import { type ProbeCount, TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -72,6 +74,8 @@ export class RunningContainers {
       clock,
       logger,
       wasFrozenSince: (monotonicMs) => node.views?.pauses.wasFrozenSince(record, monotonicMs) ?? false,
+      measureCpuWait: ({ pid, cid }) =>
+        measureCpuWait(pid, node.cgroups?.directory(containerCgroup(node, record, cid))),
       onChange: wake,
       onFailure: ({ name }, kind, message) =>
         onEvent('Warning', 'Unhealthy', `${kind} probe of container ${name} failed: ${message}`),

@@ -8,7 +8,7 @@
  * The fact that the directory was created is recorded on the PersistentVolume object, not on the node.
  */
 
-import { chmod, lstat, mkdir, rm, stat } from 'node:fs/promises';
+import { chmod, lstat, mkdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
@@ -36,7 +36,14 @@ import { TokenBuckets } from '../../lib/token-buckets.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { checkImageSurplus } from './image-surplus.ts';
 import type { MountProblem } from './mount-probes.ts';
-import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
+import {
+  discardedSuffix,
+  forgetVolume,
+  isEmpty,
+  persistentDirectoryIn,
+  recordVolume,
+  volumeNamesIn,
+} from './stored-volumes.ts';
 import { removeTaskDirectory } from './task-directory.ts';
 import {
   createImage,
@@ -75,6 +82,8 @@ export class ClaimDirectories {
   readonly #fallbackReasons = new Map<string, string>();
   /** Limits how often each volume's mount error is replaced, by name. */
   readonly #mountErrorReports: TokenBuckets;
+  /** The paths that have been neither opened nor emptied since `takeChange` was last called for them. */
+  readonly #unchanged = new Set<string>();
 
   constructor(options: ClaimDirectoriesOptions) {
     this.directory = persistentDirectoryIn(options.rootDirectory);
@@ -97,6 +106,7 @@ export class ClaimDirectories {
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.isOwn(path)) return undefined;
+    this.#unchanged.delete(path);
     const existing = await this.#operations.run(path, () => findData(path));
     if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
@@ -135,8 +145,7 @@ export class ClaimDirectories {
         this.#fallbackReasons.set(volume.metadata.name, messageOf(error));
       }
     }
-    await mkdir(path, { mode: 0o711 });
-    await chmod(path, 0o777);
+    await createDirectory(path);
     return path;
   }
 
@@ -254,13 +263,39 @@ export class ClaimDirectories {
     });
   }
 
+  /** Returns whether the volume's files may have changed since the previous call. */
+  takeChange(path: string): boolean {
+    const hasChanged = !this.#unchanged.has(path);
+    this.#unchanged.add(path);
+    return hasChanged;
+  }
+
+  /**
+   * Deletes the files of a volume that is a directory, and returns whether it did. The files go all at once, because
+   * half of a build cache would produce broken images. No task can open the volume after `isUnused` was asked.
+   */
+  empty(path: string, isUnused: () => boolean): Promise<boolean> {
+    return this.#operations.run(path, async () => {
+      if (!isUnused() || (await isEmpty(path, { ifMissing: true }))) return false;
+      // Create nothing before the files are gone, because the disk may be full. If the agent is killed midway, the
+      // claim is Lost, and the next build replaces it.
+      await rename(path, `${path}${discardedSuffix}`);
+      await removeTaskDirectory(`${path}${discardedSuffix}`);
+      await createDirectory(path);
+      this.#unchanged.delete(path);
+      return true;
+    });
+  }
+
   /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
     const path = join(this.directory, name);
     await this.#operations.run(path, async () => {
       await removeImage(path);
       await removeTaskDirectory(path);
+      await removeTaskDirectory(`${path}${discardedSuffix}`);
     });
+    this.#unchanged.delete(path);
     await forgetVolume(this.#options.rootDirectory, name);
   }
 
@@ -275,6 +310,11 @@ async function findData(path: string): Promise<string | undefined> {
   if (!(await hasImage(path))) return (await isThere(path)) ? path : undefined;
   await mountImage(path);
   return dataOfImage(path);
+}
+
+async function createDirectory(path: string): Promise<void> {
+  await mkdir(path, { mode: 0o711 });
+  await chmod(path, 0o777);
 }
 
 function lossOf({ metadata, spec }: PersistentVolume, node: string): string {

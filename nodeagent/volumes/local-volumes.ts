@@ -14,7 +14,6 @@ import { isProvisioned, localVolumeFinalizer } from '../../api/kinds/storage/vol
 import { usedBytesAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { allDone } from '../../lib/all-done.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -23,15 +22,12 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { ClaimUsage } from '../stats/claim-usage.ts';
 import type { DiskUsage } from '../stats/disk-usage.ts';
-import type { ClaimDirectories } from './claim-directories.ts';
+import { ElasticVolumes, type ElasticVolumesOptions } from './elastic-volumes.ts';
 import { SizeReports } from './size-reports.ts';
-import { enforceCapacity, type MountedVolumes } from './volume-capacity.ts';
+import { enforceCapacity } from './volume-capacity.ts';
 
-export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'evict'> {
+export interface LocalVolumesOptions extends Omit<ElasticVolumesOptions, 'clock'> {
   client: Client;
-  node: string;
-  claims: ClaimDirectories;
-  events: Pick<EventRecorder, 'record'>;
   logger: Logger;
 }
 
@@ -46,6 +42,9 @@ export class LocalVolumes {
   readonly #loop: Loop;
   readonly #capacity: Loop;
   readonly #sizes: SizeReports;
+  readonly #elastic: ElasticVolumes;
+  /** The names of the volumes that the next measurement includes, although no task writes to them. */
+  readonly #changed = new Set<string>();
   /** The last measurement of the volumes that are plain directories, by path. */
   #measured = new Map<string, DiskUsage>();
   #hasMountedImages = false;
@@ -68,10 +67,14 @@ export class LocalVolumes {
         .find(({ metadata }) => join(options.claims.directory, metadata.name) === path);
     this.usage = new ClaimUsage({ records: options.records, volumeAt, clock: systemClock });
     this.#sizes = new SizeReports({ ...options, clock: systemClock });
+    this.#elastic = new ElasticVolumes({ ...options, clock: systemClock });
     const step = async (signal: AbortSignal): Promise<void> => {
       const unmeasured = this.#volumes.cache
         .list()
-        .filter(({ metadata }) => metadata.annotations?.[usedBytesAnnotation] === undefined)
+        .filter(
+          ({ metadata }) =>
+            this.#changed.delete(metadata.name) || metadata.annotations?.[usedBytesAnnotation] === undefined,
+        )
         .flatMap(({ spec }) => spec.local?.path ?? []);
       this.#measured = await enforceCapacity({ ...options, volumeAt, unmeasured, signal });
       if (this.#measured.size > 0) this.#loop.wake();
@@ -115,7 +118,12 @@ export class LocalVolumes {
 
   async #report(volume: PersistentVolume): Promise<void> {
     await this.#options.claims.note(volume);
-    await this.#sizes.sync(volume, this.#measured.get(volume.spec.local?.path ?? '')?.usedBytes);
+    const shortage = await this.#elastic.sync(volume);
+    if (this.#elastic.takeChange(volume)) {
+      this.#changed.add(volume.metadata.name);
+      this.#capacity.wake();
+    }
+    await this.#sizes.sync(volume, this.#measured.get(volume.spec.local?.path ?? '')?.usedBytes, shortage);
   }
 
   async #remove(volume: PersistentVolume): Promise<void> {
@@ -127,6 +135,7 @@ export class LocalVolumes {
       if (isHere && isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
         await claims.remove(name);
       this.#sizes.forget(name);
+      this.#elastic.forget(name);
     } catch (error) {
       const message = `failed to delete the volume's data: ${error instanceof Error ? error.message : error}`;
       events.record(volume, { type: 'Warning', reason: 'VolumeFailedDelete', message });

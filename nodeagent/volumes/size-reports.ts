@@ -44,8 +44,15 @@ export class SizeReports {
     this.#options = options;
   }
 
-  /** `directoryBytes` is the measured usage of a volume that is a plain directory, if it is known. */
-  async sync(volume: PersistentVolume, directoryBytes: number | undefined): Promise<void> {
+  /**
+   * `directoryBytes` is the measured usage of a volume that is a plain directory, if it is known.
+   * `diskShortage` says why an elastic volume cannot grow.
+   */
+  async sync(
+    volume: PersistentVolume,
+    directoryBytes: number | undefined,
+    diskShortage?: string,
+  ): Promise<void> {
     const { claims, client, clock } = this.#options;
     const { name, annotations: before = {} } = volume.metadata;
     const limit = isProvisioned(volume) ? await claims.limitOf(volume) : undefined;
@@ -53,6 +60,7 @@ export class SizeReports {
     const wanted: Annotations = {
       [sizeLimitAnnotation]: limit,
       ...(limit === 'hard' ? await this.#syncImage(volume) : this.#ofDirectory(volume, directoryBytes)),
+      ...(diskShortage && { [resizeErrorAnnotation]: diskShortage }),
     };
     const changes = Object.entries(wanted).filter(([key, value]) => before[key] !== value);
     if (changes.length === 0) return;
@@ -82,7 +90,11 @@ export class SizeReports {
         annotations[resizeErrorAnnotation] = undefined;
         const message = `the file system now holds ${formatBytes(size)}`;
         if (volume.metadata.annotations?.[fileSystemSizeAnnotation] !== undefined)
-          this.#tellClaim(volume, { type: 'Normal', reason: 'FileSystemResizeSuccessful', message });
+          tellClaim(this.#options.events, volume, {
+            type: 'Normal',
+            reason: 'FileSystemResizeSuccessful',
+            message,
+          });
       } catch (error) {
         this.#failedMs.set(name, clock.monotonicMs());
         annotations[resizeErrorAnnotation] = messageOf(error);
@@ -116,15 +128,20 @@ export class SizeReports {
     const reason = this.#options.claims.takeFallbackReason(volume.metadata.name);
     if (reason === undefined) return;
     const message = `the volume is a plain directory, and tasks that overfill it are evicted, because the node cannot give it its own file system: ${reason}`;
-    this.#tellClaim(volume, { type: 'Warning', reason: 'NoHardSizeLimit', message });
+    tellClaim(this.#options.events, volume, { type: 'Warning', reason: 'NoHardSizeLimit', message });
   }
+}
 
-  #tellClaim({ spec: { claimRef } }: PersistentVolume, event: Parameters<EventRecorder['record']>[1]): void {
-    const { namespace, name, uid } = claimRef ?? {};
-    if (namespace === undefined || name === undefined || uid === undefined) return;
-    const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } };
-    this.#options.events.record(claim, event);
-  }
+/** Records an event on the volume's claim, because tenants cannot read PersistentVolumes. */
+export function tellClaim(
+  events: SizeReportsOptions['events'],
+  { spec: { claimRef } }: PersistentVolume,
+  event: Parameters<EventRecorder['record']>[1],
+): void {
+  const { namespace, name, uid } = claimRef ?? {};
+  if (namespace === undefined || name === undefined || uid === undefined) return;
+  const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { namespace, name, uid } };
+  events.record(claim, event);
 }
 
 export interface UsageChange {

@@ -27,6 +27,9 @@ export interface StoredVolume {
   spec: PersistentVolume['spec'] | undefined;
 }
 
+/** Marks the files of a build cache while they are being deleted. No volume's name has an underscore. */
+export const discardedSuffix = '_discarded';
+
 export const persistentDirectoryIn = (rootDirectory: string): string => join(rootDirectory, 'persistent');
 export const recordDirectoryIn = (rootDirectory: string): string => join(rootDirectory, 'volume-records');
 
@@ -98,14 +101,16 @@ export async function volumeNamesIn(directory: string): Promise<string[]> {
   const names = entries.map((name) =>
     name.endsWith(imageSuffix) ? name.slice(0, -imageSuffix.length) : name,
   );
-  return [...new Set(names)].filter((name) => name !== 'lost+found').sort();
+  return [...new Set(names)]
+    .filter((name) => name !== 'lost+found' && !name.endsWith(discardedSuffix))
+    .sort();
 }
 
 /**
  * Reports whether a directory is empty. An unreadable directory counts as not empty, because it may hold
  * data. `ifMissing` is the result for a path that does not exist.
  */
-async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean }): Promise<boolean> {
+export async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean }): Promise<boolean> {
   try {
     for await (const _entry of await opendir(path)) return false;
     return true;

@@ -2,9 +2,11 @@
  * Enforces the capacity of the local PersistentVolumes that are plain directories, and so have no hard limit. The
  * agent measures their usage once a minute. If a volume exceeds its capacity, the agent evicts the tasks that can
  * write to it. An emptyDir that exceeds its `sizeLimit` is handled in the same way. The volume's data is
- * retained, and a restarted task has until the next measurement to free space.
+ * retained, and a restarted task has until the next measurement to free space. Elastic volumes are only
+ * measured here (elastic-volumes.ts).
  */
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
+import { isElastic } from '../../api/kinds/storage/elastic-volume.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import { type DiskUsage, diskUsage } from '../stats/disk-usage.ts';
@@ -39,7 +41,7 @@ export async function enforceCapacity({
   const usage = await diskUsage(directories, signal);
   for (const { uid, claim, path } of written) {
     const volume = volumeAt(path);
-    if (!volume) continue;
+    if (!volume || isElastic(volume)) continue;
     const { storage = '0' } = volume.spec.capacity;
     const [used, capacity] = [
       usage.get(path)?.usedBytes ?? 0,

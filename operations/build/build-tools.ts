@@ -8,6 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
 import { policyFlags, withEngines } from '../../lib/engines.ts';
+import { isNotFound, withLowPriority } from './build-priority.ts';
 
 export interface BuildTools {
   client: Client;
@@ -91,15 +92,20 @@ export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
 async function runTool(program: string, { env, signal }: Runner, run: ToolRun): Promise<string> {
   signal.throwIfAborted();
   const registries = env['CONTAINERS_REGISTRIES_CONF'];
-  const child = execa(program, [...(registries ? ['--registries-conf', registries] : []), ...run.args], {
-    env: { ...env, ...run.env },
-    cancelSignal: signal,
-    // execa's own handler would end this process at Ctrl-C, before the temporary files are deleted.
-    cleanup: false,
-    stdin: 'ignore',
-    buffer: false,
-    reject: false,
-  });
+  const [starter, ...words] = [...withLowPriority, program];
+  const child = execa(
+    starter,
+    [...words, ...(registries ? ['--registries-conf', registries] : []), ...run.args],
+    {
+      env: { ...env, ...run.env },
+      cancelSignal: signal,
+      // execa's own handler would end this process at Ctrl-C, before the temporary files are deleted.
+      cleanup: false,
+      stdin: 'ignore',
+      buffer: false,
+      reject: false,
+    },
+  );
   const lastLineOf = async (from: 'stdout' | 'stderr'): Promise<string> => {
     let [last, error] = ['', ''];
     for await (const line of child.iterable({ from })) {
@@ -113,10 +119,9 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   const [output, error, result] = await Promise.all([lastLineOf('stdout'), lastLineOf('stderr'), child]);
   signal.throwIfAborted();
   if (!result.failed) return output;
-  const cause =
-    result.code === 'ENOENT'
-      ? `${program} is not installed; install the package ${program}`
-      : errorText(error) || `${program} ended with ${result.signal ?? `exit code ${result.exitCode}`}`;
+  const cause = isNotFound(result.exitCode, error)
+    ? `${program} is not installed; install the package ${program}`
+    : errorText(error) || `${program} ended with ${result.signal ?? `exit code ${result.exitCode}`}`;
   throw new ApiError('BadRequest', `${run.failure}: ${cause}`);
 }
 

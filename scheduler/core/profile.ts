@@ -28,6 +28,7 @@ import { nodeUnschedulable } from './plugins/node-unschedulable.ts';
 import { prioritySort } from './plugins/priority-sort.ts';
 import { reservedCapacity } from './plugins/reserved-capacity.ts';
 import { schedulingGates } from './plugins/scheduling-gates.ts';
+import { serviceAvoidance } from './plugins/service-avoidance.ts';
 import { stranding } from './plugins/stranding.ts';
 import { taintToleration } from './plugins/taint-toleration.ts';
 import { topologySpread } from './plugins/topology-spread.ts';
@@ -98,6 +99,7 @@ export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: jobSpreading, weight: 2 },
   { plugin: domainSpreading },
   { plugin: crashAvoidance, weight: 10 },
+  { plugin: serviceAvoidance, weight: 2, insteadOf: [bestFit.name] },
   { plugin: fragmentation, breaksTies: true, insteadOf: [bestFit.name] },
   { plugin: firstFit, weight: 0, breaksTies: true, insteadOf: [bestFit.name, jobSpreading.name] },
   { plugin: bestFit },

@@ -1,8 +1,8 @@
 // @module-tag ci
 /** Builds in tasks, as a user who has the role `edit` in one namespace. Each test builds on the ones before it. */
 import { randomBytes } from 'node:crypto';
-import { chmodSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { chmodSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
@@ -32,6 +32,7 @@ const start = 'FROM scratch\nCOPY bin /bin\nRUN ["/bin/busybox", "--install", "-
 const app = `${start}COPY app /app
 RUN --mount=type=secret,id=key echo $(wc -c </run/secrets/key) $(ls /app) $(readlink /app/link) $(stat -c %a /app/main.js) >/text
 RUN echo "sees $(cat /proc/[0-9]*/comm | grep -cE 'node|buildah') builders and $(find / -xdev -name token | wc -l) tokens"
+RUN echo "nice $(cut -d' ' -f19 /proc/self/stat), OOM score $(cat /proc/self/oom_score_adj)"
 CMD ["cat", "/text"]`;
 const waiting = `${start}RUN --mount=type=secret,id=key echo waiting && sleep 600`;
 
@@ -125,6 +126,7 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     const { digest, output } = await build('shop', app);
     first = digest;
     expect(output).toContain('sees 0 builders and 0 tokens\n');
+    expect(output).toMatch(/^nice 1\d, OOM score 1000$/m);
     await tasksAreGone();
     const { metadata } = await admin.create(Task, {
       metadata: { namespace, name: 'run' },
@@ -157,6 +159,13 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     expect(other.output).toContain('24 link main.js');
   });
 
+  it('takes only the disk space of its files, in the cache and in the registry', async () => {
+    const { items } = await admin.list(PersistentVolume);
+    expect(items.map(({ spec }) => spec.capacity['storage']).sort()).toEqual(['1Gi', '512Mi']);
+    const { stdout } = await execa('du', ['-sxm', dirname(items[0]!.spec.local!.path)], { reject: false });
+    expect(Number.parseInt(stdout, 10)).toBeLessThan(50);
+  });
+
   it('fails with the line of the Dockerfile', release, async () => {
     expect(await gantry(...buildArgs('shop', `${start}RUN exit 3`))).toMatchObject({
       exitCode: 1,
@@ -172,6 +181,21 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     child.kill('SIGINT');
     expect((await child).exitCode).toBe(130);
     await tasksAreGone();
+  });
+
+  it("has a twentieth of the CPU weight of the node's other tasks", release, async () => {
+    await tasksAreGone();
+    const { child } = await startWaitingBuild();
+    const [{ status }] = (await tasks()) as [Task];
+    const groups = readFileSync(`/proc/${status.containerStatuses![0]!.pid}/cgroup`, 'utf8');
+    child.kill('SIGINT');
+    await child;
+    const node = /:(\/gantry\/.*)_builds\//.exec(groups)![1];
+    const weightOf = (group: string): number => {
+      const files = [`/sys/fs/cgroup/cpu${group}/cpu.shares`, `/sys/fs/cgroup${group}/cpu.weight`];
+      return Number(readFileSync(files.find(existsSync)!, 'utf8'));
+    };
+    expect(weightOf(`${node}_builds`) / weightOf(node!)).toBeCloseTo(1 / 20, 1);
   });
 
   it('ends when its client is killed', release, async () => {
@@ -190,18 +214,20 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     expect((await build('shop', app)).digest).toBe(first);
   });
 
-  it('replaces a cache that is nearly full', release, async () => {
-    await tasksAreGone();
-    const old = await admin.get(PersistentVolumeClaim, cacheKey);
-    expect(old.spec.resources.requests).toEqual({ storage: '1Gi' });
-    const volume = await admin.get(PersistentVolume, { name: old.spec.volumeName! });
-    await execa('fallocate', ['-l', '900M', join(volume.spec.local!.path, 'large')]);
-    await eventually('the usage is reported', async () => {
-      const { annotations } = (await admin.get(PersistentVolumeClaim, cacheKey)).metadata;
-      return Number(annotations?.[usedBytesAnnotation]) > 900 * 1024 ** 2;
+  it('grows its cache up to half of the quota, and replaces it when it is nearly full', release, async () => {
+    await build(
+      'large',
+      `${start}RUN --mount=type=cache,target=/cache head -c 900000000 /dev/zero >/cache/large`,
+    );
+    const cache = () => admin.get(PersistentVolumeClaim, cacheKey);
+    await eventually('the claim has grown, and has its usage', async () => {
+      const { metadata, status } = await cache();
+      return (
+        status.capacity?.['storage'] === '1Gi' && Number(metadata.annotations?.[usedBytesAnnotation]) > 9e8
+      );
     });
     expect((await build('shop', app)).output).not.toMatch(/Using cache|without a cache/);
-    expect((await admin.get(PersistentVolumeClaim, cacheKey)).metadata.uid).not.toBe(old.metadata.uid);
+    expect((await cache()).spec.resources.requests).toEqual({ storage: '512Mi' });
   });
 
   it('is refused where tasks need an image, and creates no cache there', async () => {

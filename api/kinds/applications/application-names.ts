@@ -71,3 +71,6 @@ export const ageKeySecrets = { own: 'gantry-age-key', previews: 'gantry-age-key-
 export const maxObjects = 5000;
 /** The largest number of branches that an application lists for previews. */
 export const maxPreviews = 100;
+
+/** The command of a deployer, which nodes provide to containers without an image. */
+export const deployerCommand = 'gantry-deploy';

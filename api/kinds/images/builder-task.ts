@@ -13,3 +13,11 @@ export const builtImagesAnnotation = 'gantry.dev/builds-images';
 export function isBuilder({ image, command }: { image?: string; command?: readonly string[] }): boolean {
   return image === undefined && command?.[0] === builderCommand;
 }
+
+export function isBuildTask({
+  containers,
+}: {
+  containers: readonly Parameters<typeof isBuilder>[0][];
+}): boolean {
+  return containers.length > 0 && containers.every(isBuilder);
+}

@@ -29,6 +29,9 @@ export function isReplicatedClaim({ metadata }: { metadata: ObjectMeta }): boole
   return isReplicaKey(metadata) && metadata.annotations?.[replicatedAnnotation] === 'true';
 }
 
+/** The claim in which the builds of a namespace share base images, layers and cache mounts. */
+export const cacheClaimName = 'gantry-build-cache';
+
 export const registryRoot = '/v2';
 
 /** Paths in the registry's container, which garbage collection needs too. */

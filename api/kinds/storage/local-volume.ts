@@ -6,6 +6,7 @@
 
 import { resourceAmounts } from '../../meta/quantity.ts';
 import { apiVersionOf, names } from '../names.ts';
+import { elasticAnnotation, elasticContentOf } from './elastic-volume.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
 import type { StorageClass } from './storage-class.ts';
@@ -31,6 +32,8 @@ export function localVolume(
 ): PersistentVolume {
   const { namespace = '', uid = '' } = metadata;
   const name = `pvc-${uid}`;
+  const sizeLimit = parameters?.[sizeLimitParameter];
+  const content = sizeLimit === 'hard' ? undefined : elasticContentOf(metadata);
   const claim = {
     apiVersion: apiVersionOf(names.PersistentVolumeClaim),
     kind: names.PersistentVolumeClaim.kind,
@@ -42,7 +45,8 @@ export function localVolume(
       name,
       annotations: {
         [provisionedByAnnotation]: localProvisioner,
-        ...(parameters?.[sizeLimitParameter] === 'soft' ? { [sizeLimitAnnotation]: 'soft' } : {}),
+        ...(content || sizeLimit === 'soft' ? { [sizeLimitAnnotation]: 'soft' } : {}),
+        ...(content && { [elasticAnnotation]: content }),
       },
       finalizers: [volumeProtection, localVolumeFinalizer],
     },

@@ -28,7 +28,7 @@ export type SizeLimit = (typeof sizeLimits)[number];
  * hard limit provides so far.
  */
 export const fileSystemSizeAnnotation = 'gantry.dev/file-system-size';
-/** Annotation on PersistentVolume, set by the node agent. Why the node cannot expand a local volume's file system. */
+/** Annotation on PersistentVolume, set by the node agent. Why the node cannot expand a local volume. */
 export const resizeErrorAnnotation = 'gantry.dev/resize-error';
 
 /** The annotations that a node agent writes on its own volumes. */

@@ -23,6 +23,7 @@ import { WebSocketStream } from '../streams/web-socket-stream.ts';
 import { forwardRequest } from '../verbs/proxied-request.ts';
 import { ensureRegistry, registryKey, registryPort } from './registry-job.ts';
 import { type Replica, replicasOf } from './registry-replicas.ts';
+import { sendWhileRoomLasts, volumeFullError } from './replica-room.ts';
 
 /**
  * How long a request waits for a registry that is starting, moving or collecting garbage. A node waits only
@@ -187,24 +188,21 @@ async function requestReplica(
   const { name } = replica;
   const open = (task: Task, signal: AbortSignal): Promise<TLSSocket> =>
     connectToRegistry(backend, task, signal);
-  const forwarded = await forwardRequest(request, {
-    prefix: '',
-    path: request.url,
-    isSecure: false,
-    connect: () => openReplica(backend, replica, { open, signal: request.signal, timeoutMs }),
-  });
+  const forwarded = await sendWhileRoomLasts({ cache: backend.cache, replica }, request, (checked) =>
+    forwardRequest(checked, {
+      prefix: '',
+      path: request.url,
+      isSecure: false,
+      connect: () => openReplica(backend, replica, { open, signal: request.signal, timeoutMs }),
+    }),
+  );
   const response = { ...forwarded, replica: name };
   if (request.method === 'GET' && response.status < 300) return response;
   const body = await readAll(response.body as AsyncIterable<Buffer>);
   // For HEAD, return an empty stream instead of a buffer, so that the registry's Content-Length is kept.
   if (response.status < 500)
     return request.method === 'HEAD' ? { ...response, body: noBody() } : { ...response, body };
-  // Report a full volume as a 4xx error, because registry clients show only the status of a 5xx response.
-  if (/"Err":28\b|no space left/.test(body.toString()))
-    throw new ApiError(
-      'RequestEntityTooLarge',
-      `the image registry's volume is full; an administrator can free space with 'gantry image prune --stored', or expand pvc/${inSystemNamespace(name)}`,
-    );
+  if (/"Err":28\b|no space left/.test(body.toString())) throw volumeFullError(replica);
   throw new ApiError(
     'ServiceUnavailable',
     `the image registry failed with status ${response.status}; an administrator can run 'gantry logs job/${inSystemNamespace(name)}'`,

@@ -27,7 +27,7 @@ import {
 import type { ImageVersion } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
-import { ApiError, undefinedIfNotFound } from '../../meta/api-error.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { namespaceUidOf } from '../admission/stored-images.ts';
@@ -155,8 +155,9 @@ async function upload(call: RegistryCall): Promise<ApiResponse> {
   } catch (error) {
     // Drain the body first. A client that cannot send its whole layer reports a broken pipe instead of the error.
     await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
-    // Discard the stored part of a refused layer, which would otherwise use up the rest of the quota.
-    if (limit.refusal && reference !== '') await discardUpload(call, reference).catch(() => {});
+    // Discard the stored part of a refused layer, which would otherwise use up the rest of the quota or the disk.
+    if ((limit.refusal || hasReason(error, 'RequestEntityTooLarge')) && reference !== '')
+      await discardUpload(call, reference).catch(() => {});
     throw limit.refusal ?? error;
   }
 }

@@ -136,7 +136,7 @@ function claimLike(name: string, model: Replica | undefined): Parameters<typeof 
     spec: {
       accessModes: ['ReadWriteOnce'],
       storageClassName: spec?.storageClassName || localClassName,
-      resources: { requests: { storage: spec?.resources.requests['storage'] ?? '5Gi' } },
+      resources: { requests: { storage: spec?.resources.requests['storage'] ?? '1Gi' } },
     },
   };
 }

@@ -17,7 +17,9 @@ import {
 } from '../../kinds/images/registry-names.ts';
 import type { StoredImage } from '../../kinds/images/stored-image.ts';
 import { names } from '../../kinds/names.ts';
+import { almostFullCondition } from '../../kinds/storage/volume-size.ts';
 import { undefinedIf } from '../../meta/api-error.ts';
+import { isConditionTrue } from '../../meta/conditions.ts';
 import { namespaceUidOf } from '../admission/stored-images.ts';
 import type { Backend } from '../call.ts';
 import type { HealthCheck } from '../health.ts';
@@ -53,8 +55,15 @@ const resurveyMs = { complete: 600_000, failed: 30_000 };
 /** A long repair pauses after this time, to notice a replica that has returned or gone. */
 const copyingMs = 30_000;
 
+/**
+ * Also restores empty links. docker-registry rewrites a link in place when its content is pushed again, so a full disk
+ * can leave it empty. A link holds the digest that its directory is named after.
+ */
 const listManifests = `shopt -s nullglob
 cd ${registryFiles.data}/docker/registry/v2/repositories 2>/dev/null || { echo end; exit; }
+for link in ./*/{_layers,_manifests/revisions}/sha256/*/link; do
+  [ -s "$link" ] || printf sha256:%s "\${link: -69:64}" 1<>"$link" || true
+done
 printf '%s\\n' ./*/_manifests/revisions/sha256/*/link end`;
 
 export class ReplicaRepair {
@@ -178,6 +187,7 @@ function stateOf({ cache }: Backend): string {
       node,
       state,
       task?.metadata.uid,
+      isConditionTrue(claim.status.conditions, almostFullCondition),
     ]),
     [images.length, images.reduce((newest, { revision }) => Math.max(newest, revision), 0)],
     [hasSpareNode(cache, replicas), hasSeveral(cache, 'node')],

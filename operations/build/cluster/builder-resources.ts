@@ -16,7 +16,8 @@ export interface NamespaceLimits {
 const wantedRequests = resourceAmounts({ cpu: '100m', memory: '256Mi' });
 /** The limits for a namespace that demands some. In other namespaces, a builder has none. */
 const wantedLimits = resourceAmounts({ cpu: '2', memory: '4Gi' });
-const [minCacheBytes, wantedCacheBytes] = [512 * 1024 ** 2, 10 * 1024 ** 3];
+export const minCacheBytes = 512 * 1024 ** 2;
+const wantedCacheBytes = 100 * 1024 ** 3;
 
 export function builderResources({
   quotas,
@@ -45,7 +46,7 @@ export function builderResources({
   return { requests: resourceList(requests), limits: resourceList(limits) };
 }
 
-/** Leaves at least half of the remaining storage quota to the namespace's own data. */
+/** Returns how far the cache may grow. At least half of the remaining storage quota is left for other data. */
 export function cacheBytes({ quotas }: NamespaceLimits, storageClass: string): number {
   const names = ['requests.storage', `${storageClass}.storageclass.storage.k8s.io/requests.storage`];
   const half = Math.min(...names.map((name) => roomFor(quotas, name))) / 2;

@@ -1,5 +1,6 @@
 /** Starts and removes the task of a build in the cluster. */
 import { builderCommand, builtImagesAnnotation } from '../../../api/kinds/images/builder-task.ts';
+import { cacheClaimName } from '../../../api/kinds/images/registry-names.ts';
 import { defaultAccount } from '../../../api/kinds/names.ts';
 import { LimitRange, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
 import { isTerminal, whyNotRunning } from '../../../api/kinds/tasks/task-phase.ts';
@@ -12,7 +13,7 @@ import { waitForObject } from '../../objects/object-wait.ts';
 import type { BuildRequest } from '../build-request.ts';
 import { cachePath } from './builder-protocol.ts';
 import { builderResources, type NamespaceLimits } from './builder-resources.ts';
-import { cacheClaimName, prepareCache } from './cache-claim.ts';
+import { prepareCache } from './cache-claim.ts';
 
 export const builderContainer = 'build';
 
@@ -190,7 +191,9 @@ async function waitUntilRunning(
 /** Explains why a task ended, or was deleted, before it reported a result. */
 export function builderFailure(task: Task | undefined): ApiError {
   const failure = (text: string): ApiError => new ApiError('ServiceUnavailable', `the build's task ${text}`);
-  if (!task) return failure('was deleted');
+  if (task?.status.reason === 'Evicted')
+    return failure(`was evicted from node ${task.spec.nodeName}: ${task.status.message}`);
+  if (!task || task.metadata.deletionTimestamp) return failure('was deleted');
   const { spec, status } = task;
   const { reason, message, exitCode } = status.containerStatuses?.[0]?.state.terminated ?? {};
   if (reason === 'OOMKilled') {

@@ -1,18 +1,28 @@
 /** Keeps the claim in which the builds of a namespace share base images, layers and cache mounts. */
+
+import { cacheClaimName } from '../../../api/kinds/images/registry-names.ts';
 import { PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
-import { usedBytesAnnotation } from '../../../api/kinds/storage/volume-size.ts';
+import { maxBytesOf } from '../../../api/kinds/storage/elastic-volume.ts';
+import {
+  annotatedBytes,
+  autoGrowAnnotation,
+  grownFromAnnotation,
+  storageBytes,
+  usedBytesAnnotation,
+} from '../../../api/kinds/storage/volume-size.ts';
 import { hasReason, undefinedIf, undefinedIfNotFound } from '../../../api/meta/api-error.ts';
-import { formatBytes, wholeUnits } from '../../../api/meta/quantity.ts';
+import { formatBytes } from '../../../api/meta/quantity.ts';
+import type { Draft } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { waitForObject } from '../../objects/object-wait.ts';
 import type { ToolRequest } from '../build-tools.ts';
-import { cacheBytes, type NamespaceLimits } from './builder-resources.ts';
-
-export const cacheClaimName = 'gantry-build-cache';
+import { cacheBytes, minCacheBytes, type NamespaceLimits } from './builder-resources.ts';
 
 /** buildah mounts overlays, which need a local file system. */
 const storageClassName = 'local';
 const maxUsedFraction = 0.8;
+/** Between builds, a cache counts as full at this size. One build may take more. */
+const keptBytes = 10 * 1024 ** 3;
 /** How long a build waits for the builds that still use a deleted claim. */
 const deletionTimeoutMs = 30_000;
 
@@ -45,15 +55,8 @@ export async function prepareCache(
         timeoutMs: deletionTimeoutMs,
         waitingFor: `the deletion of the claim ${cacheClaimName}`,
       });
-    const spec = {
-      storageClassName: old?.spec.storageClassName ?? storageClassName,
-      accessModes: ['ReadWriteOnce' as const],
-      resources: old?.spec.resources ?? {
-        requests: { storage: formatBytes(cacheBytes(limits, storageClassName)) },
-      },
-    };
     await client
-      .create(PersistentVolumeClaim, { metadata: key, spec }, { signal })
+      .create(PersistentVolumeClaim, newClaim(key, limits, old), { signal })
       .catch(undefinedIf('AlreadyExists'));
     return undefined;
   } catch (error) {
@@ -62,11 +65,35 @@ export async function prepareCache(
   }
 }
 
-function isSpent({ metadata, spec, status }: PersistentVolumeClaim): boolean {
-  const usedBytes = Number(metadata.annotations?.[usedBytesAnnotation] ?? 0);
+/** A replacement keeps the class, the size and the maximum that a user may have chosen. */
+function newClaim(
+  key: { namespace: string; name: string },
+  limits: NamespaceLimits,
+  old: PersistentVolumeClaim | undefined,
+): Draft<PersistentVolumeClaim> {
+  const maximum = old
+    ? old.metadata.annotations?.[autoGrowAnnotation]
+    : formatBytes(cacheBytes(limits, storageClassName));
+  return {
+    metadata: { ...key, ...(maximum && { annotations: { [autoGrowAnnotation]: maximum } }) },
+    spec: {
+      storageClassName: old?.spec.storageClassName ?? storageClassName,
+      accessModes: ['ReadWriteOnce'],
+      resources: { requests: { storage: formatBytes(old ? chosenBytes(old) : minCacheBytes) } },
+    },
+  };
+}
+
+/** Returns the claim's request without its automatic growth. */
+function chosenBytes(claim: PersistentVolumeClaim): number {
+  return annotatedBytes(claim, grownFromAnnotation) ?? storageBytes(claim.spec.resources.requests);
+}
+
+function isSpent(claim: PersistentVolumeClaim): boolean {
+  const fullBytes = Math.min(maxBytesOf(claim), Math.max(keptBytes, chosenBytes(claim)));
   return (
-    status?.phase === 'Lost' ||
-    usedBytes > maxUsedFraction * wholeUnits(spec.resources.requests['storage'] ?? 0)
+    claim.status?.phase === 'Lost' ||
+    (annotatedBytes(claim, usedBytesAnnotation) ?? 0) > maxUsedFraction * fullBytes
   );
 }
 

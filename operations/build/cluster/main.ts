@@ -13,7 +13,8 @@ try {
     image: await serveBuild({ input: process.stdin, env: process.env, report, stop }),
   });
 } catch (error) {
-  report({ type: 'failed', status: asApiError(error).toStatus() });
+  // Without a report, the client reads from the task's status why the task was stopped.
+  if (!stop.signal.aborted) report({ type: 'failed', status: asApiError(error).toStatus() });
   process.exitCode = 1;
 }
 process.stdout.write('', () => process.exit());

@@ -2,7 +2,7 @@
 
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
-import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
+import { containerStatusesOf, lacksCpu } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
@@ -10,7 +10,7 @@ import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import { isProblem } from '../../../api/meta/health.ts';
-import { formatRoundedBytes, wholeUnits } from '../../../api/meta/quantity.ts';
+import { formatRoundedBytes, milliCpu, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
 import type { Cause, Finding } from './finding.ts';
@@ -48,6 +48,7 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
   const own = { reason: health.reason, message: `task ${metadata.name}: ${health.message || health.reason}` };
   if (status.phase === 'Unknown') return { cause: own, next: graph.get(Node, task, spec.nodeName) };
   const container = failingContainer(task, graph);
+  if (container && lacksCpu(health.message)) return { cause: cpuCause(container, own.message, graph) };
   const advice = container ? adviceFor(container, health.reason, graph) : {};
   const cause = brokenReference(task, health.message, graph) ?? {
     ...own,
@@ -183,6 +184,24 @@ function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGra
     ? remedies?.run(description, 'set resources', '-c', spec.name, '--limits', `memory=${doubled}`)
     : remedies?.replace(/\/initContainers\/\d+\/resources\/limits\/memory$/, limit, doubled);
   return { message: peak, fix };
+}
+
+/** A limit below one core can hold back a single thread, so it is suspected first. */
+function cpuCause({ task, spec }: FailingContainer, symptom: string, graph: ObjectGraph): Cause {
+  const [request, limit] = [spec.resources.requests?.['cpu'], spec.resources.limits?.['cpu']];
+  const wanted = Math.max(250, 2 * milliCpu(request ?? '0'));
+  const isLimited = limit !== undefined && milliCpu(limit) < Math.max(1000, wanted);
+  const [field, amount] = isLimited ? ['limit', Math.max(wanted, 2 * milliCpu(limit))] : ['request', wanted];
+  const detail = isLimited
+    ? `its CPU limit is ${limit}`
+    : `it requests ${request ? `${request} of` : 'no'} CPU, and competes for the cores of node ${task.spec.nodeName}`;
+  const remedies = task.spec.containers.includes(spec) ? templateRemedies(task, graph) : undefined;
+  const flags = ['-c', spec.name, `--${field}s`, `cpu=${amount}m`];
+  return {
+    reason: 'CPUStarvation',
+    message: `${symptom}; ${detail}`,
+    fix: remedies?.run(`Raise the CPU ${field} to ${amount}m`, 'set resources', ...flags),
+  };
 }
 
 function probeAdvice(

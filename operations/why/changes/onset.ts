@@ -34,6 +34,7 @@ const maxRuns = 20;
 
 /** The fields that decide a failure of each reason directly. */
 const decidingFields: [reason: RegExp, fields: RegExp][] = [
+  [/CPUStarvation/, /\.resources\.\w+\.cpu/],
   [/Evicted/, /ephemeral-storage|sizeLimit/],
   [/FailedMount/, /\.volume/],
   [/Image/, /\.image/],

@@ -3,6 +3,7 @@
  * This is the first step of the pipeline: Task → SchedulingTask → queue → scheduleTask → node.
  */
 
+import { isBuildTask } from '../../../api/kinds/images/builder-task.ts';
 import { isKubernetesPod } from '../../../api/kinds/pods/pod-owner.ts';
 import {
   nonPreemptingAnnotation,
@@ -110,6 +111,8 @@ export interface SchedulingTask extends Footprint {
   ephemeralClaims?: readonly string[];
   /** The `namespace/name` of the reservation whose capacity the task may use. */
   reservation?: string;
+  /** Whether the task builds an image. */
+  isBuild?: true;
   /** Whether the task never preempts, regardless of its priority class. */
   isNonPreempting?: boolean;
   /**
@@ -196,6 +199,7 @@ function commonPartOf(task: Task): CommonPart {
     ...(ephemeralClaims.length > 0 ? { ephemeralClaims } : {}),
     ...(spec.runtimeHandler === undefined ? {} : { runtimeHandler: spec.runtimeHandler }),
     ...(bindsWithoutHandler(task) ? { bindsWithoutHandler: true as const } : {}),
+    ...(isBuildTask(spec) ? { isBuild: true as const } : {}),
     relations,
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),

@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
+import { buildCgroupOf, prepareBuildCgroup } from '../../../nodeagent/cgroup/build-cgroup.ts';
 import { type Cgroups, detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
 import { openCpuPool } from '../../../nodeagent/cpus-and-devices/open-cpu-pool.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
@@ -30,6 +31,8 @@ export interface GuestObservations {
   forks?: ContainerState;
   /** The cgroup information visible inside a container, and the memory limit that Node.js detects. */
   inside?: string;
+  /** The CPU weight of the builds of a node with two cores. */
+  buildWeight?: string;
   /** The cgroups that remain at the end. */
   left?: string[];
   problem?: string;
@@ -116,6 +119,12 @@ try {
   seen.resizedCores = await measureCores(cgroups, busy, 0.7);
   seen.resizedMemory = readFileSync(`/sys/fs/cgroup${busy}/busy/memory.max`, 'utf8').trim();
   await remove(cgroups, 'busy', busy);
+
+  await prepareBuildCgroup(cgroups, '/gantry/v2', { cpuShares: 2048, memoryBytes: 2 ** 29, pids: 64 });
+  const builds = buildCgroupOf('/gantry/v2');
+  await cgroups.createBelow(`${builds}/task`);
+  seen.buildWeight = readFileSync(`/sys/fs/cgroup${builds}/cpu.weight`, 'utf8').trim();
+  await cgroups.remove(builds);
 
   const flags = { cpuPolicy: 'static' as const, cgroupParent: '/gantry/v2' };
   const reserves = { system: { cpu: '1' }, agent: {} };

@@ -94,6 +94,10 @@ describe('containers on cgroup v2', () => {
     expect(seen.cpuPolicy).toContain('requires the cpuset cgroup controller');
   });
 
+  it('of builds have the weight 4, against 79 for the others on two cores', () => {
+    expect(seen.buildWeight).toBe('4');
+  });
+
   it('are OOM-killed at their memory limit', () => {
     expect(seen.eater).toMatchObject({ exitCode: 137, oomKilled: true });
     expect(seen.eaterOomKills).toBe(1);

@@ -57,7 +57,7 @@ describe('probes', () => {
     );
     expect(main(restarted)?.lastState?.terminated).toMatchObject({
       exitCode: 137,
-      message: 'liveness probe failed: timed out after 1 s',
+      message: expect.stringMatching(/^liveness probe failed: timed out after 1 s/),
     });
     await eventually('the command of the first probe is gone', () => sleepers('54321').length <= 1);
     await agent.delete('liveness');

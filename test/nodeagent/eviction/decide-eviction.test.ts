@@ -66,6 +66,11 @@ describe('eviction order', () => {
       'more some',
     ],
     ['equals by their uid', { b: memory(1, 0), a: memory(1, 0) }, 'a b'],
+    [
+      'builders, then deployers, before tasks of a lower priority',
+      { a: { priority: -1 }, b: { expendability: 990 }, c: { expendability: 1000 } },
+      'c b a',
+    ],
   ])('%s', (_rule, tasks, order) => {
     const all = Object.entries(tasks).map(([uid, changes]) => candidate(uid, changes));
     expect(

@@ -39,7 +39,7 @@ const machine: Machine = {
   cores: 4,
   memoryBytes: 8e9,
   fileSystem: { device: '/dev/sda1', capacityBytes: 100, availableBytes: 40, inodes: 10, inodesFree: 5 },
-  detailsOf: (group) => ({ periods: 7, cacheBytes: group.length, disks }) as GroupDetails,
+  detailsOf: (...group) => ({ periods: 7, cacheBytes: group.length, disks }) as GroupDetails,
   trafficOf: () => interfacesIn('eth0: 1000 9 1 2 0 0 0 0 234 5 3 4 0 0 0 0'),
   deviceOf: () => '/dev/sda',
 };

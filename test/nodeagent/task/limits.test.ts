@@ -25,13 +25,20 @@ describe('containerLimits', () => {
   });
 
   it('limits only pids when no resources are set', () => {
-    expect(limitsOf({})).toEqual({ cpuShares: 2, pids: 1024, oomScoreAdj: 1000 });
+    expect(limitsOf({})).toEqual({ cpuShares: 2, pids: 1024, oomScoreAdj: 750 });
   });
 
   it('sets OOM scores so that Guaranteed containers are killed last', () => {
     const all = { cpu: '1', memory: '512Mi' };
     expect(limitsOf({ requests: all, limits: all }).oomScoreAdj).toBe(-997);
-    expect(limitsOf({ requests: { memory: '512Mi' } }).oomScoreAdj).toBe(500);
+    expect(limitsOf({ requests: { memory: '512Mi' } }).oomScoreAdj).toBe(250);
+  });
+
+  it('has builders and deployers killed before any service, whatever they request', () => {
+    const scoreOf = (program: string): number =>
+      containerLimits(container({ image: undefined, command: [program] }), gibibyte, 'Guaranteed')
+        .oomScoreAdj;
+    expect(['gantry-build', 'gantry-deploy', 'postgres'].map(scoreOf)).toEqual([1000, 990, -997]);
   });
 
   it("never sets a CPU quota below the kernel's minimum", () => {
@@ -62,7 +69,7 @@ describe('qosClass', () => {
   });
 
   it('of the task determines the OOM score of each container', () => {
-    expect(containerLimits(guaranteed, gibibyte, 'Burstable').oomScoreAdj).toBe(500);
+    expect(containerLimits(guaranteed, gibibyte, 'Burstable').oomScoreAdj).toBe(250);
   });
 });
 

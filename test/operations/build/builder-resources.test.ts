@@ -26,9 +26,9 @@ it.each([
 });
 
 it.each([
-  [{}, 10],
+  [{}, 100],
   [{ 'requests.storage': '5Gi' }, 2.5],
   [{ 'local.storageclass.storage.k8s.io/requests.storage': '600Mi' }, 0.5],
-])('with the quota %j, the cache has %d GiB', (hard, gibibytes) => {
+])('with the quota %j, the cache grows to %d GiB', (hard, gibibytes) => {
   expect(cacheBytes(limitsOf({ hard }), 'local')).toBe(gibibytes * 1024 ** 3);
 });

@@ -53,7 +53,7 @@ async function reconcileSize(
     return undefined;
   }
   const nowMs = clock.now();
-  let status = withFullness(claim, nowMs);
+  let status = withFullness(claim, volume, nowMs);
   let state: ResizeState | undefined;
   if (isProvisioned(volume)) {
     const { expanded, refusal } = await expand(claim, volume, context);

@@ -3,6 +3,12 @@
  * growth. Pure functions.
  */
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../../api/kinds/resources.ts';
+import {
+  diskShortageOf,
+  isCache,
+  isElastic,
+  maxBytesOf,
+} from '../../../../api/kinds/storage/elastic-volume.ts';
 import { isProvisioned, nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import {
   almostFullCondition,
@@ -14,6 +20,7 @@ import {
   volumeNodeAnnotation,
 } from '../../../../api/kinds/storage/volume-size.ts';
 import { isConditionTrue, withCondition } from '../../../../api/meta/conditions.ts';
+import { formatBytes } from '../../../../api/meta/quantity.ts';
 
 type ClaimStatus = PersistentVolumeClaim['status'];
 
@@ -42,20 +49,28 @@ export function annotationChanges(
   );
 }
 
-function usedShare(claim: PersistentVolumeClaim): number {
-  const capacity = storageBytes(claim.status.capacity);
+function usedShare(claim: PersistentVolumeClaim, capacity: number): number {
   return capacity === 0 ? 0 : (annotatedBytes(claim, usedBytesAnnotation) ?? 0) / capacity;
 }
 
-export function withFullness(claim: PersistentVolumeClaim, nowMs: number): ClaimStatus {
+/** An elastic volume fills up at its claim's maximum, or with its node's disk. A full cache is simply emptied. */
+export function withFullness(
+  claim: PersistentVolumeClaim,
+  volume: PersistentVolume,
+  nowMs: number,
+): ClaimStatus {
   const { conditions = [], ...status } = claim.status;
   const threshold = isConditionTrue(conditions, almostFullCondition) ? recoveredShare : almostFullShare;
-  if (usedShare(claim) < threshold) {
+  const capacity = isElastic(volume) ? { storage: formatBytes(maxBytesOf(claim)) } : status.capacity;
+  const [share, shortage] = [usedShare(claim, storageBytes(capacity)), diskShortageOf(volume)];
+  if (isCache(volume) || (share < threshold && shortage === undefined)) {
     const others = conditions.filter(({ type }) => type !== almostFullCondition);
     return others.length > 0 ? { ...status, conditions: others } : status;
   }
-  const percent = Math.round(usedShare(claim) * 100);
-  const message = `the volume of claim ${claim.metadata.name} is ${percent}% full (capacity ${status.capacity?.['storage']}); delete files, or raise the claim's spec.resources.requests.storage`;
+  const percent = Math.round(share * 100);
+  const message = shortage
+    ? `the volume of claim ${claim.metadata.name} cannot grow: ${shortage}; free space on that disk`
+    : `the volume of claim ${claim.metadata.name} is ${percent}% full (capacity ${capacity?.['storage']}); delete files, or raise the claim's spec.resources.requests.storage`;
   const condition = {
     type: almostFullCondition,
     status: 'True',
@@ -73,8 +88,10 @@ export function autoGrowSizes(claim: PersistentVolumeClaim): number[] {
   const most = annotatedBytes(claim, autoGrowAnnotation) ?? 0;
   const capacity = storageBytes(claim.status.capacity);
   const isExpanding = storageBytes(claim.spec.resources.requests) > capacity;
-  if (isExpanding || capacity >= most || usedShare(claim) < growShare) return [];
+  if (isExpanding || capacity >= most || usedShare(claim, capacity) < growShare) return [];
+  // A directory can already hold more than its capacity.
+  const needed = Math.max(capacity, annotatedBytes(claim, usedBytesAnnotation) ?? 0);
   const grown = (factor: number): number =>
-    Math.min(most, Math.ceil((capacity * factor) / mebibyte) * mebibyte);
+    Math.min(most, Math.ceil((needed * factor) / mebibyte) * mebibyte);
   return [...new Set([grown(1.5), grown(1.1)])];
 }
