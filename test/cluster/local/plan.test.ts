@@ -178,3 +178,21 @@ describe('the plan of a cluster', () => {
     expect(() => clusterHome(name, { home: '/home/ann', isRoot: false })).toThrow(ApiError);
   });
 });
+
+describe('--offline', () => {
+  it('is off for a new cluster, and stays as it was last given', async () => {
+    expect((await plan({})).offline).toBe(false);
+    const known = await plan({ offline: true });
+    expect((await plan({}, known)).offline).toBe(true);
+    expect((await plan({ offline: 'false' }, known)).offline).toBe(false);
+  });
+
+  it('leaves a cluster of an earlier version as it is', async () => {
+    const { offline: _offline, ...earlier } = await plan({});
+    expect(await plan({}, earlier)).not.toHaveProperty('offline');
+  });
+
+  it('rejects other values', async () => {
+    await expect(plan({ offline: 'no' })).rejects.toThrow('--offline "no" must be true or false');
+  });
+});
