@@ -67,7 +67,8 @@ metadata: {name: spare}
 spec:
   min: 1
   max: 1
-  template: {resources: {cpu: '1', memory: 1Gi}}
+  template: {cpu: 1, memory: 1Gi}
+  release: {command: [local-machine]}
   provision: {command: [local-machine]}`,
     });
     await user.sh(`gantry up --nodes 1 --etcd --timeout 3m -f app.yaml
