@@ -81,7 +81,7 @@ export class Machine {
   /** Kills all processes, and removes the cgroups that the machine's nodes leave on the host. */
   async powerOff(): Promise<void> {
     const { stdout: owners } = await this.root.try(
-      '[ ! -d /etc/gantry ] || hostname; ls /run/gantry | grep -E -- "-[0-9a-f]{6}$"',
+      '[ ! -d /etc/gantry ] || { hostname; echo $(hostname)_builds; }; ls /run/gantry | grep -E -- "-[0-9a-f]{6}$"',
     );
     await this.#init.stop();
     const script = 'find /sys/fs/cgroup/gantry/"$0" /sys/fs/cgroup/*/gantry/"$0" -depth -type d -delete';
