@@ -6,7 +6,7 @@ import { hostPortsAnnotation, parseHostPorts } from '../../api/kinds/services/ho
 import { ApiError } from '../../api/meta/api-error.ts';
 import { nodePlaces } from '../../cluster/local/cluster-home.ts';
 import { conflicts, type PortState, readPortStates } from '../../cluster/local/host-ports/port-states.ts';
-import { awaitHostPorts, checkHostPort } from '../../cluster/local/host-ports/publish.ts';
+import { awaitHostPorts, checkHostPort, enableHostPorts } from '../../cluster/local/host-ports/publish.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Value } from '../../operations/compose/file/value.ts';
 import { listProjectObjects } from '../../operations/compose/live-objects.ts';
@@ -45,6 +45,7 @@ export async function checkMachine(
     const problem = await checkHostPort(wanted, { states, isOwn });
     if (problem) throw at.error(`${problem}; free it, or publish another port`);
   }
+  await enableHostPorts(home, context.clock);
 }
 
 /**
@@ -61,6 +62,18 @@ export async function openedPorts(
   const states = await awaitHostPorts(home, ports, context);
   const failed = states.findIndex(({ problem }) => problem !== undefined);
   if (failed >= 0 && !context.signal.aborted) throw ports[failed]!.at.error(states[failed]!.problem!);
+  for (const [
+    index,
+    {
+      wanted: { hostPort },
+      port = hostPort,
+    },
+  ] of states.entries())
+    if (hostPort !== 0 && port !== hostPort)
+      conversion.project.warn(
+        ports[index]!.at,
+        `port ${hostPort} needs root, so it is published on port ${port}`,
+      );
   return states;
 }
 

@@ -123,6 +123,8 @@ export interface ClusterRecord extends ApiServerSettings {
    * earlier versions.
    */
   simulated?: number;
+  /** Makes a supervisor of an earlier version, which may still be running, start the process that forwards ports. */
+  hostPorts?: boolean;
   /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
 }

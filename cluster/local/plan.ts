@@ -69,7 +69,7 @@ export async function planCluster(plan: Plan): Promise<ClusterRecord> {
     apiPort,
     schedulerMetricsPort: await planMetricsPort(plan),
     apiAddresses: ['127.0.0.1', ...(bridge ? [bridge.address] : [])],
-    ...(bridge ? { bridge } : {}),
+    ...(bridge ? { bridge, hostPorts: true } : {}),
     ...(offline === undefined ? {} : { offline }),
     ...(bridge && online ? { gateway: planGateway(home, bridge, rootless) } : {}),
     ...(rootless ? { rootless } : {}),

@@ -1,13 +1,15 @@
 // @module-tag release
 /** Ingresses, Gateways and load balancers on localhost, where another program has port 443, and under failures. */
+
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Ingress } from '../../api/kinds/resources.ts';
 import { isPortFree } from '../../cluster/host/ports.ts';
+import { startBrowser } from '../kit/browser.ts';
 import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { needs, program, root } from '../kit/prerequisites.ts';
 import { manifest, scriptTemplate, TestNamespace } from './features/test-namespace.ts';
@@ -90,6 +92,19 @@ describe('a local cluster on localhost', needs(root, program('haproxy'), program
       expect(await curl(...trusted(), '-w', '%{url_effective}', 'http://web.localhost:21080')).toBe(
         'hello\nhttps://web.localhost:21443/',
       ),
+    );
+  });
+
+  it('links to that URL in the dashboard', needs(program('chromium')), async () => {
+    const [served, browser] = [cluster.lines('dashboard'), await startBrowser()];
+    onTestFinished(async () => void (await Promise.all([browser.close(), served.end()])));
+    const page = await browser.newPage();
+    const url = /http\S+/.exec(await served.next())![0];
+    await page.goto(url);
+    await page.goto(url.replace(/#.*/, '#/applications/default/shop'));
+    await eventually(
+      'the link has the port',
+      async () => (await page.locator('a[href="http://web.localhost:21080"]').count()) > 0,
     );
   });
 

@@ -43,6 +43,7 @@ export interface PortSources {
 const dynamicPorts = { first: 49_152, count: 16_384 };
 const maxDynamicAttempts = 20;
 const maxPortsOfNamespace = 100;
+const firstUnprivilegedPort = 1024;
 const webPorts = [proxyPorts.http, proxyPorts.https];
 /** Multicast DNS and LLMNR. */
 const resolverPorts = [5353, 5355];
@@ -52,20 +53,26 @@ export function decidePorts({ services, ingresses }: PortSources, record: Cluste
   const published = services.filter(isPublished).sort(byAge);
   const balancers = published.filter((service) => !hasHostPorts(service));
   return [
-    ...published.flatMap(annotatedRequests),
+    ...published.flatMap((service) => annotatedRequests(service, record)),
     ...(ingresses.length > 0 ? [ingressRequest(ingresses, record)] : []),
     ...balancerRequests(balancers, record),
   ];
 }
 
-function annotatedRequests({ metadata, spec: { clusterIP } }: Service): PortRequest[] {
+function annotatedRequests(
+  { metadata, spec: { clusterIP } }: Service,
+  { rootless }: ClusterRecord,
+): PortRequest[] {
   const { namespace = '', name: service, annotations } = metadata;
   if (!clusterIP || clusterIP === 'None') return [];
   return (parseHostPorts(annotations?.[hostPortsAnnotation]) ?? []).map((port) => ({
     namespace,
     service,
     ports: [port],
-    offsets: port.hostPort === 0 ? dynamicCandidates(`${namespace}/${service}:${port.servicePort}`) : [0],
+    offsets:
+      port.hostPort === 0
+        ? dynamicCandidates(`${namespace}/${service}:${port.servicePort}`)
+        : [0, ...(rootless && port.hostPort < firstUnprivilegedPort ? substituteOffsets : [])],
     hosts: [clusterIP],
   }));
 }
@@ -123,7 +130,8 @@ function onLocalhost(port: number, protocol: HostPort['protocol']): HostPort {
 function offsetsOf(ports: readonly HostPort[], record: ClusterRecord): number[] {
   const reserved = [...resolverPorts, ...machinePorts(record)];
   const isAllowed = (port: number): boolean =>
-    (webPorts.includes(port) || (port >= 1024 && port <= 65_535)) && !reserved.includes(port);
+    (webPorts.includes(port) || (port >= firstUnprivilegedPort && port <= 65_535)) &&
+    !reserved.includes(port);
   return [0, ...substituteOffsets, ...substituteOffsets.map((offset) => -offset)].filter((offset) =>
     ports.every(({ hostPort }) => isAllowed(hostPort + offset)),
   );

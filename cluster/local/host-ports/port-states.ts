@@ -49,8 +49,6 @@ export function portProblem(wanted: HostPort, error: unknown, holder: PortState 
   const { ip = 'localhost', hostPort, protocol } = wanted;
   const port = `port ${hostPort}/${protocol} of ${ip}`;
   if (hasCode(error, 'EADDRNOTAVAIL')) return `${ip} is not an address of this machine`;
-  if (hasCode(error, 'EACCES'))
-    return `${port} needs root, or 'sudo sysctl net.ipv4.ip_unprivileged_port_start=${hostPort}'`;
   if (!hasCode(error, 'EADDRINUSE')) return `cannot open ${port}: ${messageOf(error)}`;
   if (holder) return `${port} is in use by the Service ${holder.service} in namespace ${holder.namespace}`;
   const listener = protocol === 'tcp' ? listenerOn(hostPort) : undefined;

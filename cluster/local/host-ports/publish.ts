@@ -1,8 +1,13 @@
 /** What a command does to publish ports on the machine: check them, and wait until they are open. */
+
 import { formatHostPort, type HostPort } from '../../../api/kinds/services/host-ports.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { hasCode } from '../../../lib/errors.ts';
 import { poll } from '../../../lib/poll.ts';
-import type { ClusterHome } from '../cluster-home.ts';
+import { writeJson } from '../../host/json-file.ts';
+import { reloadSupervisor } from '../../supervisor-control.ts';
+import { type ClusterHome, readRecord } from '../cluster-home.ts';
+import { withClusterLock } from '../machine-lock.ts';
 import { listenOn } from './listeners.ts';
 import { holderOf, type PortState, portProblem, readPortStates } from './port-states.ts';
 
@@ -22,8 +27,19 @@ export async function checkHostPort(
     for (const listener of await listenOn(wanted)) listener.close();
     return undefined;
   } catch (error) {
-    return portProblem(wanted, error, holder);
+    // A port that needs root gets a substitute.
+    return hasCode(error, 'EACCES') ? undefined : portProblem(wanted, error, holder);
   }
+}
+
+/** Starts the forwarding process in a cluster of an earlier version, which ran it only on demand. */
+export async function enableHostPorts(home: ClusterHome, clock: Clock): Promise<void> {
+  if (!(await readRecord(home))?.hostPorts)
+    await withClusterLock(home, clock, async () => {
+      const record = await readRecord(home);
+      if (record) await writeJson(home.recordFile, { ...record, hostPorts: true });
+    });
+  await reloadSupervisor(home);
 }
 
 /** Waits until the ports are open or have failed, and returns their states in the same order. */

@@ -51,8 +51,11 @@ export async function runPublisher(options: PublisherOptions, stopped: Promise<v
   for (const informer of informers) {
     informer.onChange(() => loop.wake());
     informer.onList(() => loop.wake());
-    informer.start();
   }
+  // Only one informer retries while the API server starts, which leaves the CPU to it.
+  const [first, ...others] = informers;
+  await Promise.race([first!.start().whenSynced(), stopped]);
+  for (const informer of others) informer.start();
   await stopped;
   await Promise.all([loop, ...informers].map((each) => each.stop()));
   await ports.sync([]);

@@ -147,6 +147,15 @@ test.each([
   expect([ports[0]!.ip, port + offsets[0]!]).toEqual([undefined, expected]);
 });
 
+test('a port in an annotation has substitutes only if it needs root, which the cluster lacks', () => {
+  const metadata = { name: 'web', annotations: { [hostPortsAnnotation]: '80:80/tcp,8080:80/tcp' } };
+  const services = [{ metadata, spec: { clusterIP: '10.112.0.9' } }] as unknown as Service[];
+  const substitutes = (cluster: ClusterRecord) =>
+    decidePorts({ services, ingresses: [] }, cluster).map(({ offsets }) => offsets[1]);
+  expect(substitutes({ ...record, rootless: true })).toEqual([20_000, undefined]);
+  expect(substitutes(record)).toEqual([undefined, undefined]);
+});
+
 test('a forged status leads no port to an address outside the cluster, nor the ingress to a load balancer', () => {
   expect(requestsOf(balancer([8080]))).toMatchObject([{ hosts: ['10.200.1.200'] }]);
   expect(requestsOf(balancer([8080], { ip: '10.200.1.1' }))).toMatchObject([{ hosts: [] }]);
