@@ -268,6 +268,18 @@ describe('a failed pull names its cause', () => {
     }
   });
 
+  it('also while the agent retries', async () => {
+    const clock = new VirtualClock();
+    const puller = new ImagePuller({ directory: newDirectory(), clock, registries: registry.registries });
+    onTestFinished(() => puller.stop());
+    const ask = () =>
+      puller.ensure({ owner: 'task', image: app, logins: async () => [], wake() {}, onEvent() {} });
+    await expect.poll(ask, patience).toMatchObject(failed('LoginRequired'));
+    await clock.advance(10_000);
+    const message = expect.stringMatching(/the last attempt failed .* add a login to imagePullSecrets$/);
+    expect(await ask()).toMatchObject({ ...failed('LoginRequired'), reason: 'ContainerCreating', message });
+  });
+
   it('for a mirror, unless the registry itself has responded', async () => {
     const mirrors = { '*': { endpoint: [await responding(429)] } };
     expect(await pull(app, { registries: registriesOf({ mirrors }) })).toMatchObject(failed('RateLimited'));
