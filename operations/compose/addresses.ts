@@ -61,7 +61,9 @@ export async function publishedPorts(
     const isDone = ports.every(({ job, answers }) => answers !== false || answering.has(job));
     return (isDone || isLast) && ports;
   };
-  return (await poll(check, { clock, intervalMs: 100, timeoutMs: listenTimeoutMs, signal }))!;
+  // In a rootless cluster each attempt starts a process, which takes CPU time from the starting tasks.
+  const intervalMs = request.enter?.length ? 400 : 100;
+  return (await poll(check, { clock, intervalMs, timeoutMs: listenTimeoutMs, signal }))!;
 }
 
 async function portsOf(

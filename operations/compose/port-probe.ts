@@ -7,11 +7,8 @@ interface Probe {
   timeoutMs: number;
 }
 
-/** Retries until the timeout, because a process for each attempt would take the CPU from the starting task. */
-const script = `const [host, port, timeoutMs] = process.argv.slice(1);
-const dial = () => require('net').connect(+port, host, () => process.exit(0)).on('error', () => setTimeout(dial, 50));
-dial();
-setTimeout(() => process.exit(1), +timeoutMs);`;
+const scriptFor = (options: object): string =>
+  `require('net').connect(${JSON.stringify(options)}, () => process.exit(0)).on('timeout', () => process.exit(1))`;
 
 /** `enter` has the words that run a command in the cluster's network, or none if that is the machine's. */
 export async function accepts(
@@ -20,7 +17,7 @@ export async function accepts(
 ): Promise<boolean> {
   if (command !== undefined) {
     const { execa } = await import('execa');
-    const args = [...enter, process.execPath, '-e', script, host, `${port}`, `${timeoutMs}`];
+    const args = [...enter, process.execPath, '-e', scriptFor({ host, port, timeout: timeoutMs })];
     return !(await execa(command, args, { reject: false, stdio: 'ignore' })).failed;
   }
   const socket = connect({ host, port, timeout: timeoutMs });
