@@ -161,6 +161,8 @@ for set in "$@"; do
       need deb/python3-grpcio python3-grpcio
       need make make
       need javac default-jdk-headless
+      need deb/dbus-user-session dbus-user-session
+      need modprobe kmod
       need mpicc openmpi-bin
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done

@@ -20,7 +20,7 @@
 
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
@@ -98,6 +98,8 @@ export interface ClusterRecord extends ApiServerSettings {
   gateway?: Gateway;
   /** Whether the cluster runs in a user namespace, because an ordinary user created it. */
   rootless?: boolean;
+  /** The cgroup that is delegated to a rootless cluster. Without one, its tasks have no limits. */
+  cgroup?: string | undefined;
   /**
    * The Service CIDR, which is unique among the clusters on this machine. If unset, the API server's default
    * `--service-cidr` applies.
@@ -130,6 +132,8 @@ export interface ClusterRecord extends ApiServerSettings {
 }
 
 export interface ClusterHome extends ClusterNames, SupervisedHome {
+  /** The cgroup that contains the cluster's own. Defaults to the top of the hierarchy. */
+  cgroup?: string | undefined;
   /** The directory for sockets and runtime state. Its path is short, and a reboot clears it. */
   runDirectory: string;
   kubeconfigFile: string;
@@ -184,8 +188,11 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
 }
 
 /** Returns the paths that the nodes use. Those of a rootless cluster run as root, and have their own /run. */
-export function homeOfNodes(home: ClusterHome, { rootless }: Pick<ClusterRecord, 'rootless'>): ClusterHome {
-  return rootless ? { ...home, runDirectory: rootRunDirectory(home.machineName) } : home;
+export function homeOfNodes(
+  home: ClusterHome,
+  { rootless, cgroup }: Pick<ClusterRecord, 'rootless' | 'cgroup'>,
+): ClusterHome {
+  return rootless ? { ...home, cgroup, runDirectory: rootRunDirectory(home.machineName) } : home;
 }
 
 const rootRunDirectory = (machineName: string): string => `/run/gantry/${machineName}`;
@@ -198,7 +205,8 @@ export const controlPlanePorts = ({ apiPort, etcd }: ClusterRecord): number[] =>
 
 export const kubeconfigOf = (home: ClusterHome, component: string): string =>
   join(home.kubeconfigs, `${component}.json`);
-export const clusterCgroup = (home: ClusterHome): string => `/gantry/${home.machineName}`;
+export const clusterCgroup = (home: ClusterHome): string =>
+  posix.join(home.cgroup ?? '/', 'gantry', home.machineName);
 
 /** Returns the paths of a node's files and of its cgroup. */
 export function nodePlaces(

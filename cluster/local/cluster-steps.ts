@@ -9,7 +9,13 @@ import { allDone } from '../../lib/all-done.ts';
 import { tryCommand } from '../../nodeagent/command.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { packageRoot } from '../host/package-root.ts';
-import { type ClusterHome, type ClusterRecord, clusterCgroup, nodePlaces } from './cluster-home.ts';
+import {
+  type ClusterHome,
+  type ClusterRecord,
+  clusterCgroup,
+  homeOfNodes,
+  nodePlaces,
+} from './cluster-home.ts';
 import { ensureBridge, ensureNamespace, hasLink, ipBatch, removeNamespace, runIn } from './network.ts';
 import { ensureGateway, gatewayNamespace, uplink } from './outbound/gateway.ts';
 import { keepVolumes } from './retained-volumes.ts';
@@ -47,7 +53,7 @@ export async function runStep(step: StepName, home: ClusterHome, record: Cluster
 }
 
 export async function runStepHere(step: StepName, home: ClusterHome, record: ClusterRecord): Promise<string> {
-  const result = await clusterSteps[step](home, record);
+  const result = await clusterSteps[step](homeOfNodes(home, record), record);
   return typeof result === 'string' ? result : '';
 }
 

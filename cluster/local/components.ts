@@ -35,6 +35,7 @@ import {
 import { hostPortsComponent, portStatesFile } from './host-ports/port-states.ts';
 import { balancerAddresses, type Place, wordsIn } from './network.ts';
 import { gatewayComponents } from './outbound/gateway.ts';
+import { enterCgroup } from './rootless/cgroup.ts';
 import { enterHolder } from './rootless/holder.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
 
@@ -92,7 +93,7 @@ export function componentsOf(
       .filter(({ machine }) => !machine?.isLeaving)
       .map((node) =>
         inNamespace(
-          { enter, namespace: node.networkNamespace },
+          { enter: [...enterCgroup(home, record), ...enter], namespace: node.networkNamespace },
           toComponent(nodeProgram(home, record, node)),
         ),
       ),

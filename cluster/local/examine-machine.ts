@@ -19,6 +19,8 @@ export interface Machine {
   namespaces: boolean;
   /** Whether those namespaces are inside a user namespace. */
   rootless?: boolean;
+  /** The cgroup that is delegated to a rootless cluster. */
+  cgroup?: string | undefined;
   /** Whether the nodes get a route beyond this machine. */
   online?: boolean;
   /** Warnings for the user about features that are unavailable on this host. */

@@ -53,7 +53,8 @@ import { installProvider } from './node-pool/program.ts';
 import { gatewayComponentName, isGatewayConnected } from './outbound/gateway.ts';
 import { planCluster } from './plan.ts';
 import { componentHasPort } from './port-reservations.ts';
-import { ensureNamespaces, enterCommand } from './rootless/namespaces.ts';
+import { findDelegation, installCgroupScript } from './rootless/cgroup.ts';
+import { ensureNamespaces, enterCommand, runningHolder } from './rootless/namespaces.ts';
 import { serviceRangesOf, taskRange } from './routes.ts';
 import { showApplied } from './show.ts';
 import type { ObjectCommands, UpOptions } from './up-options.ts';
@@ -174,7 +175,12 @@ async function startMonitoring(
 async function inspectHost(options: UpOptions, { home }: UpContext): Promise<Machine> {
   const known = await readRecord(home);
   refuseOtherUser(home, known);
-  return examineMachine(options, known);
+  const machine = await examineMachine(options, known);
+  if (!machine.rootless) return machine;
+  // Running containers cannot change their cgroup.
+  if ((await runningHolder(home)) !== undefined) return { ...machine, cgroup: known?.cgroup };
+  const { cgroup, warnings } = await findDelegation(home);
+  return { ...machine, cgroup, warnings: [...machine.warnings, ...warnings] };
 }
 
 /** Computes the cluster's configuration, saves it to cluster.json, and issues the cluster's certificates. */
@@ -188,7 +194,7 @@ async function prepare(
   const hasPort = (name: string, port: number): Promise<boolean> => componentHasPort(running, name, port);
   const plan = { ...machine, home, known, options, hasPort, ports };
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
-  const record = { ...(await planCluster(plan)), kubeconfigs };
+  const record = { ...(await planCluster(plan)), kubeconfigs, cgroup: machine.cgroup };
   await refuseTakenNames(home, known, record);
   // Create the cluster's directory only after validation, so that no files are left behind if the cluster's
   // configuration is rejected.
@@ -197,6 +203,7 @@ async function prepare(
   await writeJson(home.recordFile, record);
   await ensureCertificates(home, record);
   await installProvider(home, root);
+  await installCgroupScript(home, record);
   return record;
 }
 

@@ -2,6 +2,8 @@
  * Init script of a user-mode Linux guest that runs on the host's file system. The guest has cgroup v2
  * regardless of the host, and no external network device.
  */
+
+import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa, execaSync, type ResultPromise } from 'execa';
@@ -30,6 +32,8 @@ export function bootGuest(
   const init = join(scratch, 'init.sh');
   writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
   const flags = [`mem=${memory}`, 'rootfstype=hostfs', 'rw', `init=${init}`, `uml_dir=${scratch}`];
+  // The guest has no source of entropy, and systemd would wait minutes for some.
+  flags.push(`systemd.random_seed=${randomBytes(48).toString('base64')}`);
   const consoles = ['con=null', 'con0=null,fd:1', 'quiet'];
   const options = {
     stdin: 'ignore',

@@ -1,5 +1,5 @@
 // @module-tag ci
-/** Tests `gantry run` on a node that runs plain processes, as those of a rootless cluster and of macOS do. */
+/** Tests `gantry run` on a node that runs plain processes, as those without user namespaces and of macOS do. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';
 

@@ -25,6 +25,7 @@ import { ensureCertificates } from '../certificates.ts';
 import {
   type ClusterHome,
   type ClusterRecord,
+  homeOfNodes,
   type NodeRecord,
   nodePlaces,
   readRecord,
@@ -93,7 +94,10 @@ export function deprovisionMachine({ machine: name }: MachineRequest, { home, cl
     await applyRecord(home);
     const agent = agentComponentName(name);
     await waitForExit(home, agent, clock);
-    const { rootDirectory, runDirectory, cgroupParent, pki, kubeconfig } = nodePlaces(home, node);
+    const { rootDirectory, runDirectory, cgroupParent, pki, kubeconfig } = nodePlaces(
+      homeOfNodes(home, record),
+      node,
+    );
     await destroyNode({ rootDirectory, runDirectory, cgroupParent, graceMs: containerGraceMs });
     if (node.networkNamespace) await removeNamespace(node.networkNamespace);
     for (const path of [rootDirectory, runDirectory, pki, kubeconfig, logFileOf(home, agent)])

@@ -4,14 +4,11 @@
  * too, but without KVM it is so slow that the API server's requests to etcd time out.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { execa, type ResultPromise } from 'execa';
-import { eventually } from '../../kit/eventually.ts';
+import { execa } from 'execa';
 import { guestLauncher } from '../guest.ts';
-
-/** System calls are slow in the guest, and installing packages makes many of them. */
-export const guestPatienceMs = 900_000;
+import { GuestShell } from './guest-shell.ts';
 
 export interface GuestFiles {
   kernel: string;
@@ -22,30 +19,19 @@ export interface GuestFiles {
   scratch: string;
 }
 
-export interface GuestResult {
-  exitCode: number;
-  stdout: string;
-  stderr: string;
-}
-
-export class BootedMachine {
+export class BootedMachine extends GuestShell {
   readonly #files: GuestFiles;
   readonly #disk: string;
-  readonly #shared: string;
-  readonly #console: string;
-  #guest: ResultPromise | undefined;
-  #scripts = 0;
 
   constructor(files: GuestFiles) {
+    super(files.scratch);
     this.#files = files;
     this.#disk = join(files.scratch, 'disk.img');
-    this.#shared = join(files.scratch, 'shared');
-    this.#console = join(files.scratch, 'console.log');
   }
 
   /** Waits until the guest has finished booting. */
   async boot(): Promise<void> {
-    mkdirSync(this.#shared);
+    mkdirSync(this.shared);
     await execa('cp', ['--sparse=always', this.#files.disk, this.#disk]);
     const input = `
 write test-commands.sh /root/test-commands.sh
@@ -56,38 +42,15 @@ write test-commands.service /etc/systemd/system/test-commands.service`;
 
   /** Lets systemd shut the guest down, and boots it again. */
   async reboot(): Promise<void> {
-    this.#submit('systemctl poweroff');
-    await this.#guest;
+    this.submit('systemctl poweroff');
+    await this.guest;
     await this.#powerOn();
-  }
-
-  /** Runs a shell script as root, and returns its output. Rejects with the output if it fails. */
-  async run(script: string): Promise<string> {
-    const { exitCode, stdout, stderr } = await this.try(script);
-    if (exitCode !== 0) throw new Error(`${script} ended with ${exitCode}\n${stdout}\n${stderr}`);
-    return stdout;
-  }
-
-  async try(script: string): Promise<GuestResult> {
-    const name = this.#submit(script);
-    const hasEnded = (): boolean => existsSync(`${name}.exit`);
-    const isOff = (): boolean => this.#guest?.exitCode !== null || this.#guest.signalCode !== null;
-    await eventually(`the guest has run ${script}`, () => hasEnded() || isOff(), guestPatienceMs);
-    if (!hasEnded())
-      throw new Error(`the guest stopped\n${readFileSync(this.#console, 'utf8').slice(-4000)}`);
-    const read = (suffix: string): string => readFileSync(`${name}.${suffix}`, 'utf8').trimEnd();
-    return { exitCode: Number(read('exit')), stdout: read('out'), stderr: read('err') };
-  }
-
-  async powerOff(): Promise<void> {
-    this.#guest?.kill('SIGTERM');
-    await this.#guest;
   }
 
   async #powerOn(): Promise<void> {
     const { kernel, files, scratch } = this.#files;
     const flags = [
-      ...['mem=2048M', `uml_dir=${scratch}`, `hostfs=${this.#shared}`, 'con=null', 'con0=null,fd:1'],
+      ...['mem=2048M', `uml_dir=${scratch}`, `hostfs=${this.shared}`, 'con=null', 'con0=null,fd:1'],
       ...[`ubda=${this.#disk}`, `ubdbr=${files}`, 'root=/dev/ubda', 'rw'],
       ...['systemd.wants=test-commands.service', 'systemd.mask=getty.target'],
       // The guest has no source of entropy, and its boot would wait minutes for some.
@@ -96,19 +59,11 @@ write test-commands.service /etc/systemd/system/test-commands.service`;
     // The kernel signals its whole process group when it ends, so it gets a group of its own.
     const launcher = 'log=$1; shift; exec sh "$@" >"$log" 2>&1';
     const options = { stdio: 'ignore', reject: false, detached: true, env: { TMPDIR: '/dev/shm' } } as const;
-    this.#guest = execa(
+    this.guest = execa(
       'sh',
-      ['-c', launcher, 'sh', this.#console, guestLauncher, kernel, ...flags],
+      ['-c', launcher, 'sh', this.consoleLog, guestLauncher, kernel, ...flags],
       options,
     );
     await this.try('systemctl is-system-running --wait');
-  }
-
-  /** Hands a script to test-commands.sh. Returns the path of its files, without their suffixes. */
-  #submit(script: string): string {
-    const name = join(this.#shared, String(this.#scripts++));
-    writeFileSync(`${name}.partial`, script);
-    renameSync(`${name}.partial`, `${name}.sh`);
-    return name;
   }
 }

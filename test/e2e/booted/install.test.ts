@@ -10,8 +10,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import type { Diagnosis } from '../../../cluster/doctor/commands.ts';
 import type { Finding } from '../../../cluster/doctor/finding.ts';
 import { root as asRoot, needs } from '../../kit/prerequisites.ts';
-import { BootedMachine, guestPatienceMs } from './booted-machine.ts';
+import { BootedMachine } from './booted-machine.ts';
 import { buildFilesDisk, guestImages, mountFiles } from './guest-files.ts';
+import { guestPatienceMs } from './guest-shell.ts';
 import { container, curl, webApp } from './web-app.ts';
 
 const release = process.env['GANTRY_GUEST_RELEASE'] ?? 'bookworm';

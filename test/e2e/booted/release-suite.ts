@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { needs, root } from '../../kit/prerequisites.ts';
 import { archiveName, debName, releaseArtifacts } from '../release/artifacts.ts';
-import { BootedMachine, guestPatienceMs } from './booted-machine.ts';
+import { BootedMachine } from './booted-machine.ts';
 import { buildReleaseDisk, guestImages } from './guest-files.ts';
+import { guestPatienceMs } from './guest-shell.ts';
 import { curl, webApp } from './web-app.ts';
 
 const patience = { timeout: 300_000, interval: 2000 };

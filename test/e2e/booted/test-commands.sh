@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the guest as a service, and runs the scripts that booted-machine.ts writes to the shared directory.
+# Runs in the guest as a service, and runs the scripts that guest-shell.ts writes to the shared directory.
 set -eu
 export HOME=/root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
@@ -9,7 +9,7 @@ ip link add ens3 type veth peer name gateway netns outside
 ip -n outside address add 198.51.100.1/24 dev gateway
 ip -n outside link set gateway up
 
-mount -t hostfs hostfs /mnt
+mountpoint -q /mnt || mount -t hostfs hostfs /mnt
 while :; do
   for script in /mnt/*.sh; do
     [ -e "$script" ] || continue
