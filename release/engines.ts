@@ -75,7 +75,8 @@ export function enginesOf(platform: Platform): Engine[] {
     engine('bookworm', 'netavark', ['bin', 'usr/lib/podman/netavark']),
     engine('bookworm', 'umoci', ['bin', 'usr/bin/umoci']),
     engine('bookworm', 'slirp4netns', ['bin', 'usr/bin/slirp4netns']),
-    engine('bookworm', 'busybox-static', ['bin', 'bin/busybox']),
+    // Debian 12's build has no timeouts in wget.
+    engine('trixie', 'busybox-static', ['bin', 'usr/bin/busybox']),
     engine('bookworm', 'cgroup-tools', ['fallback', 'usr/bin/cgcreate']),
     engine('bookworm', 'conntrack', ['fallback', 'usr/sbin/conntrack']),
     // This is the part of git that fetches and checks out. `ownFiles` has the script that starts it.

@@ -8,7 +8,7 @@ import { gzip } from 'node:zlib';
 import { type MemoryEntry, tarOf } from '../../../lib/archive/pack.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { sha256Hex } from '../../../lib/sha256.ts';
-import { runCommand } from '../../command.ts';
+import { runCommand, tryCommand } from '../../command.ts';
 import { architecture } from '../../node/machine.ts';
 import { pathInImage, sharedLibrariesOf } from '../../shared-libraries.ts';
 
@@ -69,7 +69,11 @@ const jsonOf = (value: object): Buffer => Buffer.from(JSON.stringify(value));
 const directory = (name: string, mode = 0o755): MemoryEntry => ({ name, type: 'directory', mode });
 
 async function rootfsOf(binary: string): Promise<MemoryEntry[]> {
-  const [libraries, list] = await Promise.all([sharedLibrariesOf(binary), runCommand(binary, ['--list'])]);
+  const [libraries, list, content] = await Promise.all([
+    sharedLibrariesOf(binary),
+    runCommand(binary, ['--list']),
+    repairedBusybox(binary),
+  ]);
   const program = async (name: string, path: string): Promise<MemoryEntry> => ({
     name,
     mode: 0o755,
@@ -85,12 +89,26 @@ async function rootfsOf(binary: string): Promise<MemoryEntry[]> {
       content: 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n',
     },
     { name: 'etc/group', content: 'root:x:0:\nnogroup:x:65534:\n' },
-    await program('bin/busybox', binary),
+    { name: 'bin/busybox', mode: 0o755, content },
     ...(await Promise.all(libraries.map((library) => program(pathInImage(library).slice(1), library.path)))),
     ...applets.map(
       (applet): MemoryEntry => ({ name: `bin/${applet}`, type: 'symlink', mode: 0o777, linkname: 'busybox' }),
     ),
   ];
+}
+
+/**
+ * A BusyBox without FEATURE_WGET_TIMEOUT, such as Debian 12's static one, is meant to ignore `wget -T`, but stores the
+ * number through a null pointer. Without the `+` that marks a number in its option string, it stores nothing. A wrapper
+ * script cannot help, because the shell of that build runs its own applets without searching the PATH.
+ */
+async function repairedBusybox(binary: string): Promise<Buffer> {
+  const [bytes, help] = await Promise.all([readFile(binary), tryCommand(binary, ['wget', '--help'])]);
+  const at = bytes.indexOf('Y:U:T:+t:n::\0');
+  const lacksTimeout = /-U AGENT\] URL/.test(help.stdout + help.stderr);
+  // The additional colon keeps the length, and has no effect.
+  if (at >= 0 && lacksTimeout) bytes.write('Y:U:T:t:n:::', at);
+  return bytes;
 }
 
 /** Puts each entry's directories before it. Without entries, their modes would depend on the reader's umask. */

@@ -45,6 +45,17 @@ describe('images on a node', () => {
     expect(readdirSync(join(store, 'tmp'))).toEqual([]);
   });
 
+  it('include a busybox whose wget accepts -T and resolves names', async () => {
+    const bundle = join(fresh(), 'bundle');
+    await runCommand('umoci', ['unpack', '--image', `${layout}:box:2`, bundle]);
+    const script = `ip link set lo up; cd "$0"; mount -t proc proc proc; mount --rbind /dev dev
+      dnsmasq --conf-file=/dev/null --pid-file --no-resolv --local=/#/ --host-record=web.test,127.0.0.1
+      echo nameserver 127.0.0.1 >etc/resolv.conf; echo hello >tmp/index.html
+      chroot . /bin/sh -ec 'httpd -h /tmp; wget -Y off -T5 -nv -qO- http://web.test'`;
+    const isolated = ['--net', '--mount', '--pid', '--fork', 'sh', '-ec', script, join(bundle, 'rootfs')];
+    expect((await runCommand('unshare', isolated)).trim()).toBe('hello');
+  });
+
   it('are found under every spelling of their name, and by digest', async () => {
     const store = fresh();
     const [loaded] = await loadImage(store, oci);
