@@ -7,8 +7,10 @@ import { documents } from './manual.ts';
 const guides = [
   'getting-started/client',
   'getting-started/concepts',
+  'getting-started/lima-and-wsl2',
   'getting-started/requirements',
   'getting-started/tutorial',
+  'getting-started/tutorial-deploy',
   'catalog/examples',
   'workloads/argo-workflows',
   'workloads/tilt',

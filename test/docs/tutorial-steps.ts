@@ -2,33 +2,38 @@
  * Runs the `sh` blocks of the tutorial in one shell. The output of each block must match the `text` block that follows
  * it. In that block, `…` stands for any text, including whole lines.
  */
-import { mkdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { expect, vi } from 'vitest';
-import { shellQuoted } from '../../lib/shell-quote.ts';
-import { builtCommand } from '../e2e/built-command.ts';
-import { gitEnvironment } from '../kit/git-server.ts';
-import { withRegistries } from '../kit/isolated-network.ts';
-import type { Shell } from '../kit/shell.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
+import { Shell } from '../kit/shell.ts';
+import type { Account } from '../kit/world/account.ts';
 import { textOf } from '../structure/source-tree.ts';
 import { codeBlocksIn } from './manual.ts';
 
-const page = textOf('docs/getting-started/tutorial.md');
+export interface Step {
+  code: string;
+  shown: string;
+  section: string;
+  /** The page and the line. */
+  place: string;
+}
 
-export const steps = codeBlocksIn(page).flatMap(({ language, code, line }, index, blocks) => {
-  const next = blocks[index + 1];
-  const section = page
-    .split('\n')
-    .slice(0, line)
-    .findLast((text) => text.startsWith('## '))!
-    .slice(3);
-  return language === 'sh'
-    ? [{ code, line, section, shown: next?.language === 'text' ? next.code : '' }]
-    : [];
-});
+const pages = ['tutorial', 'tutorial-deploy'].map((name) => `docs/getting-started/${name}.md`);
 
+export const exampleRepository = 'https://git.example.com/you/shop.git';
+export const tutorialImages = ['node:22-slim', 'postgres:16'];
 export const sharedSection = 'On a shared cluster';
-export const localSections = ['Run it and edit it', 'Start a Git server', 'Clean up'];
+
+/** Returns the steps of both pages, after replacing each key of `replacements` in them with its value. */
+export function tutorialSteps(replacements: Record<string, string>): Step[] {
+  return pages.flatMap((page) => {
+    const text = Object.entries(replacements).reduce((all, pair) => all.replaceAll(...pair), textOf(page));
+    return codeBlocksIn(text).flatMap(({ language, code, line }, index, blocks) => {
+      const next = blocks[index + 1];
+      const shown = next?.language === 'text' ? next.code : '';
+      const heading = text.split('\n', line).findLast((each) => each.startsWith('## '))!;
+      return language === 'sh' ? [{ code, shown, section: heading.slice(3), place: `${page}:${line}` }] : [];
+    });
+  });
+}
 
 /** Matches a block that only reads. Such a block is repeated until the cluster has caught up. */
 const readOnly = /^(gantry (get|app list)|curl) .*\n$/;
@@ -48,45 +53,26 @@ function patternOf(shown: string): RegExp {
   return new RegExp(`^${literal.replace(/^…\n/gm, '(?:.*\\n)*').replaceAll('…', '.*')}$`);
 }
 
-export async function runSteps(shell: Shell, selected: typeof steps): Promise<void> {
-  for (const { code, line, shown } of selected) {
+export async function runSteps(shell: Shell, steps: readonly Step[]): Promise<void> {
+  for (const { code, place, shown } of steps) {
     const check = async (): Promise<void> => {
       const { output } = await shell.run(['eval', code]);
-      expect(normalized(output), `the block at line ${line} printed:\n${output}`).toMatch(patternOf(shown));
+      if (patternOf(shown).test(normalized(output))) return;
+      const { output: log } = await shell.run(['tail', '-n', '30', '../watch.log']);
+      throw new Error(`the block at ${place} printed:\n${output}\nand not:\n${shown}\nwatch.log:\n${log}`);
     };
-    await (readOnly.test(code) ? vi.waitFor(check, { timeout: 120_000, interval: 1000 }) : check());
+    await (readOnly.test(code) ? eventuallyPasses(check, 120_000) : check());
   }
 }
 
-/** Puts a `gantry` with a time limit on the PATH, because several commands on the page wait without one. */
-export async function prepareShell(
-  shell: Shell,
-  directory: string,
-  env: Record<string, string>,
-  command: readonly string[] = builtCommand(),
-): Promise<void> {
-  await mkdir(join(directory, 'bin'), { recursive: true });
-  const script = `#!/bin/sh\nexec timeout 600 ${command.map(shellQuoted).join(' ')} "$@"\n`;
-  await writeFile(join(directory, 'bin/gantry'), script, { mode: 0o755 });
-  const variables = { ...gitEnvironment, ...env, PATH: `${join(directory, 'bin')}:${process.env['PATH']}` };
-  await shell.run(['export', ...Object.entries(variables).map((variable) => variable.join('='))]);
-  await shell.run(['cd', directory]);
-}
-
-/** Downloads the page's npm package, and returns the variables with which npm finds it without a network. */
-export async function cacheNpmPackage(directory: string): Promise<Record<string, string>> {
-  const settings = { npm_config_cache: join(directory, 'npm-cache'), npm_config_update_notifier: 'false' };
-  const npm = (...args: string[]) => withRegistries(['npm', ...args], { cwd: directory, env: settings });
-  await npm('pack', '--dry-run', /^npm pack .* (\S+)$/m.exec(page)![1]!);
-  const registry = await npm('config', 'get', 'registry');
-  return { ...settings, npm_config_registry: registry, npm_config_offline: 'true' };
-}
-
-/** Ends the processes that the page starts in the background, in case the test has stopped before the page does. */
-export async function endShell(shell: Shell): Promise<void> {
-  // The PID of a process that has exited may now belong to another test.
-  const script = `jobs >/dev/null; jobs -p >../jobs; kill $(cat ../jobs)
-daemon=$(cat ../git/pid) && grep -qF -- "--base-path=$PWD/" "/proc/$daemon/cmdline" && kill "$daemon"`;
-  await shell.run(['eval', script]);
-  shell.end();
+/**
+ * Opens a shell that ends with the account's machine. Its `gantry` has a time limit, because several commands on the
+ * pages wait without one.
+ */
+export async function openShell(account: Account): Promise<Shell> {
+  const gantry = await account.sh('command -v gantry');
+  await account.write({ 'bin/gantry': `#!/bin/sh\nexec timeout 600 ${gantry} "$@"\n` });
+  const shell = new Shell(account.enter);
+  await shell.run(['eval', 'chmod +x bin/gantry; PATH=$HOME/bin:$PATH']);
+  return shell;
 }

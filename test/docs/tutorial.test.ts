@@ -1,52 +1,45 @@
 // @module-tag release
-/** Runs the tutorial on a local cluster, with the command that the release archive installs. */
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+/** Runs the tutorial on a machine behind NAT, with the command that the release archive installs. */
+import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { LocalCluster } from '../e2e/local-cluster.ts';
-import { releaseArtifacts } from '../e2e/release/artifacts.ts';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { archiveName, releaseArtifacts } from '../e2e/release/artifacts.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
-import { TestRegistry } from '../kit/registry.ts';
-import { Shell } from '../kit/shell.ts';
-import { publishTutorialImages } from './tutorial-images.ts';
-import { cacheNpmPackage, endShell, prepareShell, runSteps, sharedSection, steps } from './tutorial-steps.ts';
+import { World, worldPrerequisites } from '../kit/world/world.ts';
+import { accountNames, addLaptop, followTutorial } from './tutorial-laptop.ts';
 
-const programs = ['initdb', 'buildah', 'docker-registry', 'curl', 'openssl', 'age'];
+const programs = ['initdb', 'newuidmap', 'curl', 'openssl', 'age'].map((name) => program(name));
+const timeout = 1_200_000;
 
-describe('the tutorial', needs(...programs.map((name) => program(name))), () => {
-  let cluster: LocalCluster;
-  let shell: Shell;
-  let registry: TestRegistry;
-  let directory = '';
-
+describe('the tutorial', needs(...worldPrerequisites, ...programs), () => {
+  let release = '';
   beforeAll(async () => {
-    cluster = new LocalCluster('dev');
-    shell = new Shell();
-    directory = await mkdtemp(join(tmpdir(), 'gantry-tutorial-'));
-    registry = await new TestRegistry(directory).up({ open: true });
-    const CONTAINERS_REGISTRIES_CONF = await publishTutorialImages(registry, directory);
-    const prefix = join(directory, 'installed');
-    await chmod(directory, 0o755);
-    await execa('sh', [join(await releaseArtifacts(), 'install.sh'), '--prefix', prefix]);
-    const env = { ...cluster.environment, ...(await cacheNpmPackage(directory)), CONTAINERS_REGISTRIES_CONF };
-    await prepareShell(shell, directory, env, [join(prefix, 'bin/gantry')]);
-  }, 1_200_000);
+    release = await releaseArtifacts();
+  }, timeout);
 
-  afterAll(async () => {
-    await endShell(shell);
-    await cluster.remove();
-    await registry.down();
-    await rm(directory, { recursive: true, force: true });
-  });
+  it.each(accountNames)(
+    'as %s prints what the pages show, within 1 GB of disk',
+    { timeout },
+    async (name) => {
+      const world = await World.create();
+      onTestFinished(() => world.remove(), 300_000);
+      const laptop = await addLaptop(world);
+      for (const file of ['install.sh', 'SHA256SUMS', archiveName])
+        await cp(join(release, file), join(laptop.disk, 'tmp', file));
+      await laptop.root.sh('rm /usr/local/bin/gantry');
+      const account = laptop[name];
+      account.variables['PATH'] += `:${account.variables.HOME}/.local/bin`;
+      await account.sh('sh /tmp/install.sh');
+      const traces = () =>
+        laptop.root.sh(`ps -e -o comm=; ip -brief link; ip netns; nft list ruleset
+        findmnt -rno TARGET | grep gantry; find /root /home -maxdepth 3 -path '*/.gantry*/dev'`);
+      const before = await traces();
 
-  it('prints the output that the page shows, and leaves nothing behind', { timeout: 1_200_000 }, async () => {
-    expect(steps.length).toBeGreaterThan(10);
-    await runSteps(
-      shell,
-      steps.filter(({ section }) => section !== sharedSection),
-    );
-    expect(cluster.traces()).toEqual([]);
-  });
+      const { imageBytes, claimBytes, otherBytes } = await followTutorial(laptop, name);
+      expect(Math.min(imageBytes, claimBytes, otherBytes)).toBeGreaterThan(10e6);
+      expect(otherBytes).toBeLessThanOrEqual(1e9);
+      await eventuallyPasses(async () => expect(await traces()).toBe(before));
+    },
+  );
 });

@@ -1,58 +1,34 @@
-/** A Gitea server on one of the separate machines, which have no route out. It has one user, who is an administrator. */
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import type { SeparateMachine } from '../e2e/separate-machines.ts';
+/** A Gitea server on a machine of a world. It has one user, who is an administrator, and ends with the machine. */
+import { resolve } from 'node:path';
 import { eventually } from './eventually.ts';
+import type { Machine } from './world/machine.ts';
 
-export const giteaProgram = resolve(
-  import.meta.dirname,
-  '../../node_modules/.cache/test-tools/gitea/bin/gitea',
-);
+const inTools = 'gitea/bin/gitea';
+export const giteaProgram = resolve(import.meta.dirname, '../../node_modules/.cache/test-tools', inTools);
 export const giteaLogin = { user: 'developer', password: 'correct-horse' };
 
-/** Runs a program as a user other than root, without capabilities. It can still read the checkout. */
-export const withoutRoot = ['unshare', '--user', '--map-user=65534', '--map-group=65534'];
-
-/** `webhookProxy` receives the webhooks, whose host names are not in DNS. */
-export async function startGitea(machine: SeparateMachine, webhookProxy: string) {
-  const [home, url] = [join(machine.directory, 'gitea'), `http://${machine.address}:3000`];
+export async function startGitea({ address, user: account }: Machine) {
+  const url = `http://${address}:3000`;
   const { user, password } = giteaLogin;
-  mkdirSync(home);
-  writeFileSync(
-    join(home, 'app.ini'),
-    `[server]\nHTTP_ADDR = ${machine.address}\nROOT_URL = ${url}\nOFFLINE_MODE = true\nDISABLE_SSH = true
+  await account.write({
+    'gitea/app.ini': `[server]\nHTTP_ADDR = ${address}\nROOT_URL = ${url}\nOFFLINE_MODE = true\nDISABLE_SSH = true
 [database]\nDB_TYPE = sqlite3
 [security]\nINSTALL_LOCK = true
 [cron.update_checker]\nENABLED = false
-[webhook]\nALLOWED_HOST_LIST = *\nPROXY_URL = ${webhookProxy}\nPROXY_HOSTS = **\n`,
+[webhook]\nALLOWED_HOST_LIST = *\n`,
+  });
+  const gitea = `/opt/tools/${inTools} -w ~/gitea -c ~/gitea/app.ini`;
+  const login = `--username=${user} --password=${password} --email=${user}@example.com`;
+  await account.sh(
+    `${gitea} migrate; ${gitea} admin user create ${login} --admin --must-change-password=false`,
   );
-  const gitea = (...args: string[]) =>
-    machine.start(
-      ...withoutRoot,
-      'env',
-      `HOME=${home}`,
-      giteaProgram,
-      '-w',
-      home,
-      '-c',
-      join(home, 'app.ini'),
-      ...args,
-    );
-  await gitea('migrate');
-  const account = [`--username=${user}`, `--password=${password}`, `--email=${user}@example.com`];
-  await gitea('admin', 'user', 'create', ...account, '--admin', '--must-change-password=false');
-  const server = gitea('web');
-  const ended = server.catch(() => {});
-  await eventually('Gitea answers', () => machine.ask(`${url}/api/healthz`));
+  await account.background(`exec ${gitea} web`);
+  await eventually('Gitea answers', () => account.sh(`curl -fsS ${url}/api/healthz`));
   return {
     url,
     async post(path: string, body: object): Promise<void> {
-      const flags = ['--fail-with-body', '--user', `${user}:${password}`, '--json', JSON.stringify(body)];
-      await machine.start('curl', '-sS', '--noproxy', '*', ...flags, `${url}/api/v1${path}`);
-    },
-    async stop(): Promise<void> {
-      server.kill('SIGKILL');
-      await ended;
+      const command = `curl -sS --fail-with-body --user ${user}:${password} --json @- ${url}/api/v1${path}`;
+      await account.sh(command, { input: JSON.stringify(body) });
     },
   };
 }
