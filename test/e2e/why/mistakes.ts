@@ -222,6 +222,18 @@ export const mistakes: Mistake[] = [
     fix: /"value":8092/,
   },
   {
+    mistake: 'a CPU limit that makes the probe time out',
+    objects: [
+      job('starved', {
+        ...shell('sha256sum /dev/zero & exec nc -ll -p 8089 -e sleep 3'),
+        resources: { limits: { cpu: '20m' } },
+        readinessProbe: { httpGet: { port: 8089 }, periodSeconds: 5 },
+      }),
+    ],
+    ask: 'job/starved',
+    cause: /timed out after 1 s while the container waited for CPU; its CPU limit is 20m/,
+  },
+  {
     mistake: 'a wrong readiness path',
     objects: [
       job('path', {
