@@ -2,6 +2,7 @@
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { weightFlags } from './build-priority.ts';
 import { buildah, type Runner } from './build-tools.ts';
 import { type GuardedStage, sourcesOf } from './buildah-differences.ts';
 import { changedImage } from './local-images.ts';
@@ -111,6 +112,7 @@ async function buildPart(
     'build',
     ...buildFlags(part, request),
     ...(setsLimits ? limitFlags() : []),
+    ...(await weightFlags()),
     ...(baseId ? [] : [`--platform=${stage.platform}`]),
     ...(skipsCache && triggers.length > 0 ? ['--no-cache'] : []),
     `--file=${path('Dockerfile')}`,

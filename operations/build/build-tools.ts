@@ -8,7 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
 import { policyFlags, withEngines } from '../../lib/engines.ts';
-import { isNotFound, withLowPriority } from './build-priority.ts';
+import { isNotFound, lowerNewSessions, withLowPriority } from './build-priority.ts';
 
 export interface BuildTools {
   client: Client;
@@ -116,7 +116,12 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
     }
     return error || last;
   };
-  const [output, error, result] = await Promise.all([lastLineOf('stdout'), lastLineOf('stderr'), child]);
+  const sessions = child.pid === undefined ? undefined : lowerNewSessions(child.pid);
+  const [output, error, result] = await Promise.all([
+    lastLineOf('stdout'),
+    lastLineOf('stderr'),
+    child,
+  ]).finally(() => sessions?.stop());
   signal.throwIfAborted();
   if (!result.failed) return output;
   const cause = isNotFound(result.exitCode, error)

@@ -166,6 +166,15 @@ describe('a build in the cluster', needs(root, program('buildah'), program('busy
     expect(Number.parseInt(stdout, 10)).toBeLessThan(50);
   });
 
+  it(
+    'lowers the weight of the session of a RUN, which counts where there are no cgroups',
+    release,
+    async () => {
+      const wait = "while grep -s 'nice 0' /proc/self/autogroup; do sleep 0.2; done";
+      expect((await build('session', `${start}RUN ${wait}; echo lowered`)).output).toMatch(/^lowered$/m);
+    },
+  );
+
   it('fails with the line of the Dockerfile', release, async () => {
     expect(await gantry(...buildArgs('shop', `${start}RUN exit 3`))).toMatchObject({
       exitCode: 1,
