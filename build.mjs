@@ -46,6 +46,7 @@ const entries = {
   'nodeagent/layers/main': 'nodeagent/images/layers/main.ts',
   'nodeagent/simulated/main': 'nodeagent/simulated/main.ts',
   'operations/builder/main': 'operations/build/cluster/main.ts',
+  'operations/builder/run-cas': 'operations/build/cluster/run-cas-main.ts',
   'frameworks/main': 'mesos/main.ts',
   'cluster/supervisor-main': 'cluster/local/supervisor-main.ts',
   'cluster/host-ports/main': 'cluster/local/host-ports/main.ts',

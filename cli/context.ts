@@ -63,7 +63,7 @@ export async function openSession(context: CommandContext, options: GlobalOption
 
 async function sessionWith(
   config: ClusterConfig,
-  context: Pick<CommandContext, 'io' | 'clock' | 'signal'>,
+  context: CommandContext,
   discoveryFile: string,
 ): Promise<Session> {
   const [{ connect }, { Discovery }] = await Promise.all([
@@ -96,7 +96,12 @@ async function sessionWith(
     },
     async requestNode(node, request) {
       const { requestNode } = await import('../client/transport/node-request.ts');
-      return requestNode(config, node, { signal: context.signal, ...request });
+      const { nodeDialOf } = await import('./compose/local-target.ts');
+      return requestNode(config, node, {
+        signal: context.signal,
+        dial: await nodeDialOf(context),
+        ...request,
+      });
     },
   };
 }

@@ -8,7 +8,8 @@
 #   gateway  slirp4netns, for the outbound traffic of a local cluster
 #   rootless  what a local cluster needs beyond local-node when an ordinary user runs it
 #   build  buildah, for `gantry build`
-#   registry  the image registry, for `gantry image copy` into a local cluster
+#   registry  the image registry, for the stored images of a local cluster
+#   git   git, for `gantry app create --git` on a local cluster
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
@@ -106,10 +107,10 @@ for set in "$@"; do
     build)
       need buildah buildah
       installed crun || need runc runc
-      # The nodes of a local cluster run this machine's programs.
-      prefer docker-registry docker-registry docker-registry
       ;;
-    registry) prefer docker-registry docker-registry docker-registry ;;
+    git) need git git ;;
+    # Fedora's program has the name registry.
+    registry) installed registry || need docker-registry docker-registry docker-registry ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;
     etcd) need etcd etcd-server etcd ;;
@@ -167,7 +168,7 @@ for set in "$@"; do
       need deb/libopenmpi-dev libopenmpi-dev
       for program in debootstrap make flex bison bc; do need "$program" "$program"; done
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, storage, build, registry, test, release-test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, gateway, rootless, cri, etcd, storage, build, registry, git, test, release-test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

@@ -10,6 +10,7 @@ import { systemClock } from '../lib/clock.ts';
 import { silentLogger } from '../lib/logger.ts';
 import { poll } from '../lib/poll.ts';
 import { succeeds } from '../lib/succeeds.ts';
+import { BuilderProfile } from './builds/apparmor-profile.ts';
 import { buildCgroupOf } from './cgroup/build-cgroup.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
@@ -50,6 +51,7 @@ export async function destroyNode({
   for (const runtime of [new OciRuntime(options), new UnconfinedRuntime(options)])
     await deleteAll(runtime, { rootDirectory, graceMs });
   await recordStop(rootDirectory);
+  await new BuilderProfile(runDirectory).remove();
   await withdrawLogs(join(rootDirectory, 'logs'));
   await endGuard(fenceDirectory(runDirectory));
   await removeNodeNetwork(runDirectory);

@@ -196,6 +196,11 @@ const rows = {
     read.oneOf('any', 'allowlist'),
     'which paths the hostPath volumes of privileged namespaces may use: any, or allowlist for only those in --allow-host-path and --mount (default: allowlist if --allow-host-path is set, otherwise any)',
   ),
+  shareProxy: optional(
+    '--share-proxy <tasks>',
+    read.oneOf('auto', 'none', 'builds', 'all'),
+    "which tasks get the agent's proxy variables, including a password: none, builds for builders and deployers, all, or auto, which is builds unless the proxy's URL has a login (default: auto)",
+  ),
   hostRoot: optional(
     '--host-root <dir>',
     read.text,

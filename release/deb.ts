@@ -56,7 +56,7 @@ export async function buildDeb({ tree, manifest, version, time, file }: DebReque
     'Installed-Size': sizes.split('\n').reduce((sum, size) => sum + Math.ceil(Number(size) / 1024), 0),
     Depends: `libc6 (>= ${manifest.glibc}), libseccomp2, mount${nodejs}`,
     // A local cluster without root needs newuidmap, which is setuid and so cannot be one of the engines.
-    Recommends: 'uidmap',
+    Recommends: 'ca-certificates, uidmap',
     Section: 'admin',
     Priority: 'optional',
     Description: `cluster manager with a Kubernetes-compatible API

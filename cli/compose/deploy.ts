@@ -20,7 +20,7 @@ import { composeObject } from '../../operations/compose/objects/compose-object.t
 import type { Conversion } from '../../operations/compose/objects/convert.ts';
 import { sendUpload } from '../../operations/run/send-upload.ts';
 import type { CommandContext } from '../command.ts';
-import { buildTools } from '../images/build-tools.ts';
+import { buildTools, copyTools, installForLocalNodes } from '../images/build-tools.ts';
 import { printServerWarning } from '../output/server-warning.ts';
 import { warnOfOrphans } from './leftovers.ts';
 import { checkMachine, createMountedDirectories, openedPorts } from './local-machine.ts';
@@ -81,7 +81,7 @@ export async function deployProject(
   }
   const images = await (rebuilt
     ? rebuiltImages(context, conversion, rebuilt)
-    : imagesOf(context, conversion, local !== undefined));
+    : imagesOf(context, conversion));
   if (local) createMountedDirectories(conversion, local);
   for (const upload of conversion.uploads) await sendUpload({ client, namespace, signal }, upload);
   const objects = await fitToNamespace(conversion.withImages(images), project, session);
@@ -125,27 +125,22 @@ async function rebuiltImages(
     .map(({ users }) => users)
     .filter((users) => users.some(({ name }) => rebuilt.includes(name)))
     .flat();
-  const images = await imagesOf(
-    context,
-    { ...conversion, project: { ...project, services } },
-    conversion.local,
-  );
+  const images = await imagesOf(context, { ...conversion, project: { ...project, services } });
   const live = await listProjectObjects(project, await context.session());
   return new Map([...deployedImages(project, live), ...images]);
 }
 
-async function imagesOf(
-  context: CommandContext,
-  { project }: Conversion,
-  isLocal: boolean,
-): Promise<Map<string, string>> {
+async function imagesOf(context: CommandContext, { project }: Conversion): Promise<Map<string, string>> {
   const { io, clock, signal } = context;
+  const local = await localClusterOf(context);
   const startMs = clock.monotonicMs();
   const images = await provideImages(project, {
-    tools: () => buildTools(context),
+    tools: ({ builds }) => (builds ? buildTools(context) : copyTools(context)),
     namespace: (await context.session()).namespace,
-    // The nodes of a local cluster have no route to the internet, so copy the images into the cluster.
-    copiesImages: isLocal,
+    local: local && {
+      isOnline: local.record.offline === false,
+      prepareCopy: () => installForLocalNodes(context, ['registry']),
+    },
     signal,
     onOutput: (service, line) => io.err(`${service} | ${stripVTControlCharacters(line)}\n`),
   });

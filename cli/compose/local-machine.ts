@@ -26,7 +26,7 @@ export async function checkMachine(
   if (record.nodes.length > 0 && !record.bridge)
     throw new ApiError(
       'BadRequest',
-      "the services of a Compose file need their own addresses and DNS, which this local cluster lacks; run 'gantry up' as root on Linux",
+      "the services of a Compose file need their own addresses and DNS, which this local cluster lacks; on Linux, 'gantry up' says what they need",
     );
   const session = await context.session();
   const ports = wantedPorts(conversion, session.namespace);

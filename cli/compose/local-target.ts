@@ -1,7 +1,9 @@
 /** Finds out whether a command's cluster is a local cluster on this machine. */
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Dial } from '../../client/transport/node-request.ts';
 import { type ClusterHome, type ClusterRecord, readRecord } from '../../cluster/local/cluster-home.ts';
 import { existingHome } from '../../cluster/local/commands.ts';
+import { dialInside } from '../../cluster/local/rootless/dial.ts';
 import type { CommandContext } from '../command.ts';
 
 export interface LocalTarget {
@@ -18,4 +20,10 @@ export async function localClusterOf(context: CommandContext): Promise<LocalTarg
   // A kubeconfig from another machine can have a context of the same name.
   const isSame = record?.apiAddresses.some((address) => server === `https://${address}:${record.apiPort}`);
   return home && record && isSame ? { home, record } : undefined;
+}
+
+/** Returns how to connect to the nodes of a rootless cluster, and undefined for any other. */
+export async function nodeDialOf(context: CommandContext): Promise<Dial | undefined> {
+  const local = process.platform === 'linux' ? await localClusterOf(context) : undefined;
+  return local?.record.rootless ? dialInside(local.home) : undefined;
 }

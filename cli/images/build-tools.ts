@@ -7,6 +7,7 @@ import { installPackages, packagesScript } from '../../cluster/host/system-packa
 import { ownEngines, systemPath } from '../../lib/engines.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { restrictsUserNamespaces } from '../../nodeagent/builds/apparmor-profile.ts';
 import {
   type BuildTools,
   clearBuildCache,
@@ -16,7 +17,7 @@ import {
 import { deleteCache } from '../../operations/build/cluster/cache-claim.ts';
 import { newerBuildahDirectory } from '../../operations/build/newer-buildah.ts';
 import type { CommandContext } from '../command.ts';
-import { localClusterOf } from '../compose/local-target.ts';
+import { localClusterOf, nodeDialOf } from '../compose/local-target.ts';
 
 /** How long the CLI waits for buildah to stop after Ctrl-C, so that it can delete the temporary credential files. */
 const exitTimeoutMs = 7000;
@@ -31,20 +32,39 @@ function requireLinuxForBuilds(): void {
 }
 
 export async function buildTools(context: CommandContext): Promise<BuildTools> {
-  const builder = chooseBuilder(context.env);
+  const builder = await chooseBuilder(context);
   if (builder === 'local') requireLinuxForBuilds();
   const { client, config } = await context.session();
-  // The nodes of a local cluster run this machine's programs, so those are installed for either builder.
-  if (builder === 'local' || (canInstallPackages(context.env) && (await localClusterOf(context))))
-    await installPackages(packagesScript, ['build']);
+  await installForLocalNodes(context, ['build', 'registry']);
+  if (builder === 'local') await installPackages(packagesScript, ['build']);
   context.setExitTimeout(exitTimeoutMs);
-  return { client, config, builder, ...localRunner(context) };
+  return { client, config, builder, dial: await nodeDialOf(context), ...localRunner(context) };
+}
+
+/** Returns the tools for copying and pulling images, which need no buildah. */
+export async function copyTools(context: CommandContext): Promise<BuildTools> {
+  const { client, config } = await context.session();
+  const { env } = context;
+  return {
+    client,
+    config,
+    env,
+    cacheDirectory: buildCacheDirectory({ env }),
+    dial: await nodeDialOf(context),
+  };
+}
+
+/** The nodes of a local cluster run this machine's programs. Without root, this throws if one is missing. */
+export async function installForLocalNodes(context: CommandContext, sets: readonly string[]): Promise<void> {
+  const local = process.platform === 'linux' ? await localClusterOf(context) : undefined;
+  if (local?.record.nodes.length && local.record.driver !== 'unconfined')
+    await installPackages(packagesScript, sets);
 }
 
 /** Empties the cache that a build would use now. */
 export async function pruneBuildCache(context: CommandContext): Promise<void> {
-  const { io, env, signal } = context;
-  if (chooseBuilder(env) === 'local') {
+  const { io, signal } = context;
+  if ((await chooseBuilder(context)) === 'local') {
     requireLinuxForBuilds();
     await clearBuildCache({ ...localRunner(context), signal });
     return io.out('build cache cleared\n');
@@ -71,17 +91,25 @@ function enginesOf(cacheDirectory: string): string | undefined {
 }
 
 /** Chooses this machine if it can build, and the cluster otherwise. Throws UsageError. */
-function chooseBuilder(env: CommandContext['env']): 'local' | 'cluster' {
+async function chooseBuilder(context: CommandContext): Promise<'local' | 'cluster'> {
+  const { env } = context;
   const chosen = env['GANTRY_BUILDER'];
   if (chosen === 'local' || chosen === 'cluster') return chosen;
   if (chosen) throw new UsageError(`GANTRY_BUILDER must be local or cluster, not ${JSON.stringify(chosen)}`);
   if (process.platform !== 'linux') return 'cluster';
+  // Without root, the machine's buildah may store each layer as a full copy. Pruning must work without a cluster.
+  if ((await localClusterOf(context).catch(() => undefined))?.record.rootless) return 'cluster';
   const hasBuildah = enginesOf(buildCacheDirectory({ env })) !== undefined || hasProgram('buildah', env);
   const canBuild =
     process.getuid?.() === 0
       ? (hasBuildah || canInstallPackages(env)) && canMount()
-      : hasBuildah && hasProgram('newuidmap', env) && hasSubordinateIds();
+      : hasBuildah && hasProgram('newuidmap', env) && hasSubordinateIds() && !(await isRestricted(env));
   return canBuild ? 'local' : 'cluster';
+}
+
+/** Ubuntu allows user namespaces only to the buildah of its own package. */
+async function isRestricted(env: CommandContext['env']): Promise<boolean> {
+  return enginesOf(buildCacheDirectory({ env })) !== undefined && restrictsUserNamespaces();
 }
 
 function hasProgram(name: string, env: CommandContext['env']): boolean {

@@ -2,7 +2,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
-import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -14,9 +13,8 @@ import {
   pruneStoredImages,
 } from '../../operations/build/stored-images.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { localClusterOf } from '../compose/local-target.ts';
 import { eachReported } from '../output/failure.ts';
-import { buildCacheDirectory, pruneBuildCache } from './build-tools.ts';
+import { copyTools, installForLocalNodes, pruneBuildCache } from './build-tools.ts';
 import { listNodeImages, type NodeOptions, pruneNodeImages } from './node-images.ts';
 
 interface ImageOptions extends NodeOptions {
@@ -61,12 +59,10 @@ export const listImages: CommandFunction<ImageOptions> = async (context, args, o
 };
 
 export const copyImages: CommandFunction = async (context, images) => {
-  const { io, env, signal } = context;
-  const { client, config, namespace } = await context.session();
-  const tools = { client, config, env, cacheDirectory: buildCacheDirectory(context) };
-  // The nodes of a local cluster run this machine's programs.
-  if (process.platform === 'linux' && (await localClusterOf(context)))
-    await installPackages(packagesScript, ['registry']);
+  const { io, signal } = context;
+  const { namespace } = await context.session();
+  const tools = await copyTools(context);
+  await installForLocalNodes(context, ['registry']);
   return eachReported(context, images, async (image) => {
     const onOutput = (line: string): void => io.err(`${stripVTControlCharacters(line)}\n`);
     const { copied } = await copyImage({ ...tools, namespace, image, always: true, signal, onOutput });

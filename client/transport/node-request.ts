@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import type { Readable } from 'node:stream';
+import type { Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -16,6 +16,8 @@ import type { ClusterConfig } from '../access/cluster-config.ts';
 import { type ConnectOptions, Connector } from '../access/connector.ts';
 import { credentialsOf } from '../access/credentials.ts';
 
+export type Dial = (host: string, port: string) => Duplex;
+
 export interface NodeRequest {
   method: 'GET' | 'PUT' | 'POST';
   /** The request path, including the query string. */
@@ -24,6 +26,8 @@ export interface NodeRequest {
   /** The size of the body in bytes, if known, so that the agent can report progress. */
   length?: number;
   signal?: AbortSignal;
+  /** Opens the TCP connection, if this process has no route to the node. */
+  dial?: Dial | undefined;
 }
 
 /** The fields of a Node that are needed to connect to its agent. */
@@ -40,13 +44,14 @@ const maxErrorBytes = 64 * 1024;
 export async function requestNode(
   config: ClusterConfig,
   node: AgentEndpoint,
-  { method, path, body, length, signal }: NodeRequest,
+  { method, path, body, length, signal, dial }: NodeRequest,
 ): Promise<IncomingMessage> {
   const url = new URL(path, agentAddress(node));
   const request = httpsRequest(url, {
     method,
     ...(length === undefined ? {} : { headers: { 'content-length': length } }),
     ...(await connectionTo(config)),
+    ...(dial ? { socket: dial(url.hostname, url.port) } : {}),
     ...(signal ? { signal } : {}),
   });
   const answered = new Promise<IncomingMessage>((resolve, reject) => {

@@ -1,5 +1,6 @@
 /** Runs the checks of a host. They only read, so they are safe before an installation and during operation. */
 import { messageOf } from '../../lib/errors.ts';
+import { checkAppArmor } from './apparmor.ts';
 import { checkCgroups } from './cgroups.ts';
 import { checkClock } from './clock.ts';
 import { checkDisk } from './disk.ts';
@@ -19,6 +20,7 @@ const checks = new Map<CheckName, (host: Host) => Promise<Finding[]>>([
   ['clock', checkClock],
   ['disk', checkDisk],
   ['cgroups', checkCgroups],
+  ['apparmor', checkAppArmor],
   ['limits', checkLimits],
 ]);
 

@@ -8,6 +8,7 @@ export type CheckName =
   | 'clock'
   | 'disk'
   | 'cgroups'
+  | 'apparmor'
   | 'limits'
   | 'components'
   | 'versions'

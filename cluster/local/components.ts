@@ -189,6 +189,7 @@ export function nodeProgram(home: ClusterHome, record: ClusterRecord, node: Node
     'supervisor-socket': home.pullSocket,
     'cgroup-parent': cgroupParent,
     'shared-machine': true,
+    'share-proxy': record.offline === false && 'all',
     // The nodes share the machine's GPUs, so only the first node detects them. The others offer only the
     // GPUs of the CDI spec files that the user names.
     'nvidia-gpus': node.name !== record.nodes[0]?.name && (hasCdiSpecs ? 'cdi' : 'none'),

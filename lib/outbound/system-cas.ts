@@ -9,15 +9,22 @@ import tls, { createSecureContext, rootCertificates, type SecureContext } from '
 import { tryOrUndefined } from '../errors.ts';
 import { isWindows } from '../platform.ts';
 import { decodeLeniently } from '../text-encoding.ts';
-import { type OutboundVariables, outboundVariables } from './environment.ts';
+import { caVariables, type OutboundVariables, outboundVariables } from './environment.ts';
 
 /** The CA bundle paths of common Linux distributions. The first existing file is used. */
-const usualFiles = [
+export const usualCaFiles = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
   '/etc/ssl/ca-bundle.pem',
   '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
   '/etc/ssl/cert.pem',
+];
+/** Where administrators add CAs on Debian, Fedora, SUSE and Arch Linux. */
+const anchorDirectories = [
+  '/usr/local/share/ca-certificates',
+  '/etc/pki/ca-trust/source/anchors',
+  '/etc/pki/trust/anchors',
+  '/etc/ca-certificates/trust-source/anchors',
 ];
 const certificate = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 
@@ -34,6 +41,23 @@ export function systemCaCertificates(variables: OutboundVariables = outboundVari
     ]),
   );
   return [...found.values()];
+}
+
+/** Returns those of `systemCaCertificates` that an administrator has added, in a variable or in the system's store. */
+export function privateCaCertificates(
+  variables: OutboundVariables,
+  anchors: readonly string[] = anchorDirectories,
+): string[] {
+  const named = caVariables.flatMap((name) => variables[name]?.split(delimiter) ?? []);
+  const anchored = anchors.flatMap((directory) =>
+    (tryOrUndefined(() => readdirSync(directory, { recursive: true })) ?? []).map((name) =>
+      join(directory, `${name}`),
+    ),
+  );
+  const files = [...named, ...named.flatMap(filesIn), ...anchored].filter(isFile);
+  const added = new Set(files.flatMap(certificatesIn).map(bare));
+  for (const pem of rootCertificates) added.delete(bare(pem));
+  return systemCaCertificates(variables).filter((pem) => added.has(bare(pem)));
 }
 
 /** Returns the CAs in the macOS keychain or the Windows certificate store, if this Node.js can read them. */
@@ -60,7 +84,7 @@ export function systemSecureContext(): SecureContext {
 function trustStores({ SSL_CERT_FILE, SSL_CERT_DIR, NODE_EXTRA_CA_CERTS }: OutboundVariables): string[] {
   const paths = [
     // On Windows, any user could create C:\etc, to which these paths would lead.
-    SSL_CERT_FILE || (isWindows ? undefined : usualFiles.find(isFile)),
+    SSL_CERT_FILE || (isWindows ? undefined : usualCaFiles.find(isFile)),
     NODE_EXTRA_CA_CERTS,
     ...(SSL_CERT_DIR?.split(delimiter) ?? []),
   ];

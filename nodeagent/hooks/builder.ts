@@ -2,7 +2,8 @@
  * Lets the image builder run containers inside its own (design 0114). The builder may create user namespaces and mount
  * file systems in them, and sees an unmasked /proc, without which the kernel refuses to mount another.
  *
- * Invariant: a container gets this only together with a user namespace, in which it has no privilege on the node.
+ * Invariant: a container gets this only together with a user namespace, in which it has no privilege on the machine.
+ * A rootless node has too few IDs for another range, so there it is the namespace that all of the node's tasks share.
  */
 import { builderCommand, isBuilder } from '../../api/kinds/images/builder-task.ts';
 import { runtimeTypeOf } from '../runtime/oci/runtimes/runtime-types.ts';
@@ -10,7 +11,7 @@ import { userRangeOf } from '../task/user-range.ts';
 import type { Start, StartHook } from './hook.ts';
 
 export const builderHook: StartHook = async (start) => {
-  const { container, record, spec, tasks } = start;
+  const { node, container, record, spec, tasks } = start;
   if (!isBuilder(container)) return undefined;
   const problem = whyNotIsolated(start);
   if (problem !== undefined)
@@ -19,7 +20,7 @@ export const builderHook: StartHook = async (start) => {
       message: `${builderCommand} needs a user namespace and a network of its own, but ${problem}`,
       isFinal: true,
     };
-  spec.userRange = userRangeOf(record, tasks);
+  if (!node.isRootless) spec.userRange = userRangeOf(record, tasks);
   spec.security = { ...spec.security!, masked: false, nestsContainers: true };
   return undefined;
 };
@@ -28,7 +29,7 @@ function whyNotIsolated({ node, record, spec }: Start): string | undefined {
   const { hostUsers, hostNetwork } = record.task.spec;
   if (hostUsers !== false || hostNetwork !== false)
     return 'the task does not set hostUsers and hostNetwork to false';
-  if (!node.userNamespaces || node.userNamespaces.problem !== undefined)
+  if (!node.isRootless && (!node.userNamespaces || node.userNamespaces.problem !== undefined))
     return `node ${node.name} has no user namespaces: ${node.userNamespaces?.problem ?? 'its driver lacks them'}`;
   if (runtimeTypeOf(spec.handler?.name).hasOwnKernel) return 'the task runs in a sandbox';
   // With CAP_SYS_ADMIN, the container could make its mounts of the node's programs writable.

@@ -27,6 +27,10 @@ const ownPrograms = new Map([
 ]);
 const place = '/run/gantry-fetch';
 
+export function isBuilderOrDeployer({ image, command }: Start['container']): boolean {
+  return image === undefined && [builderCommand, deployerCommand].includes(command?.[0] ?? '');
+}
+
 export const fetchHook: StartHook = async (start) => {
   const { container, node, record, spec } = start;
   const name = container.command?.[0] ?? '';

@@ -51,6 +51,15 @@ export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): bo
   return !runsContainers(node) && root.from === 'host';
 }
 
+/** Returns the container's environment, as the earlier hooks have left it. */
+export function variablesOf({ spec }: Pick<Start, 'spec'>): Record<string, string> {
+  return Object.fromEntries((spec.env ?? []).map((entry) => entry.split(/=(.*)/s, 2)));
+}
+
+export function setVariables(start: Pick<Start, 'spec'>, variables: Readonly<Record<string, string>>): void {
+  start.spec.env = Object.entries({ ...variablesOf(start), ...variables }).map((pair) => pair.join('='));
+}
+
 /** The reason why a container cannot be started yet. */
 export interface Postponement extends ContainerStartFailure {
   /**

@@ -11,6 +11,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { containerHostName } from '../dns/container-host-name.ts';
 import type { ContainerSpec } from '../runtime/runtime.ts';
 import { argumentsHook } from './arguments.ts';
+import { baseImagesHook } from './base-images.ts';
 import { builderHook } from './builder.ts';
 import { cgroupHook } from './cgroup.ts';
 import { copyVolumesHook } from './copy-volumes.ts';
@@ -39,11 +40,13 @@ import { populateVolumesHook } from './populate-volumes.ts';
 import { portsHook } from './ports.ts';
 import { prepareVolumesHook } from './prepare-volumes.ts';
 import { processHook } from './process.ts';
+import { proxyHook } from './proxy.ts';
 import { runtimeHandlerHook } from './runtime-handler.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
 import { startOrderHook } from './start-order.ts';
 import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
+import { trustedCasHook } from './trusted-cas.ts';
 import { ulimitsHook } from './ulimits.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
@@ -69,6 +72,7 @@ export const startHooks: readonly StartHook[] = [
   sysctlsHook,
   executorHook,
   environmentHook,
+  proxyHook,
   argumentsHook,
   limitsHook,
   ulimitsHook,
@@ -83,6 +87,8 @@ export const startHooks: readonly StartHook[] = [
   keptFilesHook,
   sharedDirectoriesHook,
   enginesHook,
+  trustedCasHook,
+  baseImagesHook,
   fetchHook,
   programVariablesHook,
   launcherHook,

@@ -4,6 +4,7 @@
  *   GET  /images                      list images with their sizes and the tasks that use them
  *   PUT  /images?name=…               load the archive in the request body
  *   GET  /images/archive?reference=…  export an image as an archive
+ *   GET  /images/config?digest=…      return an image's configuration
  *   POST /images/pull?reference=…     pull an image with the node's credentials
  *   POST /images/prune                remove unused images
  *
@@ -16,7 +17,8 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { asApiError } from '../../api/meta/api-error.ts';
+import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
+import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import {
   type HttpReply,
@@ -32,7 +34,7 @@ import { type LoadOptions, loadImage } from './archives/image-load.ts';
 import { writeStoreFile } from './atomic-file.ts';
 import type { ImageCollector } from './image-collector.ts';
 import type { ImagePuller } from './image-puller.ts';
-import { findImage, listImages } from './image-store.ts';
+import { findImage, imageAt, listImages } from './image-store.ts';
 import { type ProgressReporter, silentReport } from './progress-report.ts';
 
 /**
@@ -81,6 +83,12 @@ export class ImageRequests {
       await exportImage(directory, { reference: referenceIn(request), format }, (archive) =>
         sendAll(reply.type('application/x-tar'), createReadStream(archive)),
       );
+    });
+    server.get(`${path}/config`, async (request) => {
+      const digest = queryOf(request).get('digest') ?? '';
+      const image = isDigest(digest) && (await imageAt(directory, digest));
+      if (!image) throw new ApiError('NotFound', `image ${digest} is not on the node`);
+      return image.config;
     });
     server.post(`${path}/pull`, async (request, reply) => {
       await this.#respondWithProgress(reply, (report) => puller.pull(referenceIn(request), report));

@@ -3,6 +3,8 @@
  * networks and device pools. The agent needs these to run a task.
  */
 import type { Service } from '../../api/kinds/resources.ts';
+import type { OutboundVariables } from '../../lib/outbound/environment.ts';
+import type { BaseImageSockets } from '../builds/base-image-sockets.ts';
 import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
 import type { NodeDevices } from '../cpus-and-devices/node-devices.ts';
@@ -31,6 +33,12 @@ export interface AgentPrograms {
   directory: string;
   /** The directory of the build's engines (lib/engines.ts), if it has any. */
   engines?: string | undefined;
+}
+
+/** The agent's proxy and CA variables, and which tasks get the proxy. */
+export interface NodeOutbound {
+  variables: OutboundVariables;
+  shareProxy: 'auto' | 'none' | 'builds' | 'all';
 }
 
 export interface NodeFacts {
@@ -105,6 +113,9 @@ export interface NodeFacts {
   userNamespaces?: { problem?: string };
   /** The reason why this node cannot run images. Unset if it can. */
   imageProblem?: string;
+  outbound?: NodeOutbound;
+  /** Gives builders their base images. */
+  baseImages?: BaseImageSockets;
   /** Serves Mesos executors. If unset, executors cannot run on this node. */
   executors?: {
     /** Starts listening on the endpoint that a Mesos executor uses to connect to the agent. */

@@ -12,6 +12,8 @@ import type { EventRecorder } from '../../client/event-recorder.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { outboundVariables } from '../../lib/outbound/environment.ts';
+import { BaseImageSockets } from '../builds/base-image-sockets.ts';
 import { diskDeviceOf } from '../cgroup/disk-device.ts';
 import { toolEnvironment } from '../command.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
@@ -235,6 +237,8 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     }),
     bootId: bootId(),
     programs,
+    outbound: { variables: outboundVariables(), shareProxy: flags.shareProxy ?? 'auto' },
+    baseImages: new BaseImageSockets(),
     uploads: new UploadSource(client, clock),
     fetchCaches: new FetchCaches({ rootDirectory, client, clock }),
     ...(devices ? { devices } : {}),

@@ -333,6 +333,7 @@ export class TaskRunner {
     const tried = group.catch(() => {});
     await tried.then(() => node.views?.remove(this.record));
     await allDone([
+      ...containers.map(async ({ name }) => node.baseImages?.close(imageOwner(uid, name))),
       group.then(() => node.fence?.unlist(uid)),
       tried.then(() => node.networks?.remove(uid)),
       tried

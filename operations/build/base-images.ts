@@ -8,16 +8,26 @@ import { repositoryOf } from '../../api/kinds/images/registry-names.ts';
 import { formatReference, type ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { requestNode } from '../../client/transport/node-request.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { pipeToFile } from '../../lib/pipe-to-file.ts';
 import { buildah, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
 import { findOnNodes, findStored, type NodeImage } from './cluster-images.ts';
+import { nativePlatform } from './evaluate.ts';
 import { inspectImage } from './local-images.ts';
 import { qualifiedName, withRegistryLogin } from './registry-access.ts';
 import type { LocalImage } from './stage.ts';
 
+/** Has the builder's node pull an image. `save` writes it into a directory, in the layout of buildah's `dir:`. */
+export type WithNodeImage = <T>(
+  wanted: { name: ImageName; always: boolean },
+  use: (image: { digest: string; save(directory: string): Promise<void> }) => Promise<T>,
+) => Promise<T>;
+
 export interface BaseRequest extends ToolRequest {
   /** Whether to check registries for newer versions of base images that are in the cache. */
   pull?: boolean;
+  /** Set in a builder's task. */
+  withNodeImage?: WithNodeImage;
 }
 
 interface PlatformRequest extends BaseRequest {
@@ -49,18 +59,53 @@ async function imageOf(request: PlatformRequest, name: ImageName): Promise<Local
       'NotFound',
       `${failure}: the namespace stores ${image.repository}, but not this version; see 'gantry image list'`,
     );
+  const { withNodeImage, platform, signal, onOutput } = request;
+  if (!withNodeImage || platform !== nativePlatform) return pullFromRegistry(request, name);
+  try {
+    return await pullThroughNode(request, name, withNodeImage);
+  } catch (error) {
+    signal.throwIfAborted();
+    // The cache can have an image that the node has deleted, and only tasks resolve the names of Services.
+    onOutput(`Warning: ${messageOf(error)}; trying from the build's task`);
+    return pullFromRegistry(request, name).catch(() => {
+      signal.throwIfAborted();
+      const advice = `if only your machine can pull it, run 'gantry image copy ${formatReference(name)} -n ${request.namespace}'`;
+      throw new ApiError(
+        'BadRequest',
+        `${failure}: ${messageOf(error).replace(/^failed to pull image \S+ /, '')}; ${advice}`,
+      );
+    });
+  }
+}
+
+function pullThroughNode(
+  request: PlatformRequest,
+  name: ImageName,
+  withImage: WithNodeImage,
+): Promise<LocalImage> {
+  const failure = `cannot add ${formatReference(name)} to the build cache`;
+  request.onOutput(`Getting ${formatReference(name)} from the node`);
+  return withImage({ name, always: request.pull ?? false }, ({ digest, save }) =>
+    cached(request, { ...name, digest }, () =>
+      withPrivateDirectory(async (directory) => {
+        await save(directory);
+        const id = await buildah(request, { args: ['pull', '--quiet', `dir:${directory}`], failure });
+        if (!name.digest) await buildah(request, { args: ['tag', id, qualifiedName(name)], failure });
+        return id;
+      }),
+    ),
+  );
+}
+
+async function pullFromRegistry(request: PlatformRequest, name: ImageName): Promise<LocalImage> {
   const known = request.pull
     ? undefined
     : await inspectImage(request, qualifiedName(name)).catch(() => undefined);
   // Check the platform: the cache has one image for each name, and a build for another platform may have pulled it.
   if (known && `${request.platform}/`.startsWith(`${known.platform}/`)) return known;
   const args = ['pull', '--policy=always', `--platform=${request.platform}`, qualifiedName(name)];
-  const pulling = buildah(request, { args, failure, onLine: request.onOutput }).catch((error: unknown) => {
-    if (request.builder !== 'cluster' || !(error instanceof ApiError)) throw error;
-    const advice = `if tasks cannot reach the registry, run 'gantry image copy ${formatReference(name)} -n ${request.namespace}'`;
-    throw new ApiError(error.reason, `${error.message}; ${advice}`);
-  });
-  return inspectImage(request, await pulling);
+  const failure = `cannot pull the base image ${formatReference(name)}`;
+  return inspectImage(request, await buildah(request, { args, failure, onLine: request.onOutput }));
 }
 
 /** Returns the image from the build cache. On a miss, calls `fetch`, which must pull the image and return its ID. */
@@ -95,12 +140,12 @@ function pullStored(request: PlatformRequest, name: ImageName): Promise<string> 
 }
 
 function pullFromNode(request: BaseRequest, { node, digest }: NodeImage): Promise<string> {
-  const { config, signal } = request;
+  const { config, signal, dial } = request;
   return withPrivateDirectory(async (directory) => {
     const archive = join(directory, 'image.tar');
     // The agent finds the image by its digest, and gives it this name in the archive.
     const path = `/images/archive?reference=localhost/loaded/${digest.slice(-32)}@${digest}`;
-    await pipeToFile(await requestNode(config, node, { method: 'GET', path, signal }), archive);
+    await pipeToFile(await requestNode(config, node, { method: 'GET', path, signal, dial }), archive);
     const failure = `cannot copy a base image from node ${node.metadata.name}`;
     return buildah(request, { args: ['pull', '--quiet', `oci-archive:${archive}`], failure });
   });

@@ -7,6 +7,7 @@ import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Client } from '../../client/client.ts';
+import type { Dial } from '../../client/transport/node-request.ts';
 import { policyFlags, withEngines } from '../../lib/engines.ts';
 import { isNotFound, lowerNewSessions, withLowPriority } from './build-priority.ts';
 
@@ -18,6 +19,8 @@ export interface BuildTools {
   env: Readonly<Record<string, string | undefined>>;
   /** Holds base images and cached layers. */
   cacheDirectory: string;
+  /** Connects to node agents, if this machine has no route to them. */
+  dial?: Dial | undefined;
   /** Where images are built. Defaults to `local`, which is this machine. */
   builder?: 'local' | 'cluster';
 }
@@ -125,7 +128,7 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   signal.throwIfAborted();
   if (!result.failed) return output;
   const cause = isNotFound(result.exitCode, error)
-    ? `${program} is not installed; install the package ${program}`
+    ? `${program} is not installed; install the package ${program} where the build runs, such as with 'sudo apt-get install ${program}'`
     : errorText(error) || `${program} ended with ${result.signal ?? `exit code ${result.exitCode}`}`;
   throw new ApiError('BadRequest', `${run.failure}: ${cause}`);
 }
@@ -159,5 +162,8 @@ export async function clearBuildCache(runner: Runner): Promise<void> {
   const failure = 'cannot clear the build cache';
   await buildah(runner, { args: ['rm', '--all'], failure });
   await buildah(runner, { args: ['rmi', '--all', '--force'], failure });
-  await rm(join(runner.cacheDirectory, 'tmp'), { recursive: true, force: true });
+  const mounts = join(runner.cacheDirectory, 'tmp');
+  // Without root, a cache mount can have files of subordinate IDs, which only buildah's user namespace may delete.
+  if (process.getuid?.() !== 0) await buildah(runner, { args: ['unshare', 'rm', '-rf', mounts], failure });
+  await rm(mounts, { recursive: true, force: true });
 }

@@ -52,22 +52,29 @@ export async function findStored(
   }
 }
 
+export function hasReadyAgent({ status }: Node): boolean {
+  return status.daemonEndpoints !== undefined && isConditionTrue(status.conditions, 'Ready');
+}
+
 /** Returns undefined unless the user is an administrator, because node agents refuse all other users. */
 export async function findOnNodes(
-  { client, config, signal, onOutput }: ToolRequest,
+  { client, config, signal, dial, onOutput }: ToolRequest,
   name: ImageName,
 ): Promise<NodeImage | undefined> {
   const reference = formatReference(name);
   try {
-    const ready = (await client.list(Node, { signal })).items.filter(
-      ({ status }) => status.daemonEndpoints && isConditionTrue(status.conditions, 'Ready'),
-    );
+    const ready = (await client.list(Node, { signal })).items.filter(hasReadyAgent);
     // Fall back to any ready node, because a node's status lists only its largest images, and lags behind a load.
     const node =
       ready.find(({ status }) => status.images?.some(({ names }) => names?.includes(reference))) ?? ready[0];
     if (!node) return undefined;
     const limited = AbortSignal.any([signal, AbortSignal.timeout(agentTimeoutMs)]);
-    const response = await requestNode(config, node, { method: 'GET', path: '/images', signal: limited });
+    const response = await requestNode(config, node, {
+      method: 'GET',
+      path: '/images',
+      signal: limited,
+      dial,
+    });
     const { items } = JSON.parse((await readAll(response)).toString()) as {
       items: { names: string[]; digest: string }[];
     };

@@ -109,13 +109,13 @@ export async function requirePushAccess(request: ToolRequest, name: ImageName): 
   (await requestServer(config, { method: 'DELETE', path: headers.location, signal })).resume();
 }
 
-/** Fails at once on a rootless or simulated cluster, where the registry would never start. */
+/** Fails at once on a cluster of plain processes or simulated nodes, where the registry would never start. */
 async function requireVolumes({ client, signal }: ToolRequest): Promise<void> {
   const nodes = await client.list(Node, { limit: 20, signal }).catch(undefinedIf('Forbidden'));
   if (!nodes || nodes.metadata.continue || nodes.items.some(({ status }) => status.volumeDirectory)) return;
   throw new ApiError(
     'BadRequest',
-    "no node of this cluster can store images, because none runs containers with volumes; run 'gantry up' as root on Linux",
+    "no node of this cluster can store images, because none runs containers with volumes; on Linux, 'gantry up' says what containers need",
   );
 }
 

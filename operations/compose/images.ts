@@ -1,4 +1,4 @@
-/** Builds the images of a Compose project, and copies the others into a cluster that cannot pull them. */
+/** Builds the images of a Compose project, and pulls or copies the others into a local cluster. */
 
 import { posix, resolve } from 'node:path';
 import { Job } from '../../api/kinds/resources.ts';
@@ -8,8 +8,9 @@ import { groupBy } from '../../lib/group-by.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { buildImage } from '../build/build-image.ts';
 import type { BuildTools } from '../build/build-tools.ts';
-import { findStored, requireReference } from '../build/cluster-images.ts';
+import { findStored, type NodeImage, requireReference } from '../build/cluster-images.ts';
 import { copyImage } from '../build/copy-image.ts';
+import { nodeImageSettings, pullOnNode } from '../build/pull-on-node.ts';
 import { storedImageSettings } from '../build/registry-access.ts';
 import { buildGroups } from './build-groups.ts';
 import type { Project } from './file/project.ts';
@@ -20,10 +21,11 @@ import type { ProjectObjects } from './live-objects.ts';
 import { objectName } from './objects/compose-object.ts';
 
 export interface ImageRequest {
-  /** Returns the build tools. Called only if there is an image to build or copy. */
-  tools: () => Promise<BuildTools>;
+  /** Returns the build tools. Called only if there is an image to build, pull or copy. */
+  tools: (work: { builds: boolean }) => Promise<BuildTools>;
   namespace: string;
-  copiesImages: boolean;
+  /** Set for a local cluster. Other clusters pull each image when a task needs it. */
+  local?: { isOnline: boolean; prepareCopy: () => Promise<void> } | undefined;
   signal: AbortSignal;
   onOutput: (service: string, line: string) => void;
 }
@@ -37,12 +39,11 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
   const groups = buildGroups(project);
   const pulled = project.services.filter(
     (service) =>
-      request.copiesImages &&
-      service.pullPolicy !== 'never' &&
-      !groups.some(({ users }) => users.includes(service)),
+      request.local && service.pullPolicy !== 'never' && !groups.some(({ users }) => users.includes(service)),
   );
   if (groups.length + pulled.length === 0) return images;
-  const tools = await request.tools();
+  const tools = await request.tools({ builds: groups.length > 0 });
+  const onNodes = new Map<string, NodeImage>();
   const builds = groups.map((group) => ({
     ...group,
     options: buildOptions(group.build, project, tools.env),
@@ -55,6 +56,7 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
     signal,
     onOutput: (line: string) => request.onOutput(name, line),
   });
+  let prepared: Promise<void> | undefined;
   const queue = new KeyedQueue();
   const run = (key: string, at: Value, work: () => Promise<unknown>): Promise<unknown> =>
     queue
@@ -71,8 +73,15 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
     ...pulled.map(({ name, at, fields, image = '', pullPolicy }) =>
       run(image, fields.image ?? at, async () => {
         const always = pullPolicy === 'always';
-        await copyImage({ ...common(name), image, always });
         const reference = requireReference(image);
+        const found = request.local?.isOnline && (await pullOnNode({ ...common(name), always }, reference));
+        if (found) {
+          onNodes.set(name, found);
+          if (always) images.set(name, pinToDigest(reference, found.digest));
+          return;
+        }
+        await (prepared ??= request.local?.prepareCopy());
+        await copyImage({ ...common(name), image, always });
         const stored = always ? (await findStored(common(name), reference)).version : undefined;
         if (stored) images.set(name, pinToDigest(reference, stored.digest));
       }),
@@ -81,7 +90,11 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
   failure.signal.throwIfAborted();
   const provided = [...groups.flatMap(({ users }) => users), ...pulled];
   for (const [image, users] of groupBy(provided, ({ name, image = '' }) => images.get(name) ?? image)) {
-    const settings = await storedImageSettings(common(users[0]!.name), requireReference(image));
+    const { name } = users[0]!;
+    const found = onNodes.get(name);
+    const settings = await (found
+      ? nodeImageSettings(common(name), found)
+      : storedImageSettings(common(name), requireReference(image)));
     for (const service of users) warnOfImageSettings(service, settings, project.warn);
   }
   return images;

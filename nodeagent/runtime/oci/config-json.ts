@@ -90,7 +90,8 @@ export function configJson(
     ...(usesHostName(spec) ? {} : { hostname: spec.hostname }),
     mounts: [
       ...systemMounts(privileged, sysfs, host)
-        .filter(({ type }) => hasCgroups || type !== 'cgroup')
+        // The runc inside a builder refuses to start without a cgroup file system.
+        .filter(({ type }) => hasCgroups || security.nestsContainers || type !== 'cgroup')
         .map((mount) => (spec.hostIPC ? withHostMemory(mount) : mount)),
       ...bindMounts(spec, host),
       ...spec.mounts.map(taskMount),

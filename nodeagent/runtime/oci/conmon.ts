@@ -14,6 +14,8 @@ import type { ContainerStartFailure } from '../runtime.ts';
 
 export interface SupervisorOptions {
   conmon: string;
+  /** The words of a command that replaces itself with conmon. */
+  launcher?: readonly string[];
   /** The path of the runc binary. */
   runc: string;
   /** Global flags for runc, each as a single argument (`--flag=value`). */
@@ -41,7 +43,8 @@ export interface SupervisorOptions {
 export async function createUnderConmon(
   options: SupervisorOptions,
 ): Promise<ContainerStartFailure | undefined> {
-  const supervisor = spawn(options.conmon, argumentsOf(options), {
+  const [command = '', ...args] = [...(options.launcher ?? []), options.conmon, ...argumentsOf(options)];
+  const supervisor = spawn(command, args, {
     cwd: options.bundle,
     env: { ...toolEnvironment, _OCI_SYNCPIPE: '3' },
     stdio: ['ignore', 'ignore', 'ignore', 'pipe'],

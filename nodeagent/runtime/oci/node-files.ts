@@ -16,6 +16,12 @@ export const hostMounts = [
   '/etc/ssl/cert.pem',
   '/etc/ssl/ca-bundle.pem',
   '/etc/ssl/openssl.cnf',
+  // The files above are links into these directories on Fedora, Arch Linux and SUSE.
+  '/etc/pki/ca-trust/extracted',
+  '/etc/ca-certificates/extracted',
+  '/var/lib/ca-certificates',
+  '/etc/pki/tls/cert.pem',
+  '/etc/pki/tls/certs/ca-bundle.crt',
   '/etc/alternatives',
   '/etc/ld.so.cache',
   '/etc/nsswitch.conf',

@@ -28,6 +28,7 @@ import type { Logger } from '../../../lib/logger.ts';
 import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';
+import { BuilderProfile } from '../../builds/apparmor-profile.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
@@ -130,7 +131,10 @@ export class OciRuntime implements Runtime {
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });
+    // A rootless node's builder has no range, and inherits the profile that allowed the node's own user namespace.
+    const needsProfile = spec.security?.nestsContainers && spec.userRange;
     const refusal = await createUnderConmon({
+      launcher: needsProfile ? await new BuilderProfile(this.#options.runDirectory).load() : [],
       conmon: this.#options.conmon,
       ...(await program.createCommand(container)),
       cid: spec.cid,

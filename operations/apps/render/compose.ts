@@ -49,7 +49,6 @@ async function buildImages(request: RenderRequest, project: Project): Promise<Ma
     return await provideImages(project, {
       tools: async () => buildTools,
       namespace: access.namespace,
-      copiesImages: false,
       signal,
       onOutput: (service, output) => {
         const line = `${service} | ${stripVTControlCharacters(output)}`;

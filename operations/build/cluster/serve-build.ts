@@ -3,7 +3,7 @@
  *
  * Invariant: the cache's volume gets no file with a secret, even if the task is killed.
  */
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
@@ -14,6 +14,12 @@ import { connect } from '../../../client/http-client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ownEngines } from '../../../lib/engines.ts';
 import { messageOf, undefinedIfCode } from '../../../lib/errors.ts';
+import {
+  baseImageSocket,
+  caDirectory,
+  privateCasFile,
+  proxyProblemVariable,
+} from '../../../nodeagent/builds/builder-inputs.ts';
 import { buildAndPush } from '../build-image.ts';
 import type { BuiltImage } from '../build-request.ts';
 import { type BuildTools, buildah, engineVariables } from '../build-tools.ts';
@@ -24,6 +30,8 @@ import {
   protocolVersion,
   readFrames,
 } from './builder-protocol.ts';
+import { nodeImages } from './node-images.ts';
+import { runtimeScript } from './run-cas.ts';
 
 export interface BuilderProcess {
   input: AsyncIterable<Buffer>;
@@ -85,12 +93,14 @@ export async function serveBuild({ input, env, report, stop }: BuilderProcess): 
     config,
     namespace: config.namespace,
     secrets,
+    withNodeImage: nodeImages(baseImageSocket, signal),
     onOutput: (line: string) => report({ type: 'output', line }),
     receiveContext(sources: readonly string[], directory: string): Promise<void> {
       report({ type: 'sources', sources });
       return unpack(nextFrame, directory);
     },
   };
+  if (env[proxyProblemVariable]) request.onOutput(`Warning: ${env[proxyProblemVariable]}`);
   try {
     return await buildAndPush(request, { dockerfile: order.dockerfile, ignoreRules: [] });
   } finally {
@@ -135,15 +145,28 @@ async function prepareBuildah({ auths }: BuildOrder, env: BuildTools['env']): Pr
   await writeFile(authFile, JSON.stringify({ auths }), { mode: 0o600 });
   await mkdir('/etc/containers', { recursive: true });
   await writeFile('/etc/containers/policy.json', '{"default": [{"type": "insecureAcceptAnything"}]}');
+  const engines = engineVariables(ownEngines, env, { isRoot: false });
   return {
     ...env,
-    ...engineVariables(ownEngines, env, { isRoot: false }),
+    ...engines,
+    ...(await runtimeWithCas(engines['BUILDAH_RUNTIME'] ?? 'runc')),
     HOME: '/root',
     STORAGE_DRIVER: 'overlay',
     // Unlike chroot, a container keeps RUN from the builder's processes, and so from its token.
     BUILDAH_ISOLATION: 'rootless',
     REGISTRY_AUTH_FILE: authFile,
   };
+}
+
+/** Returns the variable that makes RUN trust the node's private CAs, if the node has any. */
+async function runtimeWithCas(runtime: string): Promise<BuildTools['env']> {
+  if ((await stat(join(caDirectory, privateCasFile))).size === 0) return {};
+  const script = join(scratch, 'runc');
+  // process.execPath is not enough, because the node may start Node.js through its dynamic loader.
+  const [words, main] = [(await readFile('/proc/self/cmdline', 'utf8')).split('\0'), process.argv[1]!];
+  const editor = [...words.slice(0, words.indexOf(main)), join(dirname(main), 'run-cas.js')];
+  await writeFile(script, runtimeScript(runtime, editor), { mode: 0o755 });
+  return { BUILDAH_RUNTIME: script };
 }
 
 async function unpack(nextFrame: () => Promise<Buffer>, directory: string): Promise<void> {

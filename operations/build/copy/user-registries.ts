@@ -61,6 +61,15 @@ export async function userEndpoints(
   return { endpoints, registries: { ...noRegistries, hosts } };
 }
 
+/** Reports whether registries.conf or certs.d has an entry for the image. Throws ApiError BadRequest. */
+export async function hasUserSettings(
+  { registry, repository }: ImageName,
+  env: Environment,
+): Promise<boolean> {
+  const rule = ruleFor(await readRules(env), `${registry}/${repository}`);
+  return rule !== undefined || Object.keys(await certificatesOf(registry, env)).length > 0;
+}
+
 /** The longest prefix wins, and among equal ones that of the last file. */
 function ruleFor(rules: readonly RegistryRule[], fullName: string): RegistryRule | undefined {
   const [host = ''] = fullName.split('/');

@@ -50,3 +50,11 @@ it.each<[Changes, string]>([
     security: { masked: true },
   });
 });
+
+it("a builder of a rootless node stays in the node's user namespace, and never gets CAP_SYS_ADMIN there", async () => {
+  const node = { isRootless: true, userNamespaces: { problem: 'too few IDs' } };
+  const { refusal, userRange, security } = await prepare({ node });
+  expect([refusal, userRange, security?.nestsContainers]).toEqual([undefined, undefined, true]);
+  const container = { securityContext: { capabilities: { add: ['SYS_ADMIN'] } } };
+  expect((await prepare({ node, container })).refusal?.message).toContain('CAP_SYS_ADMIN');
+});
