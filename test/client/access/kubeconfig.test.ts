@@ -16,6 +16,7 @@ import {
 } from '../../../client/access/kubeconfig-file.ts';
 import { kubeconfigPaths } from '../../../client/access/kubeconfig-paths.ts';
 import { rememberServers } from '../../../client/access/kubeconfig-servers.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 
 let directory: string;
 let path: string;
@@ -281,7 +282,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect((await load()).contexts.map(({ name }) => name).sort()).toEqual([...names, 'work']);
   });
 
-  test('is usable by kubectl', async () => {
+  test('is usable by kubectl', { tags: ['ci'], ...needs(program('kubectl')) }, async () => {
     await writeFile(path, foreign);
     await mergeContext(path, 'gantry-dev', ours);
     const kubectl = (...args: string[]) =>

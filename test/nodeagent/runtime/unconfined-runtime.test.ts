@@ -9,8 +9,9 @@ import { silentLogger } from '../../../lib/logger.ts';
 import type { ContainerSpec } from '../../../nodeagent/runtime/runtime.ts';
 import { UnconfinedRuntime } from '../../../nodeagent/runtime/unconfined-runtime.ts';
 import { eventually } from '../../kit/eventually.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 
-it('a command does not run until its process identity has been saved', async () => {
+it('a command does not run until its process identity has been saved', needs(program('ps')), async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-unconfined-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const runtime = new UnconfinedRuntime({
@@ -79,25 +80,29 @@ it.each([false, true])(
   },
 );
 
-it('a process that no client attaches to can exit, and leaves no process that waits for its input', async () => {
-  const directory = mkdtempSync(join(tmpdir(), "gantry-unconfined-'s "));
-  const options = { rootDirectory: directory, runDirectory: directory, logger: silentLogger };
-  const runtime = new UnconfinedRuntime(options);
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const spec: Partial<ContainerSpec> = {
-    cid: 'c-0',
-    root: { from: 'host' },
-    logPath: join(directory, 'log'),
-    workingDir: directory,
-    args: ['sh', '-c', 'exit 3'],
-    env: ['PATH=/bin:/usr/bin'],
-    stdin: 'once',
-  };
-  expect(await runtime.create(spec as ContainerSpec)).toBeUndefined();
-  await runtime.start('c-0');
-  await eventually(
-    'its processes have ended',
-    () => !execFileSync('ps', ['-ewwo', 'args']).includes(directory),
-  );
-  expect(await runtime.state('c-0')).toMatchObject({ status: 'exited', exitCode: 3 });
-});
+it(
+  'a process that no client attaches to can exit, and leaves no process that waits for its input',
+  needs(program('ps')),
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), "gantry-unconfined-'s "));
+    const options = { rootDirectory: directory, runDirectory: directory, logger: silentLogger };
+    const runtime = new UnconfinedRuntime(options);
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const spec: Partial<ContainerSpec> = {
+      cid: 'c-0',
+      root: { from: 'host' },
+      logPath: join(directory, 'log'),
+      workingDir: directory,
+      args: ['sh', '-c', 'exit 3'],
+      env: ['PATH=/bin:/usr/bin'],
+      stdin: 'once',
+    };
+    expect(await runtime.create(spec as ContainerSpec)).toBeUndefined();
+    await runtime.start('c-0');
+    await eventually(
+      'its processes have ended',
+      () => !execFileSync('ps', ['-ewwo', 'args']).includes(directory),
+    );
+    expect(await runtime.state('c-0')).toMatchObject({ status: 'exited', exitCode: 3 });
+  },
+);
