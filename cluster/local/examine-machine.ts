@@ -81,6 +81,9 @@ async function obstaclesOf(options: UpOptions, known: ClusterRecord | undefined)
     problems.push(`the cluster could not reach its etcd, because ${gatewayProblem() ?? 'it is offline'}`);
   // Existing nodes cannot change their driver, and the supervisor of an earlier version cannot enter namespaces.
   const isFixed = known && !known.rootless && (known.nodes.length > 0 || known.offline === undefined);
-  if (isFixed && problems.length === 0) problems.push('the cluster was created that way; save its objects');
+  if (isFixed && problems.length === 0)
+    problems.push(
+      "an existing cluster keeps its mode; save what you need, because 'gantry down' deletes its objects",
+    );
   return problems;
 }

@@ -5,11 +5,10 @@
  * A process takes the lock by binding a fixed UDP port, which no component uses. The kernel lets only one
  * process bind the port, across all users. It releases the port when that process exits.
  */
-import { once } from 'node:events';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
-import { toolOptions } from '../../nodeagent/command.ts';
+import { lockFile } from '../../nodeagent/images/file-lock.ts';
 import { claimUdpPort } from '../host/ports.ts';
 import { type ClusterHome, readRecord } from './cluster-home.ts';
 
@@ -35,28 +34,12 @@ export async function withMachineLock<T>(clock: Clock, body: () => Promise<T>): 
 
 /**
  * Like `withMachineLock`, for a change to one cluster. The node pools of a rootless cluster run in another network
- * namespace, where the port excludes no command, so that cluster's directory is locked too.
+ * namespace, where the port excludes no command, so that cluster also has a lock file.
  */
 export function withClusterLock<T>(home: ClusterHome, clock: Clock, body: () => Promise<T>): Promise<T> {
   return withMachineLock(clock, async () => {
     if (!(await readRecord(home))?.rootless) return body();
-    const { execa } = await import('execa');
-    const args = [
-      '--verbose',
-      `--timeout=${timeoutMs / 1000}`,
-      home.directory,
-      'sh',
-      '-c',
-      'echo; read -r _',
-    ];
-    const lock = execa('flock', args, toolOptions);
-    const ended = await Promise.race([lock, once(lock.stdout, 'data').then(() => undefined)]);
-    if (ended) throw new ApiError('Timeout', `cannot lock ${home.directory}: ${ended.stderr}`);
-    try {
-      return await body();
-    } finally {
-      lock.stdin.end();
-      await lock;
-    }
+    const unlock = await lockFile(home.path('lock'), AbortSignal.timeout(timeoutMs));
+    return body().finally(unlock);
   });
 }

@@ -33,27 +33,29 @@ export function gatewayRules(record: ClusterRecord, gateway: Gateway, machine: M
   const outbound = `oifname "${uplink.device}"`;
   // The machine routes Service addresses back into the cluster, so a connection to an unused one would loop.
   const toCluster = `${outbound} ip daddr ${setOf([taskRange, serviceRange ?? taskRange])} reject`;
+  // Tasks expect the machine at the bridge's address, where it is in a cluster that root created.
+  const toMachine =
+    rootless && address && `${toGateway} meta l4proto { tcp, udp } th dport != ${apiPort} dnat to ${address}`;
+  const onlyRedirected = ['ct status dnat accept', `ip daddr ${uplink.range} ct state new reject`];
   return table({
     'filter hook prerouting priority -300': loopbackGuard,
     'nat hook prerouting priority -100': [
       `${toGateway} ${dns} dnat to ${uplink.dns}`,
       proxyPorts.length > 0 && `${toGateway} tcp dport ${setOf(proxyPorts)} dnat to ${uplink.host}`,
-      // Tasks expect the machine at the bridge's address, where it is in a cluster that root created.
-      rootless &&
-        address &&
-        `${toGateway} meta l4proto { tcp, udp } th dport != ${apiPort} dnat to ${address}`,
+      toMachine,
     ],
     // The control plane calls webhooks, identity providers and etcd on the machine's localhost.
     'nat hook output priority -100': rootless
       ? [
           stubResolvers.length > 0 && `ip daddr ${setOf(stubResolvers)} ${dns} dnat to ${uplink.dns}`,
-          `ip daddr { 127.0.0.1, ${gateway.address} } tcp dport != ${setOf(controlPlanePorts(record))} dnat to ${uplink.host}`,
+          `ip daddr 127.0.0.1 tcp dport != ${setOf(controlPlanePorts(record))} dnat to ${uplink.host}`,
+          toMachine,
         ]
       : [],
+    'filter hook output priority 0': onlyRedirected,
     'filter hook forward priority 0': [
       `${outbound} ct state invalid drop`,
-      'ct status dnat accept',
-      `ip daddr ${uplink.range} reject`,
+      ...onlyRedirected,
       toCluster,
       // A cloud serves the machine's credentials on a link-local address, and some serve DNS on the same one.
       `${dns} accept`,

@@ -90,6 +90,20 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
         await expect(fetchIn(`${host}:8000`)).rejects.toThrow(/refused/);
     });
 
+    it("lets the API server call a webhook on the laptop's localhost", async () => {
+      await owner.background('exec socat -u TCP-LISTEN:9443,bind=127.0.0.1,readbytes=1 CREATE:called');
+      await owner.write({
+        'hook.yaml': `{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration,
+          metadata: {name: hook}, webhooks: [{name: hook.example.com, sideEffects: None, failurePolicy: Ignore,
+          admissionReviewVersions: [v1], clientConfig: {url: 'https://127.0.0.1:9443'},
+          rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]}]}`,
+      });
+      await owner.sh('kubectl create -f hook.yaml');
+      await eventually('the webhook has had a connection', () =>
+        owner.sh('kubectl create configmap probe --dry-run=server; test -s called'),
+      );
+    });
+
     it("survives a reset of the firewall, and Docker's forwarding policy", async () => {
       await laptop.root.sh(`iptables-save | grep -v gantry-local | iptables-restore
         iptables -P FORWARD DROP; sysctl -w net.ipv4.ip_forward=1`);
