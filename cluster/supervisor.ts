@@ -46,6 +46,8 @@ export interface SupervisorIdentity extends ProcessIdentity {
  */
 export interface ComponentsRecord {
   supervisor?: SupervisorIdentity;
+  /** How many configurations this supervisor has carried out. Earlier versions do not count them. */
+  generation?: number;
   parts: Record<string, RunningComponent>;
 }
 
@@ -122,6 +124,8 @@ export class Supervisor {
    * while writes to the file fail, for example on a full disk.
    */
   #isUnsaved = false;
+  #generation = 0;
+  #appliedGeneration = 0;
   readonly #loop: Loop;
   readonly #logs: Loop;
 
@@ -180,6 +184,7 @@ export class Supervisor {
       if (state.running) this.#dropped.push(state.running);
       this.#states.delete(name);
     }
+    this.#generation++;
     this.#loop.wake();
   }
 
@@ -209,6 +214,7 @@ export class Supervisor {
     // Import execa lazily. CLI commands load this module only to read the state file parts.json, and do not
     // need execa.
     const { execa } = await import('execa');
+    const generation = this.#generation;
     const dropped = this.#dropped;
     this.#dropped = [];
     await Promise.all([
@@ -216,7 +222,8 @@ export class Supervisor {
       ...[...this.#states.values()].map((state) => this.#endChanged(state)),
     ]);
     const nowMs = this.#clock.monotonicMs();
-    let changed = dropped.length > 0;
+    let changed = dropped.length > 0 || generation !== this.#appliedGeneration;
+    this.#appliedGeneration = generation;
     let nextMs = checkEveryMs;
     for (const state of this.#states.values()) {
       this.#endFrozen(state, nowMs);
@@ -333,7 +340,11 @@ export class Supervisor {
   async #save(): Promise<void> {
     const parts: Record<string, RunningComponent> = {};
     for (const [name, { running }] of this.#states) if (running) parts[name] = running;
-    await writeJson(this.#home.partsFile, { supervisor: this.#self, parts } satisfies ComponentsRecord);
+    await writeJson(this.#home.partsFile, {
+      supervisor: this.#self,
+      generation: this.#appliedGeneration,
+      parts,
+    } satisfies ComponentsRecord);
     this.#isUnsaved = false;
   }
 }

@@ -18,6 +18,7 @@ import {
 } from './cluster-home.ts';
 import { ensureBridge, ensureNamespace, hasLink, ipBatch, removeNamespace, runIn } from './network.ts';
 import { ensureGateway, gatewayNamespace, uplink } from './outbound/gateway.ts';
+import { offlineRules } from './outbound/gateway-rules.ts';
 import { keepVolumes } from './retained-volumes.ts';
 import { enterCommand } from './rootless/namespaces.ts';
 import { ensureRoutes } from './routes.ts';
@@ -72,7 +73,10 @@ async function createNetwork(home: ClusterHome, record: ClusterRecord): Promise<
 
 async function disconnect(home: ClusterHome, { bridge, offline, rootless }: ClusterRecord): Promise<void> {
   await removeNamespace(gatewayNamespace(home));
-  if (rootless && hasLink(uplink.device)) await ipBatch({}, `link delete ${uplink.device}\n`);
+  if (rootless && hasLink(uplink.device)) {
+    await runIn({}, ['sh', '-c', `ip link set ${uplink.device} down && nft -f -`], offlineRules);
+    await ipBatch({}, `link delete ${uplink.device}\n`);
+  }
   // Docker turns forwarding on for all interfaces of the machine.
   if (offline && !rootless)
     await runIn({}, ['sysctl', '-qw', `net.ipv4.conf.${bridge?.device}.forwarding=0`]);

@@ -8,6 +8,7 @@ import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { ComponentsRecord } from '../supervisor.ts';
 import type { ClusterRecord } from './cluster-home.ts';
+import { hostPortsComponent } from './host-ports/port-states.ts';
 
 export class PortReservations {
   readonly #sockets = new Map<number, Socket>();
@@ -65,4 +66,10 @@ export async function componentHasPort(
   const isRunning = part !== undefined && isAlive(part);
   if (await isPortFree(port)) return isRunning || (supervisor !== undefined && isAlive(supervisor));
   return isRunning && listensOn(part.pid, port) !== false;
+}
+
+/** Returns whether a rootless cluster's API port is open on the machine. Its relay exits if the port is taken. */
+export function isRelayed({ parts }: ComponentsRecord): boolean {
+  const relay = parts[hostPortsComponent];
+  return relay !== undefined && isAlive(relay);
 }

@@ -15,6 +15,7 @@ import type { Environment } from '../../lib/outbound/environment.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
+import { logFileOf } from '../component.ts';
 import { reregisterNodes } from '../deleted-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
 import { saveOutboundSettings } from '../host/outbound-settings.ts';
@@ -30,7 +31,7 @@ import {
 } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
-import { reloadSupervisor, spawnSupervisor } from '../supervisor-control.ts';
+import { reloadSupervisor, runningSupervisor, spawnSupervisor } from '../supervisor-control.ts';
 import { machineRoutes, overlapWarnings } from './address-ranges.ts';
 import { firewallWarnings } from './bridge-firewall.ts';
 import { prepareImages } from './cached-images.ts';
@@ -52,7 +53,7 @@ import { monitoringAddresses, monitoringManifest, requireMonitoring } from './mo
 import { installProvider } from './node-pool/program.ts';
 import { gatewayComponentName, isGatewayConnected } from './outbound/gateway.ts';
 import { planCluster } from './plan.ts';
-import { componentHasPort } from './port-reservations.ts';
+import { componentHasPort, isRelayed } from './port-reservations.ts';
 import { findDelegation, installCgroupScript } from './rootless/cgroup.ts';
 import { ensureNamespaces, enterCommand, runningHolder } from './rootless/namespaces.ts';
 import { serviceRangesOf, taskRange } from './routes.ts';
@@ -104,7 +105,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     await steps.run('network, supervisor', async (note) => {
       note(await ensureNetwork(home, planned));
       await saveOutboundSettings(home, context.env);
-      await startSupervisor(context);
+      await startSupervisor(context, waiting);
       // Prepare the images while the API server is starting.
       if (machine.driver !== 'unconfined' || !(await rootlessProblem(home.directory)))
         await prepareImages(home);
@@ -191,7 +192,8 @@ async function prepare(
 ): Promise<ClusterRecord> {
   const known = await readRecord(home);
   const running = await readComponents(home);
-  const hasPort = (name: string, port: number): Promise<boolean> => componentHasPort(running, name, port);
+  const hasPort = async (name: string, port: number): Promise<boolean> =>
+    (name === 'apiserver' && known?.rootless && isRelayed(running)) || componentHasPort(running, name, port);
   const plan = { ...machine, home, known, options, hasPort, ports };
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs, cgroup: machine.cgroup };
@@ -242,10 +244,22 @@ async function waitForGateway(
 }
 
 /** Starts the supervisor, or signals the running supervisor to reload cluster.json. */
-async function startSupervisor({ home, root, clock }: UpContext): Promise<void> {
-  if (await reloadSupervisor(home)) return;
+async function startSupervisor({ home, root, clock }: UpContext, waiting: WaitOptions): Promise<void> {
+  const { generation } = await readComponents(home);
+  // Wait for the reload, or the components that it is about to replace would pass for ready.
+  if (await reloadSupervisor(home))
+    return waitFor('supervisor', waiting, async () =>
+      generation !== undefined && (await readComponents(home)).generation === generation
+        ? 'supervisor'
+        : undefined,
+    );
   const args = [join(root, 'dist/cluster/supervisor-main.js'), home.name, join(home.directory, '..')];
   await spawnSupervisor(home, { node: process.execPath, args }, clock);
+  if (!(await runningSupervisor(home)))
+    throw new ApiError(
+      'ServiceUnavailable',
+      `the supervisor did not start; see ${logFileOf(home, 'supervisor')}`,
+    );
 }
 
 /**

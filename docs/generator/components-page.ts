@@ -30,6 +30,8 @@ export const internalPrograms = {
   'cluster/host-ports/main':
     'Forwards ports of the machine to the Ingresses and Services of a local cluster.',
   'cluster/host-ports/relay-main': 'Carries those ports into the network namespace of a rootless cluster.',
+  'cluster/rootless/main':
+    'Runs a step of `gantry up` or `down` inside the namespaces of a rootless cluster.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
   'nodeagent/layers/main': 'Unpacks one layer of an image for the node agent.',

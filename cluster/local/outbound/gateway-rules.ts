@@ -76,6 +76,9 @@ export function nodeRules(gateway: Gateway, { stubResolvers }: MachineNetwork): 
   });
 }
 
+/** Without a gateway, no rule may redirect to one. */
+export const offlineRules: string = table({ 'filter hook prerouting priority -300': loopbackGuard });
+
 /** Returns a script that replaces the table in one transaction. Each key is the type, hook and priority of a chain. */
 function table(chains: Record<string, Rule[]>): string {
   const name = 'table ip local-outbound';

@@ -142,7 +142,9 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
     });
 
     it('stays offline from --offline until --offline=false', async () => {
-      await owner.sh('gantry up --offline --timeout 3m');
+      const agent = (await saved('parts.json')).parts['node-n1'];
+      await owner.sh('gantry up --offline --port 7450 --timeout 3m');
+      expect((await saved('parts.json')).parts['node-n1'].pid).not.toBe(agent.pid);
       expect(await owner.sh('gantry up --timeout 3m')).toContain('offline');
       expect(await reaches(await otherNode())).toBe('two');
       const probe = `kubectl exec one -- sh -c 'nc -w 2 ${serversAddress} 80 </dev/null || echo closed'`;
