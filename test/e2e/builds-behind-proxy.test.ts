@@ -136,8 +136,10 @@ describe.each(['user', 'root'] as const)(
         });
       const get = 'curl -fs --noproxy localhost localhost:8081';
       await account.background('gantry up -f site/compose.yaml --watch');
-      await prints('cat background.log', 'atching');
-      expect(await account.sh(`${get}; stat -c %U site/data/note`)).toBe(`${page}\n${who}`);
+      await prints('cat background.log', 'Watching');
+      await prints(get, page);
+      await prints('cat site/data/note', 'written');
+      expect(await account.sh('stat -c %U site/data/note')).toBe(who);
       expect(await account.sh('gantry image list --stored')).not.toContain('other/busybox');
       await account.write({ 'site/pages/second': 'page two' });
       await prints(`${get}/second`, 'page two');
