@@ -7,7 +7,6 @@ import { installPackages, packagesScript } from '../../cluster/host/system-packa
 import { ownEngines, systemPath } from '../../lib/engines.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { restrictsUserNamespaces } from '../../nodeagent/builds/apparmor-profile.ts';
 import {
   type BuildTools,
   clearBuildCache,
@@ -103,13 +102,16 @@ async function chooseBuilder(context: CommandContext): Promise<'local' | 'cluste
   const canBuild =
     process.getuid?.() === 0
       ? (hasBuildah || canInstallPackages(env)) && canMount()
-      : hasBuildah && hasProgram('newuidmap', env) && hasSubordinateIds() && !(await isRestricted(env));
+      : hasBuildah && hasProgram('newuidmap', env) && hasSubordinateIds() && !isRestricted(env);
   return canBuild ? 'local' : 'cluster';
 }
 
 /** Ubuntu allows user namespaces only to the buildah of its own package. */
-async function isRestricted(env: CommandContext['env']): Promise<boolean> {
-  return enginesOf(buildCacheDirectory({ env })) !== undefined && restrictsUserNamespaces();
+function isRestricted(env: CommandContext['env']): boolean {
+  return (
+    enginesOf(buildCacheDirectory({ env })) !== undefined &&
+    textOf('/proc/sys/kernel/apparmor_restrict_unprivileged_userns').trim() === '1'
+  );
 }
 
 function hasProgram(name: string, env: CommandContext['env']): boolean {

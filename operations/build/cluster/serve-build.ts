@@ -163,8 +163,9 @@ async function runtimeWithCas(runtime: string): Promise<BuildTools['env']> {
   if ((await stat(join(caDirectory, privateCasFile))).size === 0) return {};
   const script = join(scratch, 'runc');
   // process.execPath is not enough, because the node may start Node.js through its dynamic loader.
-  const [words, main] = [(await readFile('/proc/self/cmdline', 'utf8')).split('\0'), process.argv[1]!];
-  const editor = [...words.slice(0, words.indexOf(main)), join(dirname(main), 'run-cas.js')];
+  const words = (await readFile('/proc/self/cmdline', 'utf8')).split('\0');
+  const main = words.findIndex((word) => word.endsWith('/main.js'));
+  const editor = [...words.slice(0, main), join(dirname(words[main]!), 'run-cas.js')];
   await writeFile(script, runtimeScript(runtime, editor), { mode: 0o755 });
   return { BUILDAH_RUNTIME: script };
 }
