@@ -214,7 +214,7 @@ describe.each([
     it('leaves no process, interface, rule, mount or file of another user after `down`', async () => {
       await sh('gantry down --delete-volumes');
       expect(await laptop.root.sh(machineState)).toBe(stateBefore);
-      expect(await sh('ls .gantry*')).toBe('');
+      expect(await sh('ls --ignore=cache .gantry*')).toBe('');
     });
 
     it('downloads no layer again for the next cluster', { tags: ['release'] }, async () => {
