@@ -13,7 +13,7 @@ import { inClusterConfig } from '../../../client/access/in-cluster-config.ts';
 import { connect } from '../../../client/http-client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ownEngines } from '../../../lib/engines.ts';
-import { messageOf, undefinedIfCode } from '../../../lib/errors.ts';
+import { messageOf, undefinedIfCode, undefinedIfCode } from '../../../lib/errors.ts';
 import {
   baseImageSocket,
   caDirectory,
@@ -160,7 +160,9 @@ async function prepareBuildah({ auths }: BuildOrder, env: BuildTools['env']): Pr
 
 /** Returns the variable that makes RUN trust the node's private CAs, if the node has any. */
 async function runtimeWithCas(runtime: string): Promise<BuildTools['env']> {
-  if ((await stat(join(caDirectory, privateCasFile))).size === 0) return {};
+  // In a checkout, an agent of an earlier build may start this builder, and provides no such file.
+  const file = await stat(join(caDirectory, privateCasFile)).catch(undefinedIfCode('ENOENT'));
+  if (!file?.size) return {};
   const script = join(scratch, 'runc');
   // process.execPath is not enough, because the node may start Node.js through its dynamic loader.
   const words = (await readFile('/proc/self/cmdline', 'utf8')).split('\0');
