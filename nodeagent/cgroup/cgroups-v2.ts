@@ -65,15 +65,15 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
   protected readonly controllers = controllers;
 
   /** cgcreate enables the controllers from the top of the hierarchy, where a rootless agent may not write. */
-  override async create(path: string): Promise<void> {
-    if (!isRootless) return super.create(path);
-    if (!existsSync(this.directory(dirname(path)))) await this.create(dirname(path));
-    await this.createBelow(path);
+  override create(path: string): Promise<void> {
+    return isRootless ? this.createBelow(path) : super.create(path);
   }
 
   /** Creates a child cgroup, after enabling the controllers in its parent's cgroup.subtree_control. */
   async createBelow(path: string): Promise<void> {
     const above = join(this.root, dirname(path));
+    // The parent may be gone, because systemd removes the empty cgroups of a service whose main process exits.
+    if (isRootless && !existsSync(above)) await this.createBelow(dirname(path));
     const passedOn = controllers.map((controller) => `+${controller}`).join(' ');
     writeFileSync(join(above, 'cgroup.subtree_control'), passedOn);
     mkdirSync(join(this.root, path), { recursive: true });

@@ -17,7 +17,10 @@ umoci init --layout layout; umoci new --image layout:1
 for layer in one two; do tar -cf $layer.tar --format=pax --sort=name -C $layer .; umoci raw add-layer --image layout:1 $layer.tar; done
 skopeo --insecure-policy copy -q oci:layout:1 docker-archive:/tmp/layered.tar:layered:1; chmod 644 /tmp/layered.tar`;
 
-describe('a rootless node', needs(...worldPrerequisites), () => {
+/** Debian's runc and a current one differ in how they treat mount options and missing cgroups. */
+const runcs = ['/usr/sbin/runc', '/opt/tools/bin/runc'];
+
+describe.each(runcs)('a rootless node with %s', needs(...worldPrerequisites), (runc) => {
   let world: World;
   let laptop: Machine;
   const sh = (script: string): Promise<string> => laptop.user.sh(script);
@@ -54,6 +57,7 @@ describe('a rootless node', needs(...worldPrerequisites), () => {
   beforeAll(async () => {
     world = await World.create();
     laptop = await world.add('laptop', 'home');
+    await laptop.root.sh(`ln -sf ${runc} /usr/local/sbin/runc; /usr/local/sbin/runc --version`);
     // Many laptops have such a /home, and a user namespace cannot clear its options.
     await laptop.root.sh(
       'mount --bind -o nosuid,nodev,noatime /home /home; mkdir -p /usr/local/ssl; chmod 700 /usr/local/ssl',
@@ -155,7 +159,7 @@ describe('a rootless node', needs(...worldPrerequisites), () => {
     });
     const command = ['sh', '-c', 'while :; do echo >>/data/a; echo >>/data/z; done'];
     await start('writer', claim('data'), { command, ...mounting('data') });
-    await sh('gantry volume clone data copy');
+    await sh('gantry volume clone data --as copy');
     await start('reader', claim('copy'), mounting('data'));
     const sizes = async (pod: string): Promise<number[]> =>
       (await inPod(pod, 'stat -c %s /data/a /data/z')).split('\n').map(Number);
