@@ -72,9 +72,10 @@ export async function removeCgroup(path: string): Promise<void> {
   const cgroups = await detectCgroups();
   if (!cgroups || process.getuid?.() !== 0) return;
   // A cgroup that a rootless node cannot write to belongs to another cluster of the same name.
-  if (isRootless && !(await succeeds(access(cgroups.directory(path), constants.W_OK)))) return;
-  await cgroups.killAll(path);
-  await cgroups.remove(path);
+  if (!isRootless || (await succeeds(access(cgroups.directory(path), constants.W_OK)))) {
+    await cgroups.killAll(path);
+    await cgroups.remove(path);
+  }
   const parent = dirname(path);
   if (parent !== '/') await cgroups.removeIfEmpty(parent);
 }
