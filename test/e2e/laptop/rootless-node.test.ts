@@ -57,6 +57,7 @@ describe.each(runcs)('a rootless node with %s', needs(...worldPrerequisites), (r
   beforeAll(async () => {
     world = await World.create();
     laptop = await world.add('laptop', 'home');
+    await laptop.root.sh('cp -P /opt/tools/lib/libseccomp.so* /usr/local/lib; ldconfig');
     await laptop.root.sh(`ln -sf ${runc} /usr/local/sbin/runc; /usr/local/sbin/runc --version`);
     // Many laptops have such a /home, and a user namespace cannot clear its options.
     await laptop.root.sh(
