@@ -13,7 +13,7 @@ import { inClusterConfig } from '../../../client/access/in-cluster-config.ts';
 import { connect } from '../../../client/http-client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ownEngines } from '../../../lib/engines.ts';
-import { messageOf, undefinedIfCode, undefinedIfCode } from '../../../lib/errors.ts';
+import { messageOf, undefinedIfCode } from '../../../lib/errors.ts';
 import {
   baseImageSocket,
   caDirectory,
