@@ -5,6 +5,7 @@ import { sourceFiles, textOf } from './source-tree.ts';
 
 /** The files that may import node:child_process, and why. */
 const exceptions: Record<string, string> = {
+  'cluster/local/rootless/dial.ts': 'execa has no duplex stream on a single descriptor',
   'nodeagent/start-command.ts': 'task start: mounts, CNI plugins and packet filter rules',
   'nodeagent/namespaces.ts': 'task start: holds a new user namespace open',
   'nodeagent/runtime/oci/conmon.ts': 'task start: creates the container',
