@@ -73,6 +73,7 @@ const cachedPrograms = {
   'nodeagent/main': 'nodeagent',
   'cluster/supervisor-main': 'local-supervisor',
   'cluster/host-ports/main': 'host-ports',
+  'cluster/rootless/main': 'rootless-step',
   'cluster/machines/main': 'machine-supervisor',
 };
 

@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { userInfo } from 'node:os';
+import { homedir, userInfo } from 'node:os';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
@@ -70,16 +70,24 @@ export function cacheDirectory(root: string): string | undefined {
   // Windows has no owners or modes by which to tell that a directory is safe.
   if (!process.geteuid) return undefined;
   try {
-    // Take the home directory from the user database, because under sudo, $HOME can belong to another user.
     const directory = isOwn(statSync(root))
       ? join(root, '.code-cache')
-      : join(userInfo().homedir, '.cache/gantry/code');
+      : join(ownHome(), '.cache/gantry/code');
     mkdirSync(directory, { recursive: true, mode: 0o755 });
     const stats = lstatSync(directory);
     return stats.isDirectory() && isProtected(stats) ? directory : undefined;
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Prefers the user database, because under sudo, $HOME can belong to another user. For the root of a rootless cluster's
+ * user namespace it is the other way round.
+ */
+function ownHome(): string {
+  const listed = userInfo().homedir;
+  return [listed, homedir()].find((home) => isOwn(statSync(home))) ?? listed;
 }
 
 const isOwn = ({ uid }: Stats): boolean => uid === process.geteuid?.();

@@ -3,10 +3,11 @@
  * process inside its namespaces (rootless/main.ts). Each is idempotent, and returns text for the user.
  */
 import { rm } from 'node:fs/promises';
+import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { allDone } from '../../lib/all-done.ts';
-import { tryCommand } from '../../nodeagent/command.ts';
+import { toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
 import { packageRoot } from '../host/package-root.ts';
 import {
@@ -47,7 +48,7 @@ export async function runStep(step: StepName, home: ClusterHome, record: Cluster
   const { exitCode, stdout, stderr } = await tryCommand(
     command,
     [...args, home.name, dirname(home.directory), step],
-    { timeoutMs: 0 },
+    { timeoutMs: 0, env: { ...toolEnvironment, HOME: homedir() } },
   );
   if (exitCode !== 0) throw new ApiError('ServiceUnavailable', stderr.trim());
   return stdout;

@@ -87,6 +87,8 @@ export function componentsOf(
       toComponent(apiServerProgram(plan)),
       toComponent(controllersProgram(plan, controllersFlags(home, record))),
     ].map((component) => inNamespace({ enter }, component)),
+    // Without root, the schedulers reach the API server through this process, so it must stop after them.
+    ...(record.bridge ? [toComponent(hostPortsProgram(home, record, enter))] : []),
     ...schedulerPrograms(plan, record).map(toComponent),
     ...(mesosPort === undefined ? [] : [toComponent(mesosProgram(home, mesosPort))]),
     ...nodes
@@ -98,7 +100,6 @@ export function componentsOf(
         ),
       ),
     ...(simulated ? [toComponent(simulatedNodesProgram(home))] : []),
-    ...(record.bridge || record.rootless ? [toComponent(hostPortsProgram(home, record, enter))] : []),
   ].map((component) => ({ ...component, logFile: logFileOf(home, component.name) }));
 }
 
