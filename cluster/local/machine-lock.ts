@@ -8,7 +8,7 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { poll } from '../../lib/poll.ts';
-import { lockFile } from '../../nodeagent/images/file-lock.ts';
+import { lockFile } from '../../nodeagent/file-lock.ts';
 import { claimUdpPort } from '../host/ports.ts';
 import { type ClusterHome, readRecord } from './cluster-home.ts';
 

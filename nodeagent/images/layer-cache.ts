@@ -20,7 +20,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { repeat } from '../../lib/poll.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
 import { succeeds } from '../../lib/succeeds.ts';
-import { lockFile, type Unlock } from './file-lock.ts';
+import { lockFile, type Unlock } from '../file-lock.ts';
 import type { Descriptor } from './image-manifest.ts';
 import { type Download, downloadBlob, type OpenBlob } from './registry/download.ts';
 

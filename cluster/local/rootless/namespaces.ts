@@ -37,7 +37,7 @@ mkdir /sys/.host
 mount -n --rbind /run /sys/.host
 cd /sys
 ln -s .host/* .
-rm -f gantry netns cni containerd containers crun runc lock mount xtables.lock
+rm -f gantry gantry-* netns cni containerd containers crun runc lock mount xtables.lock
 mkdir lock netns
 cd /
 mount -n --move /sys /run

@@ -12,6 +12,7 @@ import { type Clock, systemClock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { tryCommand } from '../../command.ts';
+import { lockFile } from '../../file-lock.ts';
 
 export interface PrivateFileScanOptions {
   logger: Logger;
@@ -28,6 +29,7 @@ interface ScanResult {
 }
 
 export const scanIntervalMs = 600_000;
+const lockTimeoutMs = 30_000;
 
 /**
  * The `find` arguments that match private files and directories, which are those that Unix "other" users
@@ -78,10 +80,17 @@ export class PrivateFileScan {
   }
 
   #refresh(): Promise<ScanResult> {
-    this.#refreshing ??= this.#loadOrScan().finally(() => {
+    this.#refreshing ??= this.#loadOrScanInTurn().finally(() => {
       this.#refreshing = undefined;
     });
     return this.#refreshing;
+  }
+
+  /** The agents of a local cluster start together. The lock only saves work, so an agent can do without it. */
+  async #loadOrScanInTurn(): Promise<ScanResult> {
+    const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(lockTimeoutMs)]);
+    const unlock = await lockFile(`${this.#options.resultFile}.lock`, signal).catch(() => undefined);
+    return this.#loadOrScan().finally(unlock);
   }
 
   async #loadOrScan(): Promise<ScanResult> {

@@ -10,8 +10,8 @@ import { servePullSocket } from '../../../cluster/local/pull-socket.ts';
 import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
+import { lockFile } from '../../../nodeagent/file-lock.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
-import { lockFile } from '../../../nodeagent/images/file-lock.ts';
 import { ImageCollector } from '../../../nodeagent/images/image-collector.ts';
 import { parseManifest } from '../../../nodeagent/images/image-manifest.ts';
 import {

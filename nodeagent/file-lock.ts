@@ -3,8 +3,8 @@
  * Node.js has no flock(2), so flock(1) locks a descriptor that this process keeps open.
  */
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
-import { undefinedIfCode } from '../../lib/errors.ts';
-import { toolOptions } from '../command.ts';
+import { undefinedIfCode } from '../lib/errors.ts';
+import { toolOptions } from './command.ts';
 
 export type Unlock = () => Promise<void>;
 
