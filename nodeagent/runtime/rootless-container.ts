@@ -12,6 +12,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
+import { withRealParent } from '../mounts.ts';
 import { configJson, defaultSecurity } from './oci/config-json.ts';
 import type { Mount } from './oci/device-edits.ts';
 import { type PrepareExec, runtimeExec } from './oci/exec-command-line.ts';
@@ -54,7 +55,8 @@ export async function prepareRootless(
   // Run the process as UID 0, even if the image specifies another user. UID 0 is the only user that is mapped
   // in the container's user namespace.
   const wanted = { ...spec, user: { uid: 0, gid: 0 }, security: { ...security, groups: [] } };
-  const config = configJson(wanted, { host, rootPath: join(directory, 'root'), sysfs: '/sys', seccomp });
+  const rootPath = await withRealParent(join(directory, 'root'));
+  const config = configJson(wanted, { host, rootPath, sysfs: '/sys', seccomp });
   const text = JSON.stringify(withoutRoot(config as Config));
   // Make config.json readable only by its owner, because it holds the container's environment variables,
   // which may contain secrets.

@@ -29,6 +29,7 @@ import { succeeds } from '../../../lib/succeeds.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { BoundedOutcome } from '../../bounded-command.ts';
 import { BuilderProfile } from '../../builds/apparmor-profile.ts';
+import { withRealParent } from '../../mounts.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { removeTaskDirectory } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
@@ -126,7 +127,9 @@ export class OciRuntime implements Runtime {
     const devices = await deviceParts(spec.deviceEdits ?? [], spec.user);
     const [program, container] = [this.#programFor(spec.handler), this.#container(spec.cid)];
     const { hasCgroups = true } = this.#options;
-    const inputs = { ...files, hasCgroups, host, devices, seccomp, holderPid: holder?.pid };
+    // runc refuses a root whose path contains a symbolic link.
+    const rootPath = await withRealParent(files.rootPath);
+    const inputs = { ...files, rootPath, hasCgroups, host, devices, seccomp, holderPid: holder?.pid };
     const config = ociJson(await program.config(container, { ...spec, mounts }, inputs));
     // Make the container's config.json readable only by its owner, because the environment variables in it
     // may contain secrets.
