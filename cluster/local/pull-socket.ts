@@ -1,8 +1,10 @@
 /**
- * The Unix socket on which the supervisor helps agents pull images. Unlike them, it runs as the user, with the
- * environment of `gantry up` and in the machine's network (design 0126).
+ * The Unix socket on which the supervisor helps agents pull images and resolve names. Unlike them, it runs as the
+ * user, with the environment of `gantry up` and in the machine's network (design 0126).
  *
  *   GET /logins?registry=HOST   the user's logins for these registries, read at each request
+ *   GET /dns/address?host=HOST  the host's IPv4 address
+ *   POST /dns/udp, /dns/tcp     the response of the machine's name servers to the DNS query in the body
  *   CONNECT localhost:PORT      a connection to a registry on the machine's loopback
  *
  * Invariant: only the cluster's owner can open the socket, and no login is written to a file or a log.
@@ -21,10 +23,13 @@ import type { Environment } from '../../lib/outbound/environment.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';
 import { connectTcp, type UserLogins } from '../../nodeagent/images/registry/supervisor-client.ts';
 import { userLogins } from '../../nodeagent/images/registry/user-logins.ts';
+import { answerNameRequest } from './outbound/name-requests.ts';
 
 export interface PullSocketOptions {
   env: Environment;
   logger: Logger;
+  /** Names are resolved only for a cluster that is online. */
+  isOnline?: () => boolean;
   /** A credential helper that hangs delays each pull by this long. */
   helperTimeoutMs?: number;
 }
@@ -40,7 +45,15 @@ export async function servePullSocket(
   const closed = new AbortController();
   // Nodes that pull at the same time share one lookup, so that a keychain prompts only once.
   const lookups = new Map<string, Promise<UserLogins>>();
-  const server = createServer(({ url = '' }, response) => {
+  const server = createServer((request, response) => {
+    const { url = '' } = request;
+    if (url.startsWith('/dns/')) {
+      if (!options.isOnline?.()) return void response.end();
+      return void answerNameRequest(request).then(
+        (body) => response.end(body),
+        () => response.destroy(),
+      );
+    }
     const registries = new URLSearchParams(url.split('?')[1]).getAll('registry').filter(isRegistryHost);
     const lookup =
       lookups.get(url) ?? findLogins(registries, options, closed.signal).finally(() => lookups.delete(url));

@@ -30,11 +30,13 @@ const supervisor = new Supervisor(home, { clock: systemClock, logger, self: ownI
 const outboundRules = new OutboundRules(home);
 /** The process whose namespaces the components of a rootless cluster enter. */
 let holderPid: number | undefined;
+let isOnline = false;
 
 /** Returns the components to run. Loads the gateway's rules first, because they guard the machine's localhost. */
 async function prepareParts(): Promise<Component[]> {
   const record = await readRecord(home);
   if (!record) return [];
+  isOnline = !record.bridge || record.gateway !== undefined;
   holderPid = await runningHolder(home);
   if (record.rootless && holderPid === undefined) throw new Error(namespacesGone);
   outboundRules.invalidate();
@@ -85,15 +87,17 @@ const ports = new Loop({
 let closePullSocket: (() => Promise<void>) | undefined;
 
 async function start(): Promise<void> {
-  closePullSocket = await servePullSocket(home.pullSocket, { env: process.env, logger }).catch(
-    (error: unknown) => {
-      logger.warn(
-        { err: error },
-        "cannot open the socket for image pulls, so nodes pull without the user's logins",
-      );
-      return undefined;
-    },
-  );
+  closePullSocket = await servePullSocket(home.pullSocket, {
+    env: process.env,
+    logger,
+    isOnline: () => isOnline,
+  }).catch((error: unknown) => {
+    logger.warn(
+      { err: error },
+      "cannot open the socket for image pulls, so nodes pull without the user's logins",
+    );
+    return undefined;
+  });
   await supervisor.start(await prepareParts());
   network.start();
   firewall.start();

@@ -14,10 +14,14 @@ export interface ForwarderOptions {
    * after the agent starts.
    */
   resolvers: () => readonly Resolver[];
+  relay?: Relay;
   clock: Clock;
   /** The timeout for each resolver. Defaults to 2 s. */
   timeoutMs?: number;
 }
+
+/** Has another process forward a query. If that yields no response, the resolvers are tried. */
+export type Relay = (query: Buffer, transport: Transport) => Promise<Buffer | undefined> | undefined;
 
 export interface Resolver {
   address: string;
@@ -48,6 +52,8 @@ export class Forwarder {
     if (this.#inFlight >= maxInFlight) return undefined;
     this.#inFlight++;
     try {
+      const relayed = await this.#options.relay?.(query, transport);
+      if (relayed) return relayed;
       let refusal: Buffer | undefined;
       for (const resolver of this.#options.resolvers()) {
         const answer = await this.#queryResolver(query, transport, resolver);

@@ -3,7 +3,6 @@
  * IPs to endpoint addresses. If one of these features is unavailable, the node's conditions report it and
  * tasks run without it.
  */
-import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import { awaitsRange } from '../../api/kinds/nodes/node-ranges.ts';
 import type { Service } from '../../api/kinds/resources.ts';
@@ -15,10 +14,12 @@ import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { systemRandom } from '../../lib/random.ts';
 import { DnsServer } from '../dns/dns-server.ts';
-import { Forwarder, type Resolver } from '../dns/forwarder.ts';
-import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
+import { Forwarder, type Relay, type Resolver } from '../dns/forwarder.ts';
+import { hasUnroutedResolvers, machineResolvers } from '../dns/machine-resolvers.ts';
+import type { TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
+import { queryMachine } from '../images/registry/supervisor-client.ts';
 import { HostFirewall } from './firewall/host-firewall.ts';
 import { familySyntax } from './ip-family.ts';
 import { L2Announcer } from './l2-announcer/l2-announcer.ts';
@@ -39,6 +40,8 @@ export interface NodeNetworkOptions {
   cell: string;
   /** The port of the cluster DNS server. 0 disables DNS on this node. */
   dnsPort: number;
+  /** Set in a local cluster. */
+  supervisorSocket?: string | undefined;
   /** The node's name. */
   node: string;
   /**
@@ -313,7 +316,7 @@ export class NodeNetwork {
         hasVirtualIps: () => this.hasVirtualIps,
         random: systemRandom,
       },
-      forwarder: new Forwarder({ resolvers: () => resolversOf(addresses), clock }),
+      forwarder: upstreamOf(this.#options, clock),
       hasOwnResolvers: (client: string) =>
         this.#options
           .tasks()
@@ -347,11 +350,13 @@ export class NodeNetwork {
   }
 }
 
-/** Returns the node's upstream resolvers, excluding its own addresses to avoid a forwarding loop. */
-function resolversOf(own: readonly string[]): Resolver[] {
-  const file = '/etc/resolv.conf';
-  const { nameservers } = parseResolvConf(existsSync(file) ? readFileSync(file, 'utf8') : '');
-  return nameservers.filter((each) => !own.includes(each)).map((each) => ({ address: each, port: 53 }));
+/** Forwards to the node's upstream resolvers, excluding its own addresses to avoid a forwarding loop. */
+function upstreamOf({ addresses, supervisorSocket }: NodeNetworkOptions, clock: Clock): Forwarder {
+  const resolvers = (): Resolver[] =>
+    machineResolvers().filter(({ address }) => !addresses.includes(address));
+  const relay: Relay = (query, transport) =>
+    supervisorSocket && hasUnroutedResolvers() ? queryMachine(supervisorSocket, query, transport) : undefined;
+  return new Forwarder({ resolvers, relay, clock });
 }
 
 /** Returns a predicate for whether an address belongs to the node or one of its tasks. */

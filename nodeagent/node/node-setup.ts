@@ -130,6 +130,7 @@ export async function setUpNode(context: SetupContext): Promise<NodeSetup> {
     logger,
     cell: flags.cell,
     dnsPort: flags.dnsPort,
+    supervisorSocket: flags.supervisorSocket,
     serviceProxy: flags.serviceProxy,
   });
   if (taskCidr !== undefined || flags.serviceProxy !== 'none') await claimNetwork(runDirectory);

@@ -1,8 +1,7 @@
 /** Keeps the rules of the gateway and the nodes in step with the machine's network, which changes on a laptop. */
-import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { allDone } from '../../../lib/all-done.ts';
-import { parseResolvConf } from '../../../nodeagent/dns/resolv-conf.ts';
+import { machineResolvers } from '../../../nodeagent/dns/machine-resolvers.ts';
 import { savedOutboundSettings } from '../../host/outbound-settings.ts';
 import type { ClusterHome, ClusterRecord } from '../cluster-home.ts';
 import { type Place, runIn } from '../network.ts';
@@ -45,8 +44,7 @@ export class OutboundRules {
 }
 
 async function machineNetwork(home: ClusterHome): Promise<MachineNetwork> {
-  const file = '/etc/resolv.conf';
-  const { nameservers } = parseResolvConf(existsSync(file) ? readFileSync(file, 'utf8') : '');
+  const nameservers = machineResolvers().map(({ address }) => address);
   return {
     stubResolvers: nameservers.filter((address) => /^127(\.\d+){3}$/.test(address)),
     proxyPorts: localProxyPorts(await savedOutboundSettings(home)),

@@ -10,15 +10,16 @@ import type { IncomingMessage } from 'node:http';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Exchange } from '../../../api/registry/exchange.ts';
-import { messageOf } from '../../../lib/errors.ts';
+import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { ProxyRefusedError } from '../../../lib/outbound/proxy.ts';
 import { type OutboundRequest, sendOutbound } from '../../../lib/outbound/request.ts';
 import { endpointOf } from '../../../lib/outbound/route.ts';
 import { systemCaCertificates } from '../../../lib/outbound/system-cas.ts';
+import { hasUnroutedResolvers } from '../../dns/machine-resolvers.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
-import { connectToLocalhost } from './supervisor-client.ts';
+import { connectAsResolved, connectToLocalhost } from './supervisor-client.ts';
 
 /** A request times out if its connection is idle for this long. */
 const idleTimeoutMs = 60_000;
@@ -96,7 +97,13 @@ export class Connections {
     const socket = this.#supervisorSocket;
     // An outside registry must not redirect the agent to a service on the user's machine.
     const isLocal = isLoopback(url.host) && isLoopback(new URL(exchange.namedBy ?? url).host);
-    if (socket === undefined || !isLocal) return sendRequest(url, exchange, connection);
+    if (socket === undefined) return sendRequest(url, exchange, connection);
+    if (!isLocal)
+      return sendRequest(url, exchange, connection).catch((error: unknown) => {
+        if (!hasCode(error, 'EAI_AGAIN') || !hasUnroutedResolvers()) throw error;
+        const tunnel = () => connectAsResolved(socket, endpointOf(url));
+        return sendRequest(url, exchange, { ...connection, tunnel });
+      });
     // The connection stays out of the pool, from which such a redirect could take it.
     return sendRequest(url, exchange, {
       tls: connection.tls,

@@ -1,10 +1,10 @@
 /**
  * Asks a local cluster's supervisor for what an agent cannot reach from its own namespaces: the user's registry logins,
- * and registries on the machine's localhost. cluster/local/pull-socket.ts is the server.
+ * the machine's name servers, and registries on its localhost. cluster/local/pull-socket.ts is the server.
  */
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
-import { type IncomingMessage, request } from 'node:http';
+import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 import type { Credential } from '../../../api/registry/credentials.ts';
@@ -12,6 +12,7 @@ import { hostAndPort } from '../../../lib/ip-address.ts';
 import { connectOptions } from '../../../lib/outbound/connect-options.ts';
 import type { Endpoint } from '../../../lib/outbound/route.ts';
 import { readAll } from '../../../lib/read-all.ts';
+import type { Transport } from '../../dns/forwarder.ts';
 
 export interface UserLogins {
   logins: Credential[];
@@ -29,14 +30,38 @@ export async function userLoginsFor(
 ): Promise<UserLogins> {
   try {
     const query = new URLSearchParams(registries.map((registry): [string, string] => ['registry', registry]));
-    const socket = await connectTo(socketPath);
-    const asking = request({ path: `/logins?${query}`, createConnection: () => socket, signal });
-    const [response] = await once(asking.on('error', () => {}).end(), 'response');
-    return JSON.parse(String(await readAll(response)));
+    return JSON.parse(String(await ask(socketPath, { path: `/logins?${query}`, signal })));
   } catch {
     signal.throwIfAborted();
     return { logins: [], isIncomplete: true };
   }
+}
+
+/** Sends a DNS query to the machine's name servers. Returns undefined if none responds. */
+export async function queryMachine(
+  socketPath: string,
+  query: Buffer,
+  transport: Transport,
+): Promise<Buffer | undefined> {
+  const answer = await ask(socketPath, { method: 'POST', path: `/dns/${transport}` }, query).catch(
+    () => undefined,
+  );
+  return answer?.length ? answer : undefined;
+}
+
+/** Connects to the address that the machine resolves. If it finds none, the node's own lookup reports the error. */
+export async function connectAsResolved(socketPath: string, { host, port }: Endpoint): Promise<Socket> {
+  const address = await ask(socketPath, { path: `/dns/address?${new URLSearchParams({ host })}` }).catch(
+    () => '',
+  );
+  return connectTcp({ host: String(address) || host, port });
+}
+
+async function ask(socketPath: string, options: RequestOptions, body?: Buffer): Promise<Buffer> {
+  const socket = await connectTo(socketPath);
+  const asking = request({ ...options, createConnection: () => socket });
+  const [response] = await once(asking.on('error', () => {}).end(body), 'response');
+  return readAll(response);
 }
 
 /** Connects to a loopback port of the machine, or to that of the node if the machine's is closed. */
