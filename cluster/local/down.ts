@@ -13,6 +13,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { trimLayerCache } from '../../nodeagent/images/layer-cache.ts';
 import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
@@ -84,7 +85,12 @@ async function removeCluster(
   });
   await steps.run('remove the network', () => removeNetwork(home, record));
   const kept = await steps.run(keepData ? 'keep the data' : 'remove the data', async (note) => {
-    for (const file of record.kubeconfigs ?? []) await removeContext(file, home.contextName);
+    for (const file of record.kubeconfigs ?? [])
+      await removeContext(file, home.contextName).catch((error: unknown) =>
+        output.err(
+          `warning: cannot remove the context ${home.contextName} from ${file}: ${messageOf(error)}\n`,
+        ),
+      );
     await rm(home.runDirectory, { recursive: true, force: true });
     await removeIfEmpty(dirname(home.runDirectory));
     await rm(home.partsFile, { force: true });

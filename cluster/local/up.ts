@@ -8,9 +8,11 @@ import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
+import { changeFile } from '../../client/access/shared-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
@@ -198,6 +200,7 @@ async function prepare(
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs, cgroup: machine.cgroup };
   await refuseTakenNames(home, known, record);
+  await requireWritable(kubeconfigFile);
   // Create the cluster's directory only after validation, so that no files are left behind if the cluster's
   // configuration is rejected.
   await createHome(home);
@@ -207,6 +210,15 @@ async function prepare(
   await installProvider(home, root);
   await installCgroupScript(home, record);
   return record;
+}
+
+async function requireWritable(kubeconfigFile: string): Promise<void> {
+  await changeFile(kubeconfigFile, () => undefined).catch((error: unknown) => {
+    throw new ApiError(
+      'BadRequest',
+      `cannot add the cluster's context to ${kubeconfigFile}: ${messageOf(error)}; name another file with --kubeconfig or KUBECONFIG`,
+    );
+  });
 }
 
 /** Creates the cluster's namespaces and network, if the host allows it. Returns a description for the user. */
