@@ -4,6 +4,7 @@ import { withLocalPort } from '../../api/kinds/networking/localhost.ts';
 import type { Application } from '../../api/kinds/resources.ts';
 import { hasHostPorts } from '../../api/kinds/services/host-ports.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { ClusterHome } from '../../cluster/local/cluster-home.ts';
 import {
   awaitLocalUrls,
   type LocalUrls,
@@ -12,15 +13,19 @@ import {
   urlParagraph,
 } from '../../cluster/local/host-ports/local-urls.ts';
 import type { CommandContext } from '../command.ts';
-import { localClusterOf } from '../compose/local-target.ts';
+import { localClusterOf, servingHomeOf } from '../compose/local-target.ts';
+
+async function homeOf(context: CommandContext): Promise<ClusterHome | undefined> {
+  return (await localClusterOf(context))?.home ?? servingHomeOf(context);
+}
 
 /** For objects that the command has just written. Waits until their ports are open. */
 export async function localUrlsOf(
   context: CommandContext,
   objects: readonly KubeObject[],
 ): Promise<LocalUrls[]> {
-  const local = objects.some(mayHaveLocalUrls) && (await localClusterOf(context));
-  return local ? awaitLocalUrls(local.home, objects, context) : [];
+  const home = objects.some(mayHaveLocalUrls) && (await homeOf(context));
+  return home ? awaitLocalUrls(home, objects, context) : [];
 }
 
 /** Leaves out the ports of a Compose project, which are printed once they answer. */
@@ -31,8 +36,8 @@ export async function printLocalUrls(context: CommandContext, applied: readonly 
 }
 
 export async function allLocalUrls(context: CommandContext): Promise<LocalUrls[]> {
-  const local = await localClusterOf(context);
-  return local ? readLocalUrls(local.home) : [];
+  const home = await homeOf(context);
+  return home ? readLocalUrls(home) : [];
 }
 
 /** Returns the URLs in an application's status with their local ports, or else the URLs of its Services. */

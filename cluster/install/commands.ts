@@ -9,6 +9,7 @@ import { clusterNames } from '../cluster-names.ts';
 import { outboundSettingsOf, saveOutboundSettings } from '../host/outbound-settings.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { installPackages, packagesScript } from '../host/system-packages.ts';
+import { withUsualUmask } from '../host/umask.ts';
 import { showLogTail } from '../readiness.ts';
 import { inForeground } from './foreground.ts';
 import { joinCluster } from './join.ts';
@@ -39,7 +40,7 @@ export function server(flags: ServerFlags, caller: Caller): Promise<number> {
 /** Refuses an invalid proxy URL before the command changes the machine or adds an etcd member. */
 const install: typeof onMachine = async (flags, caller, body) => {
   outboundSettingsOf(caller.env);
-  return onMachine(flags, caller, body);
+  return withUsualUmask(() => onMachine(flags, caller, body));
 };
 
 async function onMachine(

@@ -1,13 +1,16 @@
 /** Entry points of `gantry up`, `down` and `status`. Each finds the local cluster that its flags select. */
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
+import { tryOrUndefined } from '../../lib/errors.ts';
 import { type Caller, homesOf } from '../caller.ts';
+import { defaultClusterName } from '../cluster-names.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { ReservedPorts } from '../host/ports.ts';
+import { withUsualUmask } from '../host/umask.ts';
 import { showLogTail } from '../readiness.ts';
-import { type ClusterHome, clusterHome } from './cluster-home.ts';
+import { type ClusterHome, clusterHome, localClusters } from './cluster-home.ts';
 import { type DownOptions, down as downCluster } from './down.ts';
 import {
   type ChoiceEnvironment,
@@ -31,9 +34,11 @@ export async function up(
   const { up: upCluster } = await import('./up.ts');
   const ports = new ReservedPorts();
   try {
-    return await upCluster(
-      { ...flags, name },
-      { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env, commands },
+    return await withUsualUmask(() =>
+      upCluster(
+        { ...flags, name },
+        { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env, commands },
+      ),
     );
   } catch (error) {
     showLogTail(error, output);
@@ -76,6 +81,12 @@ export async function status(
  */
 export async function existingHome(choice: ClusterChoice, caller: Caller): Promise<ClusterHome> {
   return homeOf(await existingClusterName(choice, choiceEnvironment(caller)), caller);
+}
+
+export async function allHomes(caller: Caller): Promise<ClusterHome[]> {
+  const names = await localClusters(dirname(homeOf(defaultClusterName, caller).directory));
+  // A copy of a cluster's directory can have a name that no cluster may have.
+  return names.flatMap((name) => tryOrUndefined(() => homeOf(name, caller)) ?? []);
 }
 
 function homeOf(name: string, caller: Caller): ClusterHome {

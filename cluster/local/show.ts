@@ -1,10 +1,13 @@
 /** Prints the summary at the end of `gantry up -f`: jobs, tasks, nodes, URLs, and suggested next commands. */
 
 import { existsSync } from 'node:fs';
+import { kindsWith } from '../../api/kinds/names.ts';
 import { Gateway, HTTPRoute, Ingress, type Resource, Service } from '../../api/kinds/resources.ts';
+import { ownsJob } from '../../api/kinds/traits.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { someNames } from '../../lib/name-list.ts';
 import { clusterNameFlag } from '../cluster-names.ts';
 import type { Output } from '../output.ts';
 import type { ClusterHome } from './cluster-home.ts';
@@ -29,6 +32,12 @@ export async function showApplied(
   // In a source checkout, the `gantry` script is in the current directory and not on the PATH, so suggest
   // `./gantry`.
   const gantry = existsSync('gantry') ? './gantry' : 'gantry';
+  const prefixes = kindsWith(ownsJob).map(prefixOf);
+  const starting = applied.filter((name) => prefixes.some((prefix) => name.startsWith(prefix)));
+  if (starting.length > 0)
+    output.out(
+      `\n${someNames(starting)} may still be starting; to wait, run '${gantry} apply --wait -f FILE'\n`,
+    );
   const next = [
     `${gantry} get tasks -w`,
     `${gantry} describe ${first}`,
@@ -38,11 +47,15 @@ export async function showApplied(
   output.out(`\nNext:  ${next.join('     ')}\n`);
 }
 
+function prefixOf({ kind, group }: { kind: string; group: string }): string {
+  return `${kind.toLowerCase()}${group && `.${group}`}/`;
+}
+
 /** Reads the applied objects that can have URLs. Their names are such as `ingress.networking.k8s.io/web`. */
 async function entryPoints(applied: readonly string[], client: Client): Promise<KubeObject[]> {
   const lists = [Ingress, Gateway, HTTPRoute, Service].map(async (resource: Resource<KubeObject>) => {
-    const { apiVersion, group, kind } = resource;
-    const prefix = `${kind.toLowerCase()}${group && `.${group}`}/`;
+    const { apiVersion, kind } = resource;
+    const prefix = prefixOf(resource);
     if (!applied.some((name) => name.startsWith(prefix))) return [];
     const { items } = await client.list(resource);
     return items

@@ -40,3 +40,9 @@ export function certificateCell({ metadata }: KubeObject): string {
   const day = metadata.annotations?.[certificateExpiryAnnotation];
   return day === undefined ? '' : `until ${day}`;
 }
+
+/** Returns the hosts that lead to another namespace's Ingress. The empty host stands for rules without one. */
+export function takenHostsOf(ingress: Parameters<typeof problemsOf>[0]): Set<string> {
+  const lines = problemsOf(ingress).filter((line) => line.startsWith('HostTaken:'));
+  return new Set(lines.map((line) => /^HostTaken: host (\S+):/.exec(line)?.[1] ?? ''));
+}

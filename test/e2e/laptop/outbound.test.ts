@@ -35,6 +35,7 @@ const pod = (name: string, nodeName: string, image = 'registry.test/busybox:1') 
   metadata: { name },
   spec: {
     nodeName,
+    securityContext: { runAsUser: 1000 },
     terminationGracePeriodSeconds: 0,
     containers: [{ name, image, command: ['httpd', '-f', '-h', '/etc'] }],
   },
@@ -46,7 +47,7 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
   beforeAll(async () => {
     world = await World.create();
     await world.startServers();
-    await world.publish('registry.test/busybox:1', 'registry.test/busybox:2');
+    await world.publish(...[1, 2, 3].map((tag) => `registry.test/busybox:${tag}`));
   });
   afterAll(() => world.remove());
 
@@ -71,7 +72,7 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
       await laptop.root.sh(`${stubResolver}\n${vpn}\nufw logging off; ufw --force enable; ufw allow 8001
         busybox httpd -h /srv -p 127.0.0.1:8000; busybox httpd -h /srv -p 8001`);
       before = await laptop.root.sh(machineState);
-      await owner.sh('gantry up --nodes 2 --timeout 3m');
+      await owner.sh('umask 077; gantry up --nodes 2 --timeout 3m');
       await start(pod('one', 'n1'), pod('two', 'n2'));
     });
 
@@ -110,6 +111,19 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
       expect(await reaches(await otherNode())).toBe('two');
       await reaches('www.test');
       await laptop.root.sh('sysctl -w net.ipv4.ip_forward=0');
+    });
+
+    it('pulls and resolves if the only name server has an IPv6 address', async () => {
+      await laptop.root.sh(`dnsmasq -C /dev/null --no-resolv --bind-interfaces --listen-address=::1 --server=${serversAddress}
+        echo nameserver ::1 >/etc/resolv.conf`);
+      await start(pod('six', 'n1', 'registry.test/busybox:3'));
+      expect(await fetchIn('www.test/address', 'six')).toBe(laptop.publicAddress);
+    });
+
+    it('resolves through a link into /var/run, and past a name server that is down', async () => {
+      await laptop.root.sh(`printf 'nameserver 127.0.0.%s\\n' 54 53 >/run/systemd/resolve/other.conf
+        ln -sf /var/run/systemd/resolve/other.conf /etc/resolv.conf`);
+      expect(await fetchIn('www.test/address')).toBe(laptop.publicAddress);
     });
 
     it('follows the laptop to a network with another address and name server', async () => {

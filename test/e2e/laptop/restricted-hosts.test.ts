@@ -46,6 +46,36 @@ describe('a local cluster', needs(...worldPrerequisites), () => {
     );
   });
 
+  it('is not created with a kubeconfig that cannot be written, and is deleted despite one', async () => {
+    const { user } = await world.add('kubeconfig', 'home');
+    await expect(user.sh('KUBECONFIG=/etc/kubernetes/admin.conf gantry up')).rejects.toThrow('--kubeconfig');
+    await user.sh('test ! -e .gantry/dev; gantry up --nodes 0; chmod a-w .kube');
+    expect(await user.sh('gantry down 2>&1; test ! -e .gantry/dev')).toContain('cannot remove the context');
+  });
+
+  it("serves a tenant's Ingress at the printed URL, from a home behind a link and with a strict umask", async () => {
+    const { user } = await world.add('linked', 'home');
+    user.variables['GANTRY_HOME'] = '/home/user/link/g';
+    const output = await user.sh(`mkdir real; ln -s real link; umask 077; gantry up --nodes 1 --timeout 3m
+      kubectl create deployment web --image=busybox --dry-run=client -o yaml -- httpd -f -h /etc |
+        sed 's/resources: {}/imagePullPolicy: Never/' >web.yaml
+      gantry up -f web.yaml; kubectl create namespace team; kubectl -n team create -f web.yaml
+      kubectl -n team create rolebinding edit --clusterrole=edit --user=tenant; gantry kubeconfig tenant >tenant`);
+    expect(output).toContain('deployment.apps/web may still be starting');
+    const [expose, url] = [
+      'gantry expose deployment/web --port 80 --host a.localhost',
+      'http://a.localhost:20080',
+    ];
+    expect(await user.sh(`KUBECONFIG=tenant ${expose} -n team`)).toContain(url);
+    await eventually('the Ingress answers', () => user.sh(`curl -fsS ${url}/hostname`));
+    await user.sh(expose);
+    await eventually('only the first Ingress has the URL', async () => {
+      const status = await user.sh('gantry status');
+      return /team +ingress/.test(status) && !/default +ingress/.test(status);
+    });
+    await user.sh('gantry down');
+  });
+
   it("without root, has etcd and node pools, and keeps other users' files after all its processes died", async () => {
     const { root, user } = await world.add('rootless', 'home');
     await user.write({
