@@ -4,6 +4,7 @@
  * optional.
  */
 
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 // The extension of TaskMeta below works only if the type checker has loaded Vitest first.
@@ -44,7 +45,8 @@ export const linux: Prerequisite = {
   reason: 'this system is not Linux',
 };
 
+/** The root of an ordinary container can neither mount nor create namespaces. */
 export const root: Prerequisite = {
-  isMet: process.getuid?.() === 0,
-  reason: 'the tests do not run as root',
+  isMet: process.getuid?.() === 0 && spawnSync('unshare', ['--mount', 'true']).status === 0,
+  reason: 'the tests do not run as root, or may not mount',
 };

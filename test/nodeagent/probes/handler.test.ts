@@ -6,6 +6,7 @@ import type { Handler } from '../../../api/kinds/tasks/task-probes.ts';
 import { systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { maxResponseBytes, runHandler, type TaskAddress } from '../../../nodeagent/probes/handler.ts';
 import { container } from '../../kit/nodeagent-objects.ts';
+import { root } from '../../kit/prerequisites.ts';
 
 describe('runHandler', () => {
   let server: Server;
@@ -119,7 +120,7 @@ describe('runHandler', () => {
     expect(seen).toEqual(['sh -c ok $(WORD) $(date) $$ $WORD']);
   });
 
-  const networks = process.getuid?.() === 0 ? [undefined, '/proc/self/ns/net'] : [undefined];
+  const networks = root.isMet ? [undefined, '/proc/self/ns/net'] : [undefined];
   it.each(networks)('connects to an explicit host, from network namespace %s', async (network) => {
     const elsewhere = { address: '192.0.2.1', hostNetwork: false, network };
     const httpGet = { host: '127.0.0.1', port, path: '/good', scheme: 'HTTP' } as const;
