@@ -91,7 +91,7 @@ describe.each([
     const before = cluster.parts;
     const tasks = await cluster.json<Listed>('get', 'tasks');
     await cluster.up(...flags);
-    expect(cluster.parts).toEqual(before);
+    expect(cluster.parts).toEqual({ ...before, generation: before.generation! + 1 });
     expect((await cluster.json<Listed>('get', 'tasks')).items.map(({ metadata }) => metadata.uid)).toEqual(
       tasks.items.map(({ metadata }) => metadata.uid),
     );
