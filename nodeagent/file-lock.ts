@@ -15,7 +15,7 @@ export async function lockFile(path: string, signal: AbortSignal): Promise<Unloc
     let isHeld = false;
     try {
       await flock(file, signal);
-      // A holder deletes the file before it unlocks, and a lock on a deleted file excludes nobody.
+      // A holder deletes the file before it unlocks, and a lock on a deleted file excludes no other process.
       isHeld = (await stat(path).catch(undefinedIfCode('ENOENT')))?.ino === (await file.stat()).ino;
       if (isHeld) return () => rm(path, { force: true }).finally(() => file.close());
     } finally {

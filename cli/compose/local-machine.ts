@@ -62,18 +62,15 @@ export async function openedPorts(
   const states = await awaitHostPorts(home, ports, context);
   const failed = states.findIndex(({ problem }) => problem !== undefined);
   if (failed >= 0 && !context.signal.aborted) throw ports[failed]!.at.error(states[failed]!.problem!);
-  for (const [
-    index,
-    {
-      wanted: { hostPort },
-      port = hostPort,
-    },
-  ] of states.entries())
+  for (const [index, state] of states.entries()) {
+    const { hostPort } = state.wanted;
+    const { port = hostPort } = state;
     if (hostPort !== 0 && port !== hostPort)
       conversion.project.warn(
         ports[index]!.at,
         `port ${hostPort} needs root, so it is published on port ${port}`,
       );
+  }
   return states;
 }
 

@@ -7,7 +7,7 @@ import type { Socket } from 'node:dgram';
 import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { ComponentsRecord } from '../supervisor.ts';
-import type { ClusterRecord } from './cluster-home.ts';
+import { type ClusterRecord, controlPlanePorts } from './cluster-home.ts';
 import { hostPortsComponent } from './host-ports/port-states.ts';
 
 export class PortReservations {
@@ -34,18 +34,12 @@ export class PortReservations {
  * Returns the ports that the cluster uses in the host network namespace. These ports could conflict with
  * those of other clusters on this machine.
  */
-export function machinePorts({
-  apiPort,
-  schedulerMetricsPort,
-  mesosPort,
-  etcd,
-  nodes,
-}: ClusterRecord): number[] {
+export function machinePorts(record: ClusterRecord): number[] {
+  const { schedulerMetricsPort, mesosPort, nodes } = record;
   return [
-    apiPort,
+    ...controlPlanePorts(record),
     schedulerMetricsPort,
     mesosPort,
-    ...etcd.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]),
     ...nodes.map(({ networkNamespace, port }) => (networkNamespace === undefined ? port : undefined)),
   ].filter((port) => port !== undefined);
 }
