@@ -199,7 +199,7 @@ const rows = {
   shareProxy: optional(
     '--share-proxy <tasks>',
     read.oneOf('auto', 'none', 'builds', 'all'),
-    "which tasks get the agent's proxy variables, including a password: none, builds for builders and deployers, all, or auto, which is builds unless the proxy's URL has a login (default: auto)",
+    "which tasks get the agent's proxy variables, including a password: none, builds for builders and deployers, all, or auto, which is builds unless the proxy's URL has a login (default: none)",
   ),
   hostRoot: optional(
     '--host-root <dir>',

@@ -127,7 +127,7 @@ function serverPrograms(home: MachineHome, machine: MachineRecord): ComponentPro
 
 export function nodeProgram(home: MachineHome, machine: MachineRecord, isRoot: boolean): ComponentProgram {
   const { cluster, name, server, agent } = machine;
-  return agentProgram({
+  const plan = {
     cluster,
     name,
     addresses: allAddresses(machine),
@@ -143,5 +143,6 @@ export function nodeProgram(home: MachineHome, machine: MachineRecord, isRoot: b
     taskCidr: isRoot ? 'auto' : undefined,
     ownsNetwork: isRoot,
     userFlags: agent?.flags ?? [],
-  });
+  };
+  return agentProgram(plan, { 'share-proxy': agent?.sharesProxy && 'auto' });
 }

@@ -87,6 +87,8 @@ export interface AgentRecord {
   driver: Driver;
   /** Extra node agent flags without the leading dashes, such as `cpu-policy=static`. */
   flags: string[];
+  /** Unset on a machine of an earlier version, whose builders and deployers keep connecting without the proxy. */
+  sharesProxy?: true;
 }
 
 export interface MachineDirectories {

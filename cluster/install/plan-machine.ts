@@ -162,9 +162,10 @@ function planMachine(
       'Conflict',
       `this machine is already named ${known.name}; run 'gantry leave' before changing its name`,
     );
-  const agent = {
+  const agent: AgentRecord = {
     driver: options.driver ?? known?.agent?.driver ?? 'auto',
     flags: options.agentFlag ?? known?.agent?.flags ?? [],
+    ...(!known?.agent || known.agent.sharesProxy ? { sharesProxy: true } : {}),
   };
   const given = options.address?.split(',').map((each) => canonicalAddress(each.trim()));
   const wanted = given ?? (known && allAddresses(known));

@@ -238,7 +238,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     }),
     bootId: bootId(),
     programs,
-    outbound: { variables: outboundVariables(), shareProxy: flags.shareProxy ?? 'auto' },
+    outbound: { variables: outboundVariables(), shareProxy: flags.shareProxy ?? 'none' },
     baseImages: new BaseImageSockets(),
     uploads: new UploadSource(client, clock),
     fetchCaches: new FetchCaches({ rootDirectory, client, clock }),

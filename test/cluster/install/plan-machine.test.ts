@@ -31,7 +31,7 @@ describe('a server', () => {
       name: 'alpha',
       address: '10.0.0.10',
       server: { port: 6443, store: 'embedded:/var/lib/gantry/store', names: [] },
-      agent: { driver: 'auto', flags: [] },
+      agent: { driver: 'auto', flags: [], sharesProxy: true },
     });
   });
 
@@ -51,6 +51,18 @@ describe('a server', () => {
     expect(() => planServer(undefined, options, { home, facts: { ...facts, hostName: '(none)' } })).toThrow(
       'the host name "(none)" does not give a valid node name; choose one with --node-name',
     );
+  });
+
+  it('that an earlier version installed shares its proxy only on request', () => {
+    const earlier: MachineRecord = { ...plan(), agent: { driver: 'auto', flags: [] } };
+    const machines = [
+      plan(),
+      earlier,
+      plan({}, earlier),
+      plan({ agentFlag: ['share-proxy=builds'] }, earlier),
+    ];
+    const settings = machines.map((machine) => parseFlags(nodeProgram(home, machine, true).args).shareProxy);
+    expect(settings).toEqual(['auto', undefined, undefined, 'builds']);
   });
 
   it('keeps saved settings for flags that are not repeated', () => {
