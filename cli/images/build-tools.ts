@@ -1,9 +1,10 @@
 /** Chooses where builds run, and installs the programs that they need on their first use. */
 import { existsSync, readFileSync } from 'node:fs';
-import { homedir, userInfo } from 'node:os';
+import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
+import { idMaps, ownAccount } from '../../cluster/local/rootless/subordinate-ids.ts';
 import { ownEngines, systemPath } from '../../lib/engines.ts';
 import { tryOrUndefined } from '../../lib/errors.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -130,11 +131,7 @@ function canMount(): boolean {
 
 /** Without a range of user IDs, buildah cannot unpack an image whose files have several owners. */
 function hasSubordinateIds(): boolean {
-  const user = tryOrUndefined(() => userInfo());
-  const owners = textOf('/etc/subuid')
-    .split('\n')
-    .map((line) => line.split(':')[0]);
-  return user !== undefined && (owners.includes(user.username) || owners.includes(String(user.uid)));
+  return tryOrUndefined(() => idMaps(ownAccount())) !== undefined;
 }
 
 function textOf(path: string): string {

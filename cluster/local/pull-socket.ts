@@ -10,10 +10,10 @@
  * Invariant: only the cluster's owner can open the socket, and no login is written to a file or a log.
  */
 import { once } from 'node:events';
-import { chmod, mkdir, open, rm } from 'node:fs/promises';
+import { chmod, mkdir, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { Socket } from 'node:net';
-import { basename, dirname, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { type Duplex, pipeline } from 'node:stream';
 import { isRegistryHost } from '../../api/kinds/tasks/image-reference.ts';
 import { matchesHost } from '../../api/registry/host-pattern.ts';
@@ -21,6 +21,7 @@ import { isLoopback } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';
+import { shortSocketAddress } from '../../lib/socket-path.ts';
 import { connectTcp, type UserLogins } from '../../nodeagent/images/registry/supervisor-client.ts';
 import { userLogins } from '../../nodeagent/images/registry/user-logins.ts';
 import { answerNameRequest } from './outbound/name-requests.ts';
@@ -64,13 +65,12 @@ export async function servePullSocket(
     );
   });
   server.on('connect', ({ url = '' }, agent) => void relay(url, agent));
-  // Listen through a handle of the directory, because a socket's path is limited to 107 bytes.
-  const directory = await open(dirname(path));
-  await once(server.listen(`/proc/self/fd/${directory.fd}/${basename(path)}`), 'listening');
+  const { address, release } = await shortSocketAddress(path);
+  await once(server.listen(address), 'listening');
   return () => {
     closed.abort();
     server.close();
-    return directory.close();
+    return release();
   };
 }
 

@@ -10,12 +10,13 @@
 import { once } from 'node:events';
 import { mkdir, open, rm } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { normalReference } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { undefinedIfCode } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { shortSocketAddress } from '../../lib/socket-path.ts';
 import { lookUpImageName } from '../images/image-names.ts';
 import type { ImagePuller, ImageRequest } from '../images/image-puller.ts';
 import { blobPath, blobsOf } from '../images/image-store.ts';
@@ -40,13 +41,12 @@ export class BaseImageSockets {
     const server = createServer((request, response) => void requests.answer(request, response)).unref();
     server.maxConnections = maxRequests;
     server.on('connection', (socket) => socket.unref()).on('error', () => {});
-    const directory = await open(dirname(path));
+    const { address, release } = await shortSocketAddress(path);
     this.#closers.set(builder.owner, async () => {
       server.close().closeAllConnections();
-      await directory.close();
+      await release();
     });
-    // The address of a socket has at most 107 bytes, which the path of a task's directory exceeds.
-    await once(server.listen(`/proc/self/fd/${directory.fd}/${basename(path)}`), 'listening');
+    await once(server.listen(address), 'listening');
   }
 
   async close(owner: string): Promise<void> {

@@ -13,6 +13,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
 import { withRealParent } from '../mounts.ts';
+import { namespaceRestrictions } from './namespace-restrictions.ts';
 import { configJson, defaultSecurity } from './oci/config-json.ts';
 import type { Mount } from './oci/device-edits.ts';
 import { type PrepareExec, runtimeExec } from './oci/exec-command-line.ts';
@@ -148,24 +149,7 @@ export async function rootlessProblem(directory: string): Promise<string | undef
   const { exitCode, stderr } = await tryCommand('unshare', [...ownNamespaces, 'sh', '-c', tries, place]);
   await rm(place, { recursive: true, force: true });
   if (exitCode === 0) return undefined;
-  return `user namespaces cannot be used: ${stderr.trim()}${await userNamespaceAdvice()}`;
-}
-
-/** The kernel settings that deny user namespaces to ordinary users. Ubuntu 24.04 turns the first one on. */
-const restrictions = [
-  { setting: 'kernel.apparmor_restrict_unprivileged_userns', denies: '1', allows: '0' },
-  { setting: 'kernel.unprivileged_userns_clone', denies: '0', allows: '1' },
-  { setting: 'user.max_user_namespaces', denies: '0', allows: '16384' },
-];
-
-/** Returns the end of a message that names the setting at fault, or nothing. `unshare` reports only an error code. */
-export async function userNamespaceAdvice(directory = '/proc/sys'): Promise<string> {
-  for (const { setting, denies, allows } of restrictions) {
-    const value = await readFile(join(directory, ...setting.split('.')), 'utf8').catch(() => '');
-    if (value.trim() === denies)
-      return `; ${setting} is ${denies}, so run Gantry as root, or allow them for all users with 'echo ${setting}=${allows} | sudo tee /etc/sysctl.d/90-gantry-userns.conf && sudo sysctl --system' and restart the cluster`;
-  }
-  return '';
+  return [`user namespaces cannot be used: ${stderr.trim()}`, ...namespaceRestrictions()].join('; ');
 }
 
 function refused(why: string): ContainerStartFailure {

@@ -1,26 +1,18 @@
 /** Checks whether the machine lets an ordinary user run a cluster in a user namespace. */
-import { readFileSync } from 'node:fs';
-import { messageOf, tryOrUndefined } from '../../../lib/errors.ts';
+
+import { messageOf } from '../../../lib/errors.ts';
 import { tryCommand } from '../../../nodeagent/command.ts';
+import { namespaceRestrictions } from '../../../nodeagent/runtime/namespace-restrictions.ts';
 import { packagesScript } from '../../host/system-packages.ts';
 import { runIn } from '../network.ts';
 import { enterHolder, startNewHolder } from './holder.ts';
 import { idMaps, ownAccount } from './subordinate-ids.ts';
 
-/** The kernel settings with which distributions restrict user namespaces. */
-const restrictions = [
-  { name: 'kernel.apparmor_restrict_unprivileged_userns', forbids: '1', allows: '0' },
-  { name: 'kernel.unprivileged_userns_clone', forbids: '0', allows: '1' },
-  { name: 'user.max_user_namespaces', forbids: '0', allows: '15000' },
-  { name: 'user.max_net_namespaces', forbids: '0', allows: '15000' },
-  { name: 'user.max_mnt_namespaces', forbids: '0', allows: '15000' },
-];
-
 /** Returns everything that stands in the way, each with the command that removes it, so that one round fixes all. */
 export async function rootlessProblems(): Promise<string[]> {
   const [packages, failure] = await Promise.all([missingPackages(), tryNamespaces().catch(messageOf)]);
   if (failure === undefined) return packages;
-  const causes = [...packages, ...missingIds(), ...activeRestrictions()];
+  const causes = [...packages, ...missingIds(), ...namespaceRestrictions()];
   return causes.length > 0 ? causes : [`this machine does not allow user namespaces (${failure})`];
 }
 
@@ -52,15 +44,4 @@ function missingIds(): string[] {
   } catch (error) {
     return [messageOf(error)];
   }
-}
-
-function activeRestrictions(): string[] {
-  const settingOf = (name: string): string | undefined =>
-    tryOrUndefined(() => readFileSync(`/proc/sys/${name.replace('.', '/')}`, 'utf8').trim());
-  return restrictions
-    .filter(({ name, forbids }) => settingOf(name) === forbids)
-    .map(
-      ({ name, allows }) =>
-        `the kernel restricts namespaces; run: echo ${name}=${allows} | sudo tee -a /etc/sysctl.d/90-gantry.conf && sudo sysctl --system`,
-    );
 }

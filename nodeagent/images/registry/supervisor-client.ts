@@ -3,15 +3,14 @@
  * the machine's name servers, and registries on its localhost. cluster/local/pull-socket.ts is the server.
  */
 import { once } from 'node:events';
-import { open } from 'node:fs/promises';
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { basename, dirname } from 'node:path';
 import type { Credential } from '../../../api/registry/credentials.ts';
 import { hostAndPort } from '../../../lib/ip-address.ts';
 import { connectOptions } from '../../../lib/outbound/connect-options.ts';
 import type { Endpoint } from '../../../lib/outbound/route.ts';
 import { readAll } from '../../../lib/read-all.ts';
+import { shortSocketAddress } from '../../../lib/socket-path.ts';
 import type { Transport } from '../../dns/forwarder.ts';
 
 export interface UserLogins {
@@ -89,13 +88,12 @@ async function openRelay(socketPath: string, { host, port }: Endpoint): Promise<
 }
 
 async function connectTo(socketPath: string): Promise<Socket> {
-  // Connect through a handle of the directory, because a socket's path is limited to 107 bytes.
-  const directory = await open(dirname(socketPath));
+  const { address, release } = await shortSocketAddress(socketPath);
   try {
-    const socket = connect(`/proc/self/fd/${directory.fd}/${basename(socketPath)}`).on('error', () => {});
+    const socket = connect(address).on('error', () => {});
     await once(socket, 'connect');
     return socket.setTimeout(timeoutMs, () => socket.destroy());
   } finally {
-    await directory.close();
+    await release();
   }
 }
