@@ -27,7 +27,7 @@ export const guestLauncher = join(import.meta.dirname, 'launch-guest.sh');
 export function bootGuest(
   scratch: string,
   script: string,
-  { memory, timeout }: { memory: string; timeout: number },
+  { memory, timeout, kernel = 'linux.uml' }: { memory: string; timeout: number; kernel?: string },
 ): ResultPromise {
   const init = join(scratch, 'init.sh');
   writeFileSync(init, `${preamble}\n${script}\nhalt -f\n`, { mode: 0o755 });
@@ -42,7 +42,7 @@ export function bootGuest(
     timeout,
     env: { TMPDIR: '/dev/shm', ...preloadFor(scratch) },
   } as const;
-  return execa('sh', [guestLauncher, 'linux.uml', ...flags, ...consoles], options);
+  return execa('sh', [guestLauncher, kernel, ...flags, ...consoles], options);
 }
 
 /** On a processor with AMX, the guest's first process crashes without guest-registers.c. */

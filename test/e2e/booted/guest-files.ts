@@ -10,26 +10,22 @@ import { sharedLibrariesOf } from '../../../nodeagent/shared-libraries.ts';
 import { withRegistries } from '../../kit/isolated-network.ts';
 import { root } from '../../structure/source-tree.ts';
 
-/** Returns the kernel and the root disk of a guest, and builds them on first use. */
-export async function guestImages(release: string): Promise<{ kernel: string; disk: string }> {
+/** Returns a file of the cache, which the script builds on first use. */
+async function builtOnce(name: string, script: string, ...args: string[]): Promise<string> {
   const images = process.env['GANTRY_GUEST_IMAGES'] ?? join(root, 'node_modules/.cache/guest-images');
-  const [kernel, disk] = [join(images, 'linux'), join(images, `${release}.img`)];
+  const file = join(images, name);
   mkdirSync(images, { recursive: true });
   // Several test files need the same files, and may run at once.
-  const build = (file: string, script: string, ...args: string[]) =>
-    withRegistries([
-      'flock',
-      `${file}.lock`,
-      'sh',
-      '-c',
-      '[ -e "$0" ] || sh "$@" "$0"',
-      file,
-      join(import.meta.dirname, script),
-      ...args,
-    ]);
-  if (!existsSync(kernel)) await build(kernel, 'build-kernel.sh');
-  if (!existsSync(disk)) await build(disk, 'build-image.sh', release);
-  return { kernel, disk };
+  const ifMissing = ['flock', `${file}.lock`, 'sh', '-c', '[ -e "$0" ] || sh "$@" "$0"', file] as const;
+  if (!existsSync(file)) await withRegistries([...ifMissing, join(import.meta.dirname, script), ...args]);
+  return file;
+}
+
+export const guestKernel = (): Promise<string> => builtOnce('linux', 'build-kernel.sh');
+
+/** Returns the kernel and the root disk of a guest. */
+export async function guestImages(release: string): Promise<{ kernel: string; disk: string }> {
+  return { kernel: await guestKernel(), disk: await builtOnce(`${release}.img`, 'build-image.sh', release) };
 }
 
 /** Returns the path of a disk with the files of a release, and an image. */

@@ -5,22 +5,16 @@
 set -eu
 [ $$ = 1 ] || { echo "user-session.sh: must be process 1 of a guest" >&2; exit 2; }
 mount -o remount,ro /
-modules=/run/modules/lib/modules
-mkdir -p $modules /run/etc/upper /run/etc/work /run/checkout /run/node
-ln -s "/usr/lib/uml/modules/$(uname -r)" $modules/
-modprobe -d /run/modules -a overlay bridge veth
+mkdir -p /run/etc/upper /run/etc/work /run/checkout /run/node
 mount -t overlay -o lowerdir=/etc,upperdir=/run/etc/upper,workdir=/run/etc/work overlay /etc
 mount --bind "$2" /run/checkout
 mount --bind "$3" /run/node
 # The shared directory is the only one of the host that the guest can write to.
 mount -t hostfs -o "$1" hostfs /mnt
-for directory in /var /home /etc/systemd/system /usr/local/bin; do mount -t tmpfs -o mode=755 tmpfs $directory; done
+# A node offers only the size of its file system to volumes, and a build needs two.
+for directory in /var /home /etc/systemd/system /usr/local/bin; do mount -t tmpfs -o mode=755,size=20g tmpfs $directory; done
 mount -t tmpfs tmpfs /tmp
 ln -s /run /var/run
-# This kernel has no nftables for IPv4. The guest's tasks use their node's network, and need no rules.
-printf '#!/bin/sh\necho %s\n' "'{\"nftables\": []}'" >/run/nft
-chmod 755 /run/nft
-mount --bind /run/nft /usr/sbin/nft
 # Each agent would otherwise spend minutes on searching the host's /usr.
 echo "{\"startedAtMs\": $(date +%s000), \"paths\": []}" >/run/gantry-private-files.json
 
