@@ -1,7 +1,7 @@
 /** A web service behind a Gateway and an Ingress on simulated machines, and a steady load for it. */
 import { once } from 'node:events';
 import { join } from 'node:path';
-import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
+import type { SeparateMachine } from '../../test/kit/world/separate-machine.ts';
 import type { RequestResult } from './steady-load.ts';
 
 export const gatewayAddress = '198.51.100.200';

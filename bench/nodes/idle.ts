@@ -6,7 +6,7 @@
  */
 import { parseArgs } from 'node:util';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { separateMachines } from '../../test/e2e/separate-machines.ts';
+import { separateMachines } from '../../test/kit/world/world.ts';
 import { childCpuSeconds, exactCpuSeconds, proportionalBytes, residentBytes } from '../kit/process-usage.ts';
 import type { Table } from '../kit/table.ts';
 

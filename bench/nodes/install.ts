@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { execa } from 'execa';
 import { archiveName, releaseArtifacts } from '../../test/e2e/release/artifacts.ts';
-import { separateMachines } from '../../test/e2e/separate-machines.ts';
+import { separateMachines } from '../../test/kit/world/world.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 async function secondsOf(work: () => Promise<unknown>): Promise<number> {

@@ -11,7 +11,7 @@ import { tryParseJson } from '../../lib/json.ts';
 import { poll } from '../../lib/poll.ts';
 import { type Random, seededRandom, shuffled } from '../../lib/random.ts';
 import type { Problem, ProblemList } from '../../operations/why/problems.ts';
-import type { SeparateMachine } from '../../test/e2e/separate-machines.ts';
+import type { SeparateMachine } from '../../test/kit/world/separate-machine.ts';
 import { residentBytes } from '../kit/process-usage.ts';
 import { faults } from '../kit/shop/faults.ts';
 import { memoryTrend } from '../kit/shop/memory-trend.ts';

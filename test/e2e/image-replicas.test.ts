@@ -5,8 +5,9 @@ import { isReplicatedClaim } from '../../api/kinds/images/registry-names.ts';
 import type { PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
 import { needs, root } from '../kit/prerequisites.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 import { type MachineRegistry, registryOf } from './machine-registry.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 describe('stored images', { ...needs(root), timeout: 300_000 }, () => {
   let machines: Record<'ir0' | 'ir1' | 'ir2' | 'ir3' | 'ir4', SeparateMachine>;

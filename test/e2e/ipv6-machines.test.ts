@@ -3,7 +3,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Node, Service, Task } from '../../api/kinds/resources.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;

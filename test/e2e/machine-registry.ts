@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
-import type { SeparateMachine } from './separate-machines.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
 
 export interface MachineRegistry {
   /** Stores busybox under the name in the namespace `default`, and returns its manifest's digest. */

@@ -10,7 +10,8 @@ import type { NodeMaintenance } from '../../api/kinds/resources.ts';
 import type { RequestResult } from '../../bench/kit/steady-load.ts';
 import { gatewayAddress, startLoad, webObjects } from '../../bench/kit/web-service.ts';
 import { eventually } from '../kit/eventually.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 
 const names = ['fleet1', 'fleet2', 'fleet3', 'fleet4'] as const;
 const url = `http://${gatewayAddress}/`;

@@ -6,7 +6,8 @@ import { apiAccessPath } from '../../api/kinds/names.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import type { Diagnosis } from '../../cluster/doctor/commands.ts';
 import { eventuallyPasses } from '../kit/eventually.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;

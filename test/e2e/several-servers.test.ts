@@ -7,7 +7,8 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventuallyPasses } from '../kit/eventually.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;

@@ -8,11 +8,12 @@ import { replicatedAnnotation } from '../../api/kinds/images/registry-names.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { eventually } from '../kit/eventually.ts';
 import { needs } from '../kit/prerequisites.ts';
+import type { SeparateMachine } from '../kit/world/separate-machine.ts';
+import { separateMachines } from '../kit/world/world.ts';
 import { root } from '../structure/source-tree.ts';
 import { registryOf } from './machine-registry.ts';
 import { hasHistory, previousRelease } from './previous-release.ts';
 import { copyBuildAs } from './renamed-build.ts';
-import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-release-'));
 let server: SeparateMachine;

@@ -5,8 +5,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { runCommand } from '../../nodeagent/command.ts';
 import { mountsBelow } from '../../nodeagent/volumes/task-directory.ts';
 import { eventually } from '../kit/eventually.ts';
+import { separateMachines } from '../kit/world/world.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { separateMachines } from './separate-machines.ts';
 import { podWith } from './volume-manifests.ts';
 
 function podWithClaim(name: string, spec: Record<string, unknown> = {}): object[] {

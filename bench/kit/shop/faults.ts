@@ -3,7 +3,7 @@
  * that Gantry should repair.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import type { SeparateMachine } from '../../../test/e2e/separate-machines.ts';
+import type { SeparateMachine } from '../../../test/kit/world/separate-machine.ts';
 import type { Shop } from './shop.ts';
 
 export interface FaultScope {

@@ -5,7 +5,8 @@
 import { copyFileSync, cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type SeparateMachine, separateMachines } from '../../../test/e2e/separate-machines.ts';
+import type { SeparateMachine } from '../../../test/kit/world/separate-machine.ts';
+import { separateMachines } from '../../../test/kit/world/world.ts';
 import { interruptible } from '../interruptible.ts';
 import { UsageError } from '../usage-error.ts';
 import { buildShopImages } from './images.ts';

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { poll } from '../../../lib/poll.ts';
-import type { SeparateMachine } from '../../../test/e2e/separate-machines.ts';
+import type { SeparateMachine } from '../../../test/kit/world/separate-machine.ts';
 import type { ShopCluster } from './shop-cluster.ts';
 
 export interface Visit {

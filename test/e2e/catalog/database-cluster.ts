@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { bootId } from '../../../nodeagent/node/machine.ts';
 import { eventually } from '../../kit/eventually.ts';
+import type { SeparateMachine } from '../../kit/world/separate-machine.ts';
+import { separateMachines } from '../../kit/world/world.ts';
 import { writeImage } from '../programs/image.ts';
-import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
 import { imageNameOf, images } from './images.ts';
 
 /** Each script runs the SQL in its first argument through the Service, with the credentials of the application. */

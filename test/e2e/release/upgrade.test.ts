@@ -8,8 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { succeeds } from '../../../lib/succeeds.ts';
 import { eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, root } from '../../kit/prerequisites.ts';
+import type { SeparateMachine } from '../../kit/world/separate-machine.ts';
+import { separateMachines } from '../../kit/world/world.ts';
 import { hasHistory, previousRelease } from '../previous-release.ts';
-import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
 import { archiveName, releaseArtifacts } from './artifacts.ts';
 
 const labels = { app: 'web' };

@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
-import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
+import type { SeparateMachine } from '../../kit/world/separate-machine.ts';
+import { separateMachines } from '../../kit/world/world.ts';
 import { listOf, podWithClaim, sharedClaim } from './objects.ts';
 
 const nodes = ['d1', 'd2', 'd3'] as const;

@@ -10,6 +10,7 @@ import { type Prerequisite, program, root } from '../prerequisites.ts';
 import { worldAuthority } from './cache.ts';
 import { Machine } from './machine.ts';
 import { type ConnectionKind, WorldNetwork } from './network.ts';
+import { SeparateMachine } from './separate-machine.ts';
 import { Servers } from './servers.ts';
 
 export const worldPrerequisites: Prerequisite[] = [
@@ -22,6 +23,7 @@ export class World {
   /** Holds the machines' files, and is removed with the world. */
   readonly directory: string;
   readonly #machines: Machine[] = [];
+  readonly #separateMachines: SeparateMachine[] = [];
   #servers: Servers | undefined;
 
   private constructor(directory: string) {
@@ -57,8 +59,17 @@ export class World {
     return machine;
   }
 
+  /** Adds a `lan` machine that shares the host's files and PIDs. */
+  async addSeparate(name: string): Promise<SeparateMachine> {
+    const machine = new SeparateMachine(name, await this.network.connect(name, 'lan'), this.directory);
+    this.#separateMachines.push(machine);
+    return machine;
+  }
+
   /** Deletes everything, whatever state the machines are in. */
   async remove(): Promise<void> {
+    for (const machine of this.#separateMachines.splice(0).reverse())
+      await machine.run('leave', '--force', '--timeout', '1s');
     await Promise.all(this.#machines.splice(0).map((machine) => machine.powerOff()));
     this.#servers?.stop();
     await this.network.remove();
@@ -72,4 +83,14 @@ export class World {
     this.#machines.push(machine);
     return machine;
   }
+}
+
+/** Creates a world that has only the named separate machines. */
+export async function separateMachines<Name extends string>(
+  ...names: readonly Name[]
+): Promise<{ machines: Record<Name, SeparateMachine>; remove: () => Promise<void> }> {
+  const world = await World.create();
+  const machines = {} as Record<Name, SeparateMachine>;
+  for (const name of names) machines[name] = await world.addSeparate(name);
+  return { machines, remove: () => world.remove() };
 }

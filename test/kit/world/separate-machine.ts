@@ -1,19 +1,18 @@
 /**
- * Machines on the shared link of a world, for tests of `gantry server` and `gantry join`. Unlike those of `World.add`,
- * they keep the host's files and PIDs, so that a test can read their state and signal their components. They also share
- * the host's cgroups, so no two test files may use the same node name (test/structure/node-names.test.ts).
+ * A machine of a world that has only its own network. It keeps the host's files and PIDs, so that a test can read its
+ * state and signal its components. It also shares the host's cgroups, so no two test files may use the same node name
+ * (test/structure/node-names.test.ts).
  */
 
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { localShellWord } from '../../lib/platform.ts';
-import { taskBridge } from '../../nodeagent/network/service-table.ts';
-import { type Connection, lanSubnet } from '../kit/world/network.ts';
-import { World } from '../kit/world/world.ts';
-import { builtCommand } from './built-command.ts';
-import type { CommandResult } from './local-cluster.ts';
+import { localShellWord } from '../../../lib/platform.ts';
+import { taskBridge } from '../../../nodeagent/network/service-table.ts';
+import { builtCommand } from '../../e2e/built-command.ts';
+import type { CommandResult } from '../../e2e/local-cluster.ts';
+import { type Connection, lanSubnet } from './network.ts';
 
 export class SeparateMachine {
   /** Additional environment variables for `gantry` commands. */
@@ -35,6 +34,7 @@ export class SeparateMachine {
     this.ipv6Address = ipv6Address!;
     this.directory = join(scratch, name);
     this.#namespace = namespace;
+    mkdirSync(this.directory);
   }
 
   /**
@@ -221,30 +221,6 @@ mount --bind "$0/boot-id" /proc/sys/kernel/random/boot_id; exec "$@"`;
       ...directories.filter(existsSync),
     ];
   }
-}
-
-/**
- * Creates the machines and the link between them. `remove` deletes everything, whatever state the machines
- * are in.
- */
-export async function separateMachines<Names extends string>(
-  ...names: readonly Names[]
-): Promise<{ machines: Record<Names, SeparateMachine>; remove: () => Promise<void> }> {
-  const world = await World.create();
-  const entries: [Names, SeparateMachine][] = [];
-  for (const name of names) {
-    mkdirSync(join(world.directory, name));
-    entries.push([
-      name,
-      new SeparateMachine(name, await world.network.connect(name, 'lan'), world.directory),
-    ]);
-  }
-  const remove = async (): Promise<void> => {
-    for (const [, machine] of [...entries].reverse())
-      await machine.run('leave', '--force', '--timeout', '1s');
-    await world.remove();
-  };
-  return { machines: Object.fromEntries(entries) as Record<Names, SeparateMachine>, remove };
 }
 
 function readIfThere(file: string): string {
