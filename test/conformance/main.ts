@@ -1,6 +1,6 @@
 /**
  * Runs alongside the Kubernetes 1.20 conformance suite and provides two things that the suite assumes (see
- * CONTRIBUTING.md): namespaces without Pod Security enforcement, which the suite predates, and a token Secret
+ * test/README.md): namespaces without Pod Security enforcement, which the suite predates, and a token Secret
  * for each service account, as Kubernetes created until 1.24.
  */
 import {

@@ -1,4 +1,4 @@
-/** `npm run simulate`: runs seeds or scenario files. CONTRIBUTING.md describes the arguments. */
+/** `npm run simulate`: runs seeds or scenario files. test/README.md describes the arguments. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';

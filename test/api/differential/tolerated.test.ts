@@ -11,7 +11,7 @@ it('the manual has the current list', async () => {
 
 <!-- Generated from test/api/differential/tolerated.ts. Do not edit. -->
 
-A [test](../../CONTRIBUTING.md#comparison-with-kube-apiserver) generates valid and invalid objects of each kind from
+A [test](../../test/README.md#comparison-with-kube-apiserver) generates valid and invalid objects of each kind from
 the OpenAPI schema of kube-apiserver 1.34. It sends them to both servers, and compares their responses to creates,
 updates, patches, lists, watches and deletions. It tolerates these differences. For differences in what happens to
 an object afterwards, see [Differences from Kubernetes](kubernetes-differences.md).

@@ -1,5 +1,5 @@
 /**
- * The public servers of a world, which CONTRIBUTING.md lists. dnsmasq, nginx, docker-registry and Tinyproxy run on a
+ * The public servers of a world, which test/README.md lists. dnsmasq, nginx, docker-registry and Tinyproxy run on a
  * machine of their own. nginx passes the requests for tokens, Git and npm to the test's process.
  */
 import { once } from 'node:events';
