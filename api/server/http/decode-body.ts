@@ -11,23 +11,14 @@
  */
 
 import { isUtf8 } from 'node:buffer';
+import { InputBudget, InputLimitError, objectLimits } from '../../../lib/bounded-reader.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { markIntegers } from '../../meta/exact-integers.ts';
 
 export const maxBodyBytes = 3 * 1024 * 1024;
-export const maxDepth = 64;
-/**
- * The maximum number of JSON values in a request body. A body within the size limit could still hold millions
- * of tiny values, and parsing them would block the event loop.
- */
-const maxValues = 200_000;
-/** The maximum number of object fields in a body. Field names cost more to parse than values. */
-const maxMembers = 50_000;
+export const maxDepth = objectLimits.depth;
 /** The maximum number of duplicate fields that are reported for one body. */
 export const maxDuplicates = 20;
-
-const [quote, backslash, openBrace, closeBrace, openBracket, closeBracket, colon, comma] =
-  Buffer.from('"\\{}[]:,');
 
 /**
  * Decodes a JSON request body into an object, or an array in the case of a JSON patch. Throws ApiError
@@ -59,11 +50,11 @@ function inspected(
       'RequestEntityTooLarge',
       `the request body is over the limit of ${maxBodyBytes} bytes`,
     );
-  const members = scan(body);
+  const members = withinBodyLimits(() => new InputBudget().countJson(body));
   const text = decodeUtf8(body);
   const value = parse(text);
   if (typeof value !== 'object' || value === null) throw malformed('it must be a JSON object');
-  // Detect duplicate keys by comparing two field counts. `scan` counted every field in the raw text, but
+  // Detect duplicate keys by comparing two field counts. The budget counted every field in the raw text, but
   // JSON.parse keeps only one field per key. The counts therefore differ if a key is repeated.
   const inspection = new Inspection(text);
   if (inspection.members(value) !== members)
@@ -84,39 +75,13 @@ function malformed(problem: string): ApiError {
   return new ApiError('BadRequest', `invalid request body: ${problem}`);
 }
 
-/**
- * Checks a raw JSON body before it is parsed, in one pass over the bytes. Throws if the JSON is nested too
- * deeply or has too many elements. Returns the number of `"key": value` pairs at all depths, which the caller
- * uses to detect duplicate keys.
- */
-function scan(body: Buffer): number {
-  let depth = 0;
-  let members = 0;
-  let values = 0;
-  for (let at = 0; at < body.length; at++) {
-    const byte = body[at];
-    if (byte === quote) at = endOfString(body, at);
-    else if (byte === colon) members++;
-    else if (byte === comma) values++;
-    else if (byte === openBrace || byte === openBracket) {
-      values++;
-      if (++depth > maxDepth) throw malformed(`it is nested deeper than ${maxDepth} levels`);
-    } else if (byte === closeBrace || byte === closeBracket) depth--;
+/** Runs `read`, and reports a limit that it exceeds as ApiError BadRequest. */
+export function withinBodyLimits<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof InputLimitError ? malformed(error.message) : error;
   }
-  if (values > maxValues)
-    throw malformed(`it has more than ${maxValues} values, counting all fields and list items`);
-  if (members > maxMembers) throw malformed(`it has more than ${maxMembers} fields`);
-  return members;
-}
-
-/**
- * Returns the index of the closing quote of the JSON string that begins at `start`, or the end of the body if
- * the string is unterminated.
- */
-function endOfString(body: Buffer, start: number): number {
-  let at = start + 1;
-  while (at < body.length && body[at] !== quote) at += body[at] === backslash ? 2 : 1;
-  return at;
 }
 
 function decodeUtf8(body: Buffer): string {

@@ -7,13 +7,15 @@
  * message fields. Unknown fields are rejected, so that no data is silently dropped.
  */
 
+import { isUtf8 } from 'node:buffer';
+import { InputBudget, objectLimits } from '../../../lib/bounded-reader.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import type { JsonObject } from '../../../lib/json.ts';
 import type { FieldRule, ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { exactInteger } from '../../meta/exact-integers.ts';
 import { type ReadField, readMessage } from '../../meta/protobuf-wire.ts';
-import { decodeExactJson, maxDepth, requireBoundedDepth } from '../http/decode-body.ts';
+import { decodeExactJson, maxDepth, requireBoundedDepth, withinBodyLimits } from '../http/decode-body.ts';
 import { unionJson, unions } from './definition-messages.ts';
 import { messageNameOf, protobufPrefix, schema } from './message-table.ts';
 import { type TimeType, timeText } from './times.ts';
@@ -25,6 +27,16 @@ export const protobufMediaType = 'application/vnd.kubernetes.protobuf';
  * deleted.
  */
 const deleteOptions = 'DeleteOptions';
+
+/** Go also encodes unset fields, so a body has more values than the object that it stands for. */
+const encodedLimits = { ...objectLimits, values: 2 * objectLimits.values };
+
+/** The state that all messages of one body share. */
+interface Reading {
+  depth: number;
+  decoded: InputBudget;
+  encoded: InputBudget;
+}
 
 /**
  * Decodes a protobuf body to the equivalent JSON object. Throws ApiError BadRequest or UnsupportedMediaType.
@@ -43,7 +55,9 @@ export function decodeProtobuf(body: Buffer): JsonObject {
       `a ${apiVersion.slice(0, 200)} ${kind.slice(0, 200)} cannot be sent as ${protobufMediaType} - accepted media types include: application/json`,
     );
   }
-  const object = { apiVersion, kind, ...objectFrom(message, bytesAt(envelope, 2), 0) };
+  const reading = { depth: 0, decoded: new InputBudget(), encoded: new InputBudget(encodedLimits) };
+  const fields = withinBodyLimits(() => objectFrom(message, bytesAt(envelope, 2), reading));
+  const object = { apiVersion, kind, ...fields };
   requireBoundedDepth(object);
   return object;
 }
@@ -53,17 +67,24 @@ function bytesAt(fields: readonly ReadField[], number: number): Buffer {
   return Buffer.isBuffer(value) ? value : Buffer.alloc(0);
 }
 
-function objectFrom(message: string, bytes: Buffer, depth: number): JsonObject {
+function fieldsOf(message: bigint | Buffer, { encoded }: Reading): ReadField[] {
+  const fields = readMessage(requireBytes(message));
+  encoded.count(fields.length);
+  return fields;
+}
+
+function objectFrom(message: string, bytes: Buffer, reading: Reading): JsonObject {
   // The schemas in a CustomResourceDefinition can nest without end. A level of JSON takes at most two messages.
-  if (depth > 2 * maxDepth)
+  if (++reading.depth > 2 * maxDepth)
     throw new ApiError('BadRequest', 'the protobuf request body is nested too deeply');
   const object: JsonObject = {};
-  for (const { number, value } of readMessage(bytes)) {
+  for (const { number, value } of fieldsOf(bytes, reading)) {
     const rule = schema.get(message)?.get(number);
-    if (rule) addField(object, rule, value, depth + 1);
+    if (rule) addField(object, rule, value, reading);
     // Ignore unknown fields that are empty, because Go encodes an unset struct as an empty message.
     else if (value.toString() !== '') throw unknownField(message, number);
   }
+  reading.depth--;
   return object;
 }
 
@@ -78,18 +99,21 @@ function addField(
   object: JsonObject,
   { name, type, form, isZeroUnset }: FieldRule,
   value: bigint | Buffer,
-  depth: number,
+  reading: Reading,
 ): void {
   if (form === 'ignored') return;
   if (form === 'map') {
-    addEntry(object, name, mapEntry(type, value, depth));
+    reading.decoded.count(1, 1);
+    addEntry(object, name, mapEntry(type, value, reading));
     return;
   }
-  const json = jsonValue(type, value, depth);
+  const json = jsonValue(type, value, reading);
+  // Skip empty values, because Go clients encode an unset string as '' and an unset time as an empty message.
+  if (form !== 'list' && (json === undefined || (isZeroUnset && !json))) return;
+  reading.decoded.count(1, form === 'list' || form === 'inlined' ? 0 : 1);
   if (form === 'inlined') Object.assign(object, json);
   else if (form === 'list') listAt(object, name).push(json);
-  // Skip empty values, because Go clients encode an unset string as '' and an unset time as an empty message.
-  else if (json !== undefined && !(isZeroUnset && !json)) object[name] = json;
+  else object[name] = json;
 }
 
 function listAt(object: JsonObject, name: string): unknown[] {
@@ -97,14 +121,17 @@ function listAt(object: JsonObject, name: string): unknown[] {
   return object[name] as unknown[];
 }
 
-function jsonValue(type: string, value: bigint | Buffer, depth: number): unknown {
-  if (unions.has(type)) return unionJson(objectFrom(type, requireBytes(value), depth));
-  if (schema.has(type)) return objectFrom(type, requireBytes(value), depth);
+function jsonValue(type: string, value: bigint | Buffer, reading: Reading): unknown {
+  if (unions.has(type)) return unionJson(objectFrom(type, requireBytes(value), reading));
+  if (schema.has(type)) return objectFrom(type, requireBytes(value), reading);
   switch (type as ScalarType) {
     case 'text':
       return textOf(requireBytes(value));
     case 'texts':
-      return readMessage(requireBytes(value)).map((item) => textOf(requireBytes(item.value)));
+      return fieldsOf(value, reading).map((item) => {
+        reading.decoded.count(1);
+        return textOf(requireBytes(item.value));
+      });
     case 'bytes':
       return requireBytes(value).toString('base64');
     case 'flag':
@@ -114,21 +141,21 @@ function jsonValue(type: string, value: bigint | Buffer, depth: number): unknown
     case 'float':
       return floatOf(requireBytes(value));
     case 'quantity':
-      return textOf(bytesAt(readMessage(requireBytes(value)), 1));
+      return textOf(bytesAt(fieldsOf(value, reading), 1));
     case 'json':
-      return jsonOf(bytesAt(readMessage(requireBytes(value)), 1));
+      return jsonOf(bytesAt(fieldsOf(value, reading), 1), reading);
     case 'time':
-      return timeOf(requireBytes(value), 'time');
+      return timeOf(fieldsOf(value, reading), 'time');
     case 'microTime':
-      return timeOf(requireBytes(value), 'microTime');
+      return timeOf(fieldsOf(value, reading), 'microTime');
     case 'intOrText':
-      return intOrTextOf(requireBytes(value));
+      return intOrTextOf(fieldsOf(value, reading));
   }
 }
 
-function mapEntry(type: string, value: bigint | Buffer, depth: number): [string, unknown] {
-  const fields = readMessage(requireBytes(value));
-  return [textOf(bytesAt(fields, 1)), jsonValue(type, bytesAt(fields, 2), depth)];
+function mapEntry(type: string, value: bigint | Buffer, reading: Reading): [string, unknown] {
+  const fields = fieldsOf(value, reading);
+  return [textOf(bytesAt(fields, 1)), jsonValue(type, bytesAt(fields, 2), reading)];
 }
 
 function addEntry(object: JsonObject, name: string, [key, value]: [string, unknown]): void {
@@ -153,16 +180,13 @@ function floatOf(bytes: Buffer): number {
 }
 
 function textOf(bytes: Buffer): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    throw new ApiError('BadRequest', 'the protobuf request body contains a string that is not UTF-8');
-  }
+  if (isUtf8(bytes)) return bytes.toString();
+  throw new ApiError('BadRequest', 'the protobuf request body contains a string that is not UTF-8');
 }
 
-/** Decodes embedded JSON within the same limits as a JSON body. */
-function jsonOf(bytes: Buffer): unknown {
+function jsonOf(bytes: Buffer, { decoded }: Reading): unknown {
   if (bytes.length === 0) return null;
+  decoded.countJson(bytes);
   try {
     // A body cannot be a single string or number, but an embedded value can.
     const values = decodeExactJson(Buffer.concat([Buffer.from('['), bytes, Buffer.from(']')])) as unknown[];
@@ -175,8 +199,7 @@ function jsonOf(bytes: Buffer): unknown {
 }
 
 /** Decodes an IntOrString (field 1: type, 0 for an integer or 1 for a string; 2: the integer; 3: the string). */
-function intOrTextOf(bytes: Buffer): number | string {
-  const fields = readMessage(bytes);
+function intOrTextOf(fields: readonly ReadField[]): number | string {
   const numberAt = (wanted: number): number =>
     Number(fields.find(({ number, value }) => number === wanted && typeof value === 'bigint')?.value ?? 0);
   const text = textOf(bytesAt(fields, 3));
@@ -184,8 +207,7 @@ function intOrTextOf(bytes: Buffer): number | string {
 }
 
 /** Decodes a Timestamp (field 1: seconds; 2: nanoseconds). Returns undefined if it is unset. */
-function timeOf(bytes: Buffer, type: TimeType): string | undefined {
-  const fields = readMessage(bytes);
+function timeOf(fields: readonly ReadField[], type: TimeType): string | undefined {
   const seconds = fields.find(({ number }) => number === 1)?.value;
   const nanos = fields.find(({ number }) => number === 2)?.value;
   if (typeof seconds !== 'bigint') return undefined;

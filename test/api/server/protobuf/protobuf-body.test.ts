@@ -47,6 +47,29 @@ test('the data of a ControllerRevision is decoded as embedded JSON', () => {
   expect(() => decodeProtobuf(revision(`${'['.repeat(5000)}${']'.repeat(5000)}`))).toThrow(/nested deeper/);
 });
 
+describe('the limits apply to the whole body', () => {
+  const repeated = (count: number, field: ProtobufField): Buffer =>
+    Buffer.concat(Array(count).fill(message([field])));
+  const pod = (containers: number, field: ProtobufField): Buffer =>
+    body('v1', 'Pod', [[2, repeated(containers, [2, repeated(30_000, field)])]]);
+
+  test('for the items of nested lists', () => {
+    expect(decodeProtobuf(pod(6, [4, '']))).toHaveProperty('spec.containers.5.args.length', 30_000);
+    expect(() => decodeProtobuf(pod(7, [4, '']))).toThrow('invalid request body: it has more than 200000');
+  });
+
+  test('for fields that are skipped', () => {
+    expect(() => decodeProtobuf(pod(14, [999, '']))).toThrow('more than 400000 values');
+  });
+
+  test('for embedded JSON', () => {
+    const managed = message([[7, message([[1, JSON.stringify(Array(90_000).fill(0))]])]]);
+    expect(() => decodeProtobuf(body('v1', 'Pod', [[1, repeated(3, [17, managed])]]))).toThrow(
+      '200000 values',
+    );
+  });
+});
+
 test('a pod is decoded completely, without the zero values that Go writes for unset fields', () => {
   const limits = message([
     [1, 'cpu'],
