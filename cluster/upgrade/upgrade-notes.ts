@@ -1,6 +1,6 @@
 /**
- * Selects the notes of docs/operations/upgrade-notes.md that apply to a cluster. CONTRIBUTING.md describes the
- * comments that say when a note applies. The page can come from a later build than this code, so a note is shown
+ * Selects the notes of docs/operations/upgrade-notes.md that apply to a cluster. Its comments say when
+ * (docs/contributing/manual.md). The page can come from a later build than this code, so a note is shown
  * whenever its condition cannot be understood or checked.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Lets the image builder run containers inside its own (design 0114). The builder may create user namespaces and mount
+ * Lets the image builder run containers inside its own (design 0080). The builder may create user namespaces and mount
  * file systems in them, and sees an unmasked /proc, without which the kernel refuses to mount another.
  *
  * Invariant: a container gets this only together with a user namespace, in which it has no privilege on the machine.

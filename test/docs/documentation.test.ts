@@ -35,8 +35,8 @@ it('the check finds many commands in the documents', () => {
   expect(documents.flatMap((document) => commandsIn(textOf(document))).length).toBeGreaterThan(30);
 });
 
-it('docs/benchmarks.md lists every benchmark', () => {
-  const list = textOf('docs/benchmarks.md').split('## Results')[0];
+it('bench/README.md lists every benchmark', () => {
+  const list = textOf('bench/README.md').split('\n## ')[0];
   expect(benchmarks.size).toBeGreaterThan(10);
   expect([...benchmarks.keys()].filter((name) => !list?.includes(`\`${name}\``))).toEqual([]);
 });

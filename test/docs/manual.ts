@@ -8,7 +8,12 @@ const markdownFilesIn = (folder: string, recursive: boolean): string[] =>
     .filter((file) => file.endsWith('.md'))
     .map((file) => join(folder, file));
 
-export const documents = [...markdownFilesIn('.', false), ...markdownFilesIn('docs', true), ...folderGuides];
+export const documents = [
+  ...markdownFilesIn('.', false),
+  ...markdownFilesIn('docs', true),
+  ...folderGuides,
+  ...['bench', 'release', 'test'].map((folder) => `${folder}/README.md`),
+];
 
 export interface CodeBlock {
   language: string;

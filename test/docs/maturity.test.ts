@@ -13,6 +13,7 @@ const guides = [
   'getting-started/tutorial-deploy',
   'catalog/examples',
   'workloads/argo-workflows',
+  'workloads/registry',
   'workloads/tilt',
   'scheduling/mixed-workloads',
   'operations/data-safety',
@@ -31,7 +32,9 @@ const features = [...textOf('docs/reference/maturity.md').matchAll(row)].map(
 const testFile = (name: string | undefined) => testFiles.find(({ path }) => path === `test/${name}.test.ts`);
 
 it('every page about a feature states the maturity that the reference gives it', () => {
-  const pages = documents.filter((page) => /^docs\/(?!design|examples|reference)[^/]+\//.test(page));
+  const pages = documents.filter((page) =>
+    /^docs\/(?!contributing|design|examples|reference)[^/]+\//.test(page),
+  );
   const markOf = (page: string) => /^# .+\n\n\[Maturity\]\(\S+\): (\w+)$/m.exec(textOf(page))?.[1];
   expect(
     Object.fromEntries(pages.filter((page) => !guides.includes(page)).map((page) => [page, markOf(page)])),

@@ -1,4 +1,4 @@
-/** What the client, the API server and the node agent know about a task that builds an image (design 0114). */
+/** What the client, the API server and the node agent know about a task that builds an image (design 0080). */
 
 /** The command of the builder, which nodes provide to containers without an image. */
 export const builderCommand = 'gantry-build';

@@ -1,4 +1,4 @@
-/** The ports of a local cluster's machine that lead to a Service (docs/design/0117). Pure functions. */
+/** The ports of a local cluster's machine that lead to a Service (docs/design/0079). Pure functions. */
 
 import { familyOf, hostAndPort } from '../../../lib/ip-address.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

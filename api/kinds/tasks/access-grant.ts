@@ -1,6 +1,6 @@
 /**
  * The access to a node that an administrator can grant to one job, in a namespace that does not allow it otherwise
- * (docs/design/0117). A grant is a list of entries such as `hostPath:/srv/media:ro`. Pure functions.
+ * (docs/design/0079). A grant is a list of entries such as `hostPath:/srv/media:ro`. Pure functions.
  */
 import { capabilityName } from './capabilities-and-signals.ts';
 import { isSafeSysctl } from './sysctls.ts';

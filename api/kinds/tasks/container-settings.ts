@@ -1,5 +1,5 @@
 /**
- * The settings of a Docker container that the Pod spec has no fields for (docs/design/0116). A user who may edit a task
+ * The settings of a Docker container that the Pod spec has no fields for (docs/design/0079). A user who may edit a task
  * can write them, so none of them grants access that the task's spec does not.
  */
 import { isJsonObject, tryParseJson } from '../../../lib/json.ts';

@@ -1,6 +1,6 @@
 /**
  * Guards the annotations with which an administrator gives one job access to its node, or one Service a port of a
- * local cluster's machine (docs/design/0117).
+ * local cluster's machine (docs/design/0079).
  *
  * Invariant: the tasks of a job get nothing beyond the list that an administrator wrote on that job.
  */

@@ -4,7 +4,7 @@
  *
  * Invariant: requests to docker-registry are built from checked parts, and name only repositories for which the
  * user was authorized. A version is recorded only after docker-registry has all of it, on two machines if the
- * cluster has them (docs/design/0115).
+ * cluster has them.
  */
 
 import { Readable } from 'node:stream';

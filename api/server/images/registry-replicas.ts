@@ -1,5 +1,5 @@
 /**
- * Reads the state of the registry's replicas from the watch cache (design 0115). A replica is a claim and a job of the
+ * Reads the state of the registry's replicas from the watch cache (design 0080). A replica is a claim and a job of the
  * same name, which runs docker-registry. Replicas know nothing of each other: the API servers copy between them.
  */
 import { imageRegistry, replicaNames } from '../../kinds/images/registry-names.ts';

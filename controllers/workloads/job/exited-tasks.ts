@@ -1,6 +1,6 @@
 /**
  * Keeps the tasks of a long-running job that have exited and that their restart rule does not restart, as with
- * `restart: "no"` in a Compose file (design 0116). Pure functions.
+ * `restart: "no"` in a Compose file (design 0079). Pure functions.
  *
  * Invariant: such a task holds its index until the template changes or the task is deleted.
  */

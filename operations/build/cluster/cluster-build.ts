@@ -1,4 +1,4 @@
-/** The client's side of a build in the cluster (design 0114). It needs neither Linux nor any program. */
+/** The client's side of a build in the cluster (design 0080). It needs neither Linux nor any program. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
