@@ -8,6 +8,7 @@ import { ConfigMap, Event, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, whyCell } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { walkOwnership } from '../../api/meta/owner-walk.ts';
 import { addToGroup } from '../../lib/group-by.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
@@ -36,8 +37,11 @@ export const tree: CommandFunction = async (context, args) => {
     const nowMs = clock.now();
     const readHealth = healthReader(session.client, nowMs);
     const rows: string[][] = [];
-    for (const { text, node } of root ? branches(root, { owned, before: '', beforeOwned: '' }) : [])
-      rows.push(node ? [text, ...cellsOf(node, await readHealth(node.object), nowMs)] : [text]);
+    if (root)
+      for (const { text, node } of walkOwnership<Line>({ text: root.name, node: root }, (line) =>
+        linesBelow(line, owned),
+      ))
+        rows.push(node ? [text, ...cellsOf(node, await readHealth(node.object), nowMs)] : [text]);
     io.out(printable(formatTable([header(['Name', 'Status', 'Age', 'Why']), ...rows]), io));
   });
 };
@@ -104,30 +108,23 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   return owned;
 }
 
-interface TreePosition {
-  owned: Owned;
-  /**
-   * The prefixes that draw the tree, made of indentation and branch characters. `before` is the prefix of
-   * this object's line. `beforeOwned` is the prefix of its dependents' lines.
-   */
-  before: string;
-  beforeOwned: string;
+interface Line {
+  text: string;
+  node?: TreeNode;
+  /** The indentation and branch characters that precede the lines of the object's dependents. */
+  indent?: string;
 }
 
-function* branches(
-  node: TreeNode,
-  { owned, before, beforeOwned }: TreePosition,
-): Generator<{ text: string; node?: TreeNode }> {
-  yield { text: `${before}${node.name}`, node };
-  const { uid = '' } = node.object.metadata;
+function linesBelow({ node, indent = '' }: Line, owned: Owned): Line[] {
+  const uid = node?.object.metadata.uid ?? '';
   const children = owned.get(uid) ?? [];
-  // Visit each owner only once, because owner references can form a cycle.
+  // An object has a line below each of its owners, also in a cycle, but only the first shows its dependents.
   owned.delete(uid);
-  for (const [index, child] of children.slice(0, maxShown).entries()) {
-    const isLast = index === children.length - 1;
-    const [corner, line] = isLast ? ['└─ ', '   '] : ['├─ ', '│  '];
-    const place = { owned, before: `${beforeOwned}${corner}`, beforeOwned: `${beforeOwned}${line}` };
-    yield* branches(child, place);
-  }
-  if (children.length > maxShown) yield { text: `${beforeOwned}└─ … and ${children.length - maxShown} more` };
+  const lines = children.slice(0, maxShown).map((child, index): Line => {
+    const [corner, bar] = index === children.length - 1 ? ['└─ ', '   '] : ['├─ ', '│  '];
+    return { text: `${indent}${corner}${child.name}`, node: child, indent: `${indent}${bar}` };
+  });
+  if (children.length > maxShown)
+    lines.push({ text: `${indent}└─ … and ${children.length - maxShown} more` });
+  return lines;
 }

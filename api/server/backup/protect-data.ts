@@ -24,6 +24,7 @@ import type {
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import { type AnyObject, type KubeObject, keyOf, type ObjectMeta } from '../../meta/object-meta.ts';
+import { walkOwnership } from '../../meta/owner-walk.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { isDoneDeleting } from '../objects/object-lifecycle.ts';
 import type { KeptObjects } from './kept-objects.ts';
@@ -120,12 +121,7 @@ function retainScaledClaims(plan: RestorePlan): void {
 
 /** Returns the chain of an object's controlling owners, nearest first. */
 function ownersOf(item: Item, now: RegistryState): Item[] {
-  const owners = new Set<Item>();
-  for (let next = now.withUid(ownerUidOf(item) ?? ''); next && !owners.has(next); ) {
-    owners.add(next);
-    next = now.withUid(ownerUidOf(next) ?? '');
-  }
-  return [...owners];
+  return [...walkOwnership(item, (one) => [now.withUid(ownerUidOf(one) ?? '')])].slice(1);
 }
 
 function changedCustomResource(owners: readonly Item[], plan: RestorePlan): Item | undefined {

@@ -8,6 +8,7 @@ import { sameJson } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { inheritedFromOwners } from '../../meta/owner-walk.ts';
 import { isClaimKey, kindId } from '../objects/keys.ts';
 import type { KeptObjects } from './kept-objects.ts';
 import { type Entry, holderOf, type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
@@ -43,7 +44,14 @@ export function resetState(plan: RestorePlan, facts: RestoreFacts): void {
 class StateReset {
   readonly #plan: RestorePlan;
   readonly #facts: RestoreFacts;
-  readonly #staying = new Map<Item, boolean>();
+  readonly #stays = inheritedFromOwners(
+    (item: Item) => this.#plan.now.withUid(ownerUidOf(item) ?? ''),
+    (item) => this.#decideStays(item),
+  );
+  readonly #isRestored = inheritedFromOwners(
+    (item: Item) => this.#deletedOwner(item),
+    (item) => this.#decideRestored(item),
+  );
   /**
    * The store keys of the objects that are reset to their state in the backup, or recreated from it. They get
    * back the IP addresses and ports that they had at backup time. Objects that survive the restore without
@@ -110,28 +118,14 @@ class StateReset {
   }
 
   /**
-   * Returns whether an existing object survives the restore. An object that a controller owns survives if its
-   * owner survives. Most other objects survive only if they are in the backup.
+   * Returns whether an existing object survives the restore, or undefined if it shares the fate of its
+   * owner. No cycle of owners survives. Most other objects survive only if they are in the backup.
    */
-  #stays(item: Item): boolean {
-    const known = this.#staying.get(item);
-    if (known !== undefined) return known;
-    // Provisionally record that the object does not survive the restore, before recursing to its owner. If
-    // the owner references form a cycle, this entry stops the recursion, and no object in the cycle survives.
-    this.#staying.set(item, false);
-    const stays = this.#hasReason(item);
-    this.#staying.set(item, stays);
-    return stays;
-  }
-
-  #hasReason(item: Item): boolean {
+  #decideStays(item: Item): boolean | undefined {
     const { saved, kept } = this.#facts;
     if (this.#isUntouched(item) || kept.isInUse(item)) return true;
-    const ownerUid = ownerUidOf(item);
-    if (ownerUid === undefined)
-      return saved.objects.get(item.key)?.object.metadata.uid === item.object.metadata.uid;
-    const owner = this.#plan.now.withUid(ownerUid);
-    return owner !== undefined && this.#stays(owner);
+    if (ownerUidOf(item) !== undefined) return undefined;
+    return saved.objects.get(item.key)?.object.metadata.uid === item.object.metadata.uid;
   }
 
   /**
@@ -139,15 +133,19 @@ class StateReset {
    * controlling owner, it is restored only if the owner was also deleted and is being restored. If the owner
    * still exists, the owner's controller decides whether to recreate the object.
    */
-  #isRestored(item: Item, dependents: readonly Item[] = []): boolean {
-    const ownerUid = ownerUidOf(item);
+  #decideRestored(item: Item): boolean | undefined {
     if (item.object.metadata.deletionTimestamp !== undefined || machineKinds.has(item.kindId)) return false;
-    if (ownerUid === undefined) return true;
-    if ((item.kindId === tasks && !isFinished(item)) || dependents.includes(item)) return false;
-    const owner = this.#plan.now.withUid(ownerUid) ? undefined : this.#facts.saved.withUid(ownerUid);
+    if (ownerUidOf(item) === undefined) return true;
+    if (item.kindId === tasks && !isFinished(item)) return false;
+    const owner = this.#deletedOwner(item);
     // Do not restore the claim of an ephemeral volume, because a task that starts again gets a new claim.
     if (owner?.kindId === tasks && item.kindId === kindId(names.PersistentVolumeClaim)) return false;
-    return owner !== undefined && this.#isRestored(owner, [...dependents, item]);
+    return undefined;
+  }
+
+  #deletedOwner(item: Item): Item | undefined {
+    const uid = ownerUidOf(item) ?? '';
+    return this.#plan.now.withUid(uid) ? undefined : this.#facts.saved.withUid(uid);
   }
 
   /** Makes the records of allocated IP addresses and ports match the objects that exist after the restore. */

@@ -7,6 +7,7 @@ import { jobAsTaskController, type TaskController } from '../../kinds/disruption
 import { kindsWith, names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../meta/object-meta.ts';
+import { walkOwnership } from '../../meta/owner-walk.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 /** Workload kinds with a replica count. A Deployment owns its Pods through ReplicaSets. */
@@ -16,10 +17,14 @@ export function owningWorkloadOf(cache: WatchCache, task: Task): TaskController 
   const { namespace = '' } = task.metadata;
   const job = cache.kind(names.Job).get(`${namespace}/${task.spec.job}`)?.parse() as Job | undefined;
   if (job) return jobAsTaskController(job);
-  const owner = workloadOver(cache, task);
-  if (!owner) return undefined;
-  // Like Kubernetes, look only one level further. Users write owner references, so a chain can be long or a cycle.
-  const { kind, metadata, spec } = workloadOver(cache, owner) ?? owner;
+  // Like Kubernetes, look at no more than two levels.
+  const [, owner, top = owner] = walkOwnership<KubeObject>(
+    task,
+    (one) => [workloadOver(cache, one)],
+    (one) => one.metadata.uid,
+  );
+  if (!top) return undefined;
+  const { kind, metadata, spec } = top as AnyObject;
   const { replicas = 1 } = spec as { replicas?: number };
   return { key: `${kind}/${metadata.name}`, wanted: replicas };
 }

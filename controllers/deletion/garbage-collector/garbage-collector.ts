@@ -25,7 +25,7 @@ import {
   orphanFinalizer,
   withoutOwner,
 } from './decide.ts';
-import { isOwnedBy, ownerStateOf } from './owner-lookup.ts';
+import { ancestorUids, ownerStateOf } from './owner-lookup.ts';
 
 export const collectorConcurrency = 16;
 
@@ -96,23 +96,16 @@ async function evaluateOwner(
   collection: Collection,
 ): Promise<CollectionAction> {
   const uid = object.metadata.uid ?? '';
-  const decide = (dependents: readonly KubeObject[]): CollectionAction =>
-    decideOwner(
-      finalizer,
-      dependents.filter((dependent) => !isInOwnershipCycle(dependent, object, collection)),
-      uid,
-    );
+  const decide = (dependents: readonly KubeObject[]): CollectionAction => {
+    const isWaiting = (one: KubeObject): boolean => blockingFinalizer(one) === foregroundFinalizer;
+    const ancestors = dependents.some(isWaiting) ? ancestorUids(object, collection.kinds) : undefined;
+    // Objects under foreground deletion that own each other would otherwise wait for each other forever.
+    const outsideCycle = dependents.filter((one) => !(isWaiting(one) && ancestors?.has(one.metadata.uid)));
+    return decideOwner(finalizer, outsideCycle, uid);
+  };
   const action = decide(collection.kinds.cachedDependents(object));
   if (action.type !== 'release') return action;
   return decide(await liveDependents(object, collection));
-}
-
-/**
- * Detects an ownership cycle. Two objects under foreground deletion that own each other, directly or
- * indirectly, would otherwise wait for each other forever.
- */
-function isInOwnershipCycle(dependent: KubeObject, owner: KubeObject, { kinds }: Collection): boolean {
-  return blockingFinalizer(dependent) === foregroundFinalizer && isOwnedBy(owner, dependent, kinds);
 }
 
 async function liveDependents(

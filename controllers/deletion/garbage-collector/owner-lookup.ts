@@ -4,6 +4,7 @@
  */
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import type { KubeObject, OwnerReference } from '../../../api/meta/object-meta.ts';
+import { walkOwnership } from '../../../api/meta/owner-walk.ts';
 import type { Client } from '../../../client/client.ts';
 import { type CollectedKinds, keyOfOwner, referenceId } from './collected-kinds.ts';
 import type { OwnerState } from './decide.ts';
@@ -26,17 +27,13 @@ export async function ownerStateOf(
   return 'absent';
 }
 
-/** Returns whether `ancestor` owns the object directly or transitively, according to the informer caches. */
-export function isOwnedBy(object: KubeObject, ancestor: KubeObject, kinds: CollectedKinds): boolean {
-  const seen = new Set<string>();
-  const waiting = [object];
-  for (let child = waiting.pop(); child; child = waiting.pop()) {
-    for (const owner of child.metadata.ownerReferences ?? []) {
-      if (owner.uid === ancestor.metadata.uid) return true;
-      const found = seen.has(owner.uid) ? undefined : kinds.cachedOwner(owner, child);
-      seen.add(owner.uid);
-      if (found) waiting.push(found);
-    }
-  }
-  return false;
+/** Returns the UIDs of an object's direct and indirect owners, according to the informer caches. */
+export function ancestorUids(object: KubeObject, kinds: CollectedKinds): Set<string | undefined> {
+  const references = ({ metadata }: KubeObject): OwnerReference[] => metadata.ownerReferences ?? [];
+  const cached = walkOwnership(
+    object,
+    (child) => references(child).map((owner) => kinds.cachedOwner(owner, child)),
+    ({ metadata }) => metadata.uid,
+  );
+  return new Set([...cached].flatMap(references).map(({ uid }) => uid));
 }

@@ -24,6 +24,7 @@ import {
 import { jobOwnerKinds, scheduleKinds } from '../../../api/kinds/resources-by-trait.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { walkOwnership } from '../../../api/meta/owner-walk.ts';
 import { examineAsClient } from '../dependencies/dependencies.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { type Kind, type ObjectGraph, typeOf } from '../object-graph.ts';
@@ -86,17 +87,12 @@ export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
   return (start) => {
     const chain: KubeObject[] = [];
     const findings: Finding[] = [];
-    const isNew = ({ metadata }: KubeObject): boolean =>
-      chain.every((each) => each.metadata.uid !== metadata.uid);
-    for (
-      let object: KubeObject | undefined = start;
-      object && isNew(object) && chain.length < maxChainLength;
-    ) {
+    const next = (object: KubeObject) => (chain.length < maxChainLength ? [known.get(object)?.next] : []);
+    for (const object of walkOwnership(start, next, ({ metadata }) => metadata.uid)) {
       const finding: Finding = known.get(object) ?? examine(object, graph);
       known.set(object, finding);
       chain.push(object);
       findings.push(finding);
-      object = finding.next;
     }
     const last = findings.findLastIndex(({ cause }) => cause);
     if (last < 0) return { chain, cause: undefined, context: undefined, clients: [] };
