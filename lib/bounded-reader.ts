@@ -1,6 +1,6 @@
 /**
- * Reads compressed and nested input within limits. A few bytes of either can stand for millions of values, and
- * building them would stall a process that tenants share (R14).
+ * Reads nested input within limits, as bounded-decompression.ts does for compressed input. A few bytes can stand
+ * for millions of values, and building them would stall a process that tenants share (R14).
  *
  * Invariant: a limit covers the whole input, and is checked before the work that it bounds.
  */
@@ -19,8 +19,12 @@ export const objectLimits: InputLimits = { depth: 64, values: 200_000, fields: 5
 /** The message is a clause about the input, such as "it has more than 10 fields". */
 export class InputLimitError extends Error {}
 
+/** The YAML parser searches the whole document for the anchor of each alias. */
+const maxAliasSteps = 10_000_000;
+
+const encoder = new TextEncoder();
 const [quote, backslash, openBrace, closeBrace, openBracket, closeBracket, colon, comma] =
-  new TextEncoder().encode('"\\{}[]:,');
+  encoder.encode('"\\{}[]:,');
 
 /** Counts the parts of one input, in whichever encodings they have. The methods throw InputLimitError. */
 export class InputBudget {
@@ -56,13 +60,40 @@ export class InputBudget {
       else if (byte === comma) values++;
       else if (byte === openBrace || byte === openBracket) {
         values++;
-        if (++depth > limits.depth)
-          throw new InputLimitError(`it is nested deeper than ${limits.depth} levels`);
+        this.#requireDepth(++depth);
       } else if (byte === closeBrace || byte === closeBracket) depth--;
     }
     this.count(values, fields);
     return fields;
   }
+
+  /** Counts the output of the YAML lexer. Each token counts as a value, because YAML is that much slower to parse. */
+  countYaml(tokens: Iterable<string>): void {
+    let [brackets, indicators, aliases] = [0, 0, 0];
+    for (const token of tokens) {
+      if (++this.#values > this.#limits.values)
+        throw new InputLimitError(`it has more than ${this.#limits.values} YAML tokens`);
+      if (token === '[' || token === '{') this.#requireDepth(++brackets);
+      else if (token === ']' || token === '}') brackets = Math.max(0, brackets - 1);
+      else if (token[0] === '*') aliases++;
+      // Indicators in a row, as in `- - a`, nest without indentation.
+      if (token === '-' || token === '?' || token === ':') this.#requireDepth(++indicators);
+      else if (token[0] !== ' ' && token[0] !== '\t') indicators = 0;
+    }
+    if (aliases * this.#values > maxAliasSteps)
+      throw new InputLimitError(`it has ${aliases} aliases, which is too many for its size`);
+  }
+
+  #requireDepth(depth: number): void {
+    if (depth > this.#limits.depth)
+      throw new InputLimitError(`it is nested deeper than ${this.#limits.depth} levels`);
+  }
+}
+
+/** Throws InputLimitError or SyntaxError. The type `T` is not checked. */
+export function parseBoundedJson<T = unknown>(json: { toString(): string }, limits?: InputLimits): T {
+  new InputBudget(limits).countJson(json instanceof Uint8Array ? json : encoder.encode(json.toString()));
+  return JSON.parse(json.toString());
 }
 
 /** Returns the index of the quote that closes the string at `start`, or the end if there is none. */

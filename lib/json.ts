@@ -1,4 +1,5 @@
 /** Functions for parsed JSON and YAML. */
+import { parseBoundedJson } from './bounded-reader.ts';
 
 export type JsonObject = Record<string, unknown>;
 
@@ -7,10 +8,10 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Parses JSON. Returns undefined if it is missing or invalid. The type `T` is not checked. */
+/** Parses JSON. Returns undefined if it is missing, invalid or too complex. The type `T` is not checked. */
 export function tryParseJson<T = unknown>(json: { toString(): string } | undefined): T | undefined {
   try {
-    return json === undefined ? undefined : JSON.parse(json.toString());
+    return json === undefined ? undefined : parseBoundedJson<T>(json);
   } catch {
     return undefined;
   }

@@ -10,8 +10,8 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
-import { promisify } from 'node:util';
-import { createGzip, gunzip } from 'node:zlib';
+import { createGzip } from 'node:zlib';
+import { decompress } from '../../lib/bounded-decompression.ts';
 import { hasCode } from '../../lib/errors.ts';
 import { tryParseJson } from '../../lib/json.ts';
 import { sha256Hex } from '../../lib/sha256.ts';
@@ -74,7 +74,7 @@ async function* linesOf(head: BackupHead, entries: AsyncIterable<BackupEntry>): 
  * version.
  */
 export async function readBackup(file: Buffer): Promise<Backup> {
-  const text = await decompress(file);
+  const text = await textOf(file);
   const lastAt = text.lastIndexOf(newline, text.length - 2) + 1;
   const [headEnd, last] = [text.indexOf(newline), parsed(text.subarray(lastAt))];
   const head = parsed(text.subarray(0, Math.max(0, headEnd)));
@@ -104,10 +104,10 @@ function* entriesIn(text: Buffer, from: number): Generator<BackupEntry> {
   }
 }
 
-async function decompress(file: Buffer): Promise<Buffer> {
+async function textOf(file: Buffer): Promise<Buffer> {
   if (file[0] !== 0x1f || file[1] !== 0x8b) throw invalidBackup('it was not written by gantry backup');
   try {
-    return await promisify(gunzip)(file, { maxOutputLength: maxTextBytes });
+    return await decompress('gunzip', file, { maxBytes: maxTextBytes });
   } catch (error) {
     const isCut = hasCode(error, 'Z_BUF_ERROR');
     throw invalidBackup(isCut ? 'it is truncated' : `it is damaged (${(error as Error).message})`, error);

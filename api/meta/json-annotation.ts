@@ -1,4 +1,6 @@
 /** Reads annotations that hold a field of a job as JSON. */
+
+import { parseBoundedJson } from '../../lib/bounded-reader.ts';
 import type { KubeObject } from './object-meta.ts';
 
 /**
@@ -8,7 +10,7 @@ import type { KubeObject } from './object-meta.ts';
 export function jsonAnnotation({ metadata }: KubeObject, name: string): unknown {
   const text = metadata.annotations?.[name];
   try {
-    return text === undefined ? undefined : JSON.parse(text);
+    return text === undefined ? undefined : parseBoundedJson(text);
   } catch {
     return text;
   }

@@ -4,6 +4,7 @@
  * functions.
  */
 
+import { parseBoundedJson } from '../../lib/bounded-reader.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { type Credential, credentialOf, type LoginFields } from './credentials.ts';
@@ -63,7 +64,7 @@ export function loginsInSecret(text: string): Credential[] {
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseBoundedJson(text);
   } catch {
     throw new Error('is not valid JSON');
   }

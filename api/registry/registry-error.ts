@@ -3,6 +3,7 @@
  * message.
  */
 import type { IncomingMessage } from 'node:http';
+import { parseBoundedJson } from '../../lib/bounded-reader.ts';
 import { ApiError, type Reason } from '../meta/api-error.ts';
 import { readBody } from '../meta/bounded-body.ts';
 
@@ -30,7 +31,7 @@ export async function registryError(response: IncomingMessage, who: string): Pro
 
 function firstError(body: Buffer): string | undefined {
   try {
-    const { code, message } = JSON.parse(body.toString('utf8')).errors[0];
+    const { code, message } = parseBoundedJson<{ errors: [Record<string, string>] }>(body).errors[0];
     return `${code}: ${message}`.slice(0, 300);
   } catch {
     return undefined;

@@ -5,6 +5,8 @@
  * Invariant: credentials are sent to a token service only over HTTPS, unless the host is configured as
  * insecure or the registry itself uses plain HTTP.
  */
+
+import { parseBoundedJson } from '../../lib/bounded-reader.ts';
 import { ApiError } from '../meta/api-error.ts';
 import { readBody } from '../meta/bounded-body.ts';
 import type { Credential } from './credentials.ts';
@@ -107,7 +109,7 @@ function challengeFields(challenge: string, scheme: 'basic' | 'bearer'): Record<
 
 function tokenIn(body: Buffer): string | undefined {
   try {
-    const { token, access_token: accessToken } = JSON.parse(body.toString('utf8'));
+    const { token, access_token: accessToken } = parseBoundedJson<Record<string, string | undefined>>(body);
     const found: unknown = token || accessToken;
     return typeof found === 'string' && /^[\x21-\x7e]+$/.test(found) ? found : undefined;
   } catch {

@@ -2,10 +2,15 @@
  * JSON encoding for the Mesos API. The parser treats null fields as unset. The encoder writes each message as
  * one line of ASCII.
  */
+import { InputBudget, type InputLimits, objectLimits } from '../../lib/bounded-reader.ts';
 
-/** Parses a Mesos JSON message, dropping null fields. Throws SyntaxError if the text is not valid JSON. */
-export function parseMesosJson(text: string): unknown {
-  return JSON.parse(text, withoutNulls);
+/** One call of a scheduler can launch or reconcile thousands of tasks. */
+export const callLimits: InputLimits = { ...objectLimits, values: 1_000_000, fields: 1_000_000 };
+
+/** Parses a Mesos JSON message, dropping null fields. Throws SyntaxError or InputLimitError. */
+export function parseMesosJson(json: Buffer, limits = callLimits): unknown {
+  new InputBudget(limits).countJson(json);
+  return JSON.parse(json.toString(), withoutNulls);
 }
 
 /**

@@ -2,9 +2,10 @@
  * Encodes and decodes Mesos messages as JSON or protobuf. Both encodings decode to the same TypeScript types
  * (see messages.ts). Every decoded message is validated against the Mesos protobuf definitions.
  */
-import { type Namespace, parse, type Type } from 'protobufjs';
+import { type Namespace, parse, Reader, type Type } from 'protobufjs';
+import { InputBudget, objectLimits } from '../../lib/bounded-reader.ts';
 import { definitions } from './definitions.ts';
-import { mesosJson, parseMesosJson } from './json.ts';
+import { callLimits, mesosJson, parseMesosJson } from './json.ts';
 import { operatorDefinitions } from './operator-definitions.ts';
 
 export type MessageName =
@@ -29,11 +30,24 @@ export type Coding = (typeof codings)[number];
  */
 export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer): unknown {
   const type = typeOf(name);
-  if (coding !== 'application/json') return plain(type, type.decode(bytes));
-  const message = type.fromObject(parseMesosJson(bytes.toString()) as Record<string, unknown>);
+  const limits = name === 'executor.Call' ? objectLimits : callLimits;
+  if (coding !== 'application/json')
+    return plain(type, type.decode(countingReader(bytes, new InputBudget(limits))));
+  const message = type.fromObject(parseMesosJson(bytes, limits) as Record<string, unknown>);
   const problem = type.verify(message);
   if (problem !== null) throw new Error(problem);
   return plain(type, message);
+}
+
+/** Counts where protobufjs reads a 32-bit integer, as it does for the length of every nested message. */
+function countingReader(bytes: Buffer, budget: InputBudget): Reader {
+  const reader = Reader.create(bytes);
+  const read = reader.uint32.bind(reader);
+  reader.uint32 = () => {
+    budget.count(1);
+    return read();
+  };
+  return reader;
 }
 
 export function encodeMessage(name: MessageName, coding: Coding, message: object): Buffer {

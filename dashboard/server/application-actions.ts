@@ -1,6 +1,5 @@
 /** The actions on an application. A deployer continues after the response, and the page shows its progress. */
 import { releaseName } from '../../api/kinds/applications/application-state.ts';
-import { parseManifests } from '../../operations/apply/manifest.ts';
 import { type AppAccess, readApplication } from '../../operations/apps/app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../../operations/apps/direct-release.ts';
 import { requestSync } from '../../operations/apps/requests.ts';
@@ -8,6 +7,7 @@ import { rollBackApplication } from '../../operations/apps/roll-back.ts';
 import { parseAssignments } from '../../operations/apps/templates/parameters.ts';
 import type { Located } from '../../operations/objects/object-source.ts';
 import type { ActionRequest } from '../protocol/http.ts';
+import { boundedManifests } from './bounded-manifests.ts';
 import { invalid } from './request-fields.ts';
 
 type Context = Omit<AppAccess, 'name'>;
@@ -21,7 +21,7 @@ export async function create(
   { key }: Located,
   { target, template, parameters, manifests }: ActionRequest,
 ): Promise<string> {
-  const access = { ...context, ...key };
+  const access = { ...context, ...key, isSharedProcess: true };
   if (manifests === undefined) {
     if (template === undefined) throw invalid('template', 'is required unless manifests is set');
     const { createFromTemplate } = await import('../../operations/apps/templates/release-template.ts');
@@ -31,7 +31,7 @@ export async function create(
       throw invalid('manifests', 'cannot be combined with a template or parameters');
     await requireNewApplication(access, undefined);
     await releaseDirectly(access, {
-      manifests: parseManifests(Buffer.from(manifests), 'manifests'),
+      manifests: boundedManifests(manifests, 'manifests'),
       origin: {},
     });
   }
@@ -49,7 +49,7 @@ export async function rollBack(
   { key }: Located,
   { target, release: to }: ActionRequest,
 ): Promise<string> {
-  const access = { ...context, ...key };
+  const access = { ...context, ...key, isSharedProcess: true };
   const wait = (await readApplication(access)).spec.source ? undefined : { timeoutMs: rollbackTimeoutMs };
   const name = releaseName(await rollBackApplication(access, { to, wait }));
   return wait ? `${target} rolled back to ${name}` : `${target}: rollback to ${name} requested`;

@@ -1,14 +1,10 @@
 /** Reads the fields of a request. Each function throws ApiError BadRequest, which names the field. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isJsonObject, type JsonObject } from '../../lib/json.ts';
+import { isJsonObject, type JsonObject, tryParseJson } from '../../lib/json.ts';
 
 export function fieldsIn(text: string): JsonObject {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (isJsonObject(value)) return value;
-  } catch {
-    // The error below also covers invalid JSON.
-  }
+  const value = tryParseJson(text);
+  if (isJsonObject(value)) return value;
   throw new ApiError('BadRequest', 'the request body must be a JSON object');
 }
 

@@ -40,7 +40,7 @@ function readCall(body: Buffer, coding: Coding): OperatorCall {
 
 function readJson(body: Buffer): OperatorCall {
   try {
-    const call = parseMesosJson(body.toString());
+    const call = parseMesosJson(body);
     if (typeof call === 'object' && call !== null) return call as OperatorCall;
   } catch (error) {
     throw new MesosHttpError(400, `Failed to parse body into JSON: ${messageOf(error)}`);

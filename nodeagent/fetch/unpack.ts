@@ -28,7 +28,7 @@ export async function unpack(
   try {
     if (tar.test(name)) {
       const { extractTar } = await import('../../lib/archive/extract.ts');
-      await extractTar(decompressedBytes(path), into);
+      await extractTar(decompressedBytes(path, Infinity), into);
     } else if (zip.test(name)) {
       const { extractEntries } = await import('../../lib/archive/extract.ts');
       const { readZip } = await import('../../lib/archive/zip-reader.ts');
@@ -41,5 +41,5 @@ export async function unpack(
 
 async function unpackFile(path: string, to: string): Promise<void> {
   await rm(to, { force: true });
-  await pipeToFile(decompressedBytes(path), to, { flags: 'wx' });
+  await pipeToFile(decompressedBytes(path, Infinity), to, { flags: 'wx' });
 }

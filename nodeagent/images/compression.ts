@@ -3,8 +3,8 @@
  */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { createGunzip } from 'node:zlib';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { boundedOutput, gunzipStream } from '../../lib/bounded-decompression.ts';
 import { toolOptions } from '../command.ts';
 
 const magics = {
@@ -31,23 +31,16 @@ export async function compressionOf(path: string): Promise<Compression | undefin
   }
 }
 
-/** Streams the decompressed contents of a file. Throws ApiError BadRequest if the file is corrupt. */
-export async function* decompressedBytes(path: string): AsyncGenerator<Buffer> {
+/**
+ * Streams the decompressed contents of a file. Throws if the file is corrupt, and InputLimitError beyond `maxBytes`.
+ * The default is twice the size of the largest image, and bounds the data that follows the last entry of a layer.
+ */
+export async function* decompressedBytes(path: string, maxBytes = 128 * 1024 ** 3): AsyncGenerator<Buffer> {
   const compression = await compressionOf(path);
-  if (compression === undefined) yield* createReadStream(path, { highWaterMark: chunkBytes });
-  else if (compression === 'gzip') yield* unzipped(path);
-  else yield* unpackedBy(compression, path);
-}
-
-async function* unzipped(path: string): AsyncGenerator<Buffer> {
-  const file = createReadStream(path, { highWaterMark: chunkBytes });
-  const gunzip = createGunzip({ chunkSize: chunkBytes });
-  file.once('error', (error) => gunzip.destroy(error));
-  try {
-    yield* file.pipe(gunzip);
-  } finally {
-    file.destroy();
-  }
+  const read = (): AsyncIterable<Buffer> => createReadStream(path, { highWaterMark: chunkBytes });
+  if (compression === undefined) yield* read();
+  else if (compression === 'gzip') yield* gunzipStream(read(), { maxBytes, chunkSize: chunkBytes });
+  else yield* boundedOutput(unpackedBy(compression, path), maxBytes);
 }
 
 /**

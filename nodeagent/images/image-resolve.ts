@@ -11,6 +11,7 @@ import { maxManifestBytes, sha256 } from '../../api/registry/digests.ts';
 import type { Endpoint } from '../../api/registry/exchange.ts';
 import { type FoundManifest, RegistryClient, type Repository } from '../../api/registry/registry-client.ts';
 import { RegistryResponseError } from '../../api/registry/registry-error.ts';
+import { parseBoundedJson } from '../../lib/bounded-reader.ts';
 import { type ImagePlatform, indexEntries, parseManifest } from './image-manifest.ts';
 import { compatibleManifests, isSupportedPlatform, unsupportedPlatformError } from './platform.ts';
 import type { Connections } from './registry/connections.ts';
@@ -157,6 +158,6 @@ async function platformOf(
   const body = await readBody(await client.blob(from, config.digest, 0, signal), maxManifestBytes);
   if (sha256(body) !== config.digest)
     throw new ApiError('BadRequest', 'the image configuration is corrupt: it does not match its digest');
-  const { os, architecture, variant } = JSON.parse(body.toString('utf8'));
+  const { os, architecture, variant } = parseBoundedJson<ImagePlatform>(body);
   return { os, architecture, variant };
 }

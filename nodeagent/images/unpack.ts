@@ -4,6 +4,7 @@
  */
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { InputBudget } from '../../lib/bounded-reader.ts';
 import { applyLayers } from './apply-layers.ts';
 import { publishDirectory } from './atomic-file.ts';
 import { parseManifest } from './image-manifest.ts';
@@ -30,7 +31,9 @@ export async function unpackImage(
     await rm(home, { recursive: true, force: true });
   }
   const { config: configBlob, layers } = parseManifest(await readFile(blobPath(directory, digest)));
-  const { config = {}, rootfs } = JSON.parse(await readFile(blobPath(directory, configBlob.digest), 'utf8'));
+  const configJson = await readFile(blobPath(directory, configBlob.digest));
+  new InputBudget().countJson(configJson);
+  const { config = {}, rootfs } = JSON.parse(configJson.toString());
   const staged = join(scratch, `unpacked-${digest.slice(-12)}`);
   await mkdir(staged, { mode: 0o755 });
   const all = layers.map((layer, index) => ({ ...layer, diffId: rootfs?.diff_ids?.[index] ?? '' }));

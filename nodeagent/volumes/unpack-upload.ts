@@ -7,14 +7,14 @@
 
 import { chmod, lstat, mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
-import { createGunzip } from 'node:zlib';
 import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 import { allDone } from '../../lib/all-done.ts';
 import type { ArchiveEntry } from '../../lib/archive/entry.ts';
 import { extractEntries } from '../../lib/archive/extract.ts';
 import { readTar } from '../../lib/archive/tar-reader.ts';
+import { gunzipStream } from '../../lib/bounded-decompression.ts';
+import { InputLimitError } from '../../lib/bounded-reader.ts';
 import { removeFiles } from './task-directory.ts';
 
 /** The size limit of the uncompressed tar. It leaves room for headers, and bounds the data after the last entry. */
@@ -29,25 +29,16 @@ export async function unpackUpload(
   const partial = `${directory}.partial`;
   await removeFiles(partial);
   await mkdir(partial, { recursive: true, mode: 0o711 });
-  const gunzip = createGunzip();
-  // Ignore the error here. It also makes the read of `gunzip` below fail, which reports it.
-  pipeline(archive, gunzip).catch(() => {});
-  await extractEntries(withinLimits(readTar(bounded(gunzip)), signal), { from: '', to: partial, onSkip });
+  const entries = withinLimits(readTar(gunzipStream(archive, { maxBytes: maxTarBytes })), signal);
+  await extractEntries(entries, { from: '', to: partial, onSkip }).catch((error: unknown) => {
+    throw error instanceof InputLimitError ? tooLarge() : error;
+  });
   await openToAll(partial);
   await rename(partial, directory);
 }
 
 function onSkip(message: string): never {
   throw new Error(message.replace(/^skipped/, 'cannot unpack'));
-}
-
-async function* bounded(tar: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let bytes = 0;
-  for await (const chunk of tar) {
-    bytes += chunk.length;
-    if (bytes > maxTarBytes) throw tooLarge();
-    yield chunk;
-  }
 }
 
 async function* withinLimits(

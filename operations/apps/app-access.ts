@@ -15,6 +15,8 @@ export interface AppAccess extends ClusterAccess {
   name: string;
   clock: Clock;
   signal: AbortSignal;
+  /** Whether other users depend on this process, which then does not open very large releases. */
+  isSharedProcess?: boolean;
   /** Receives each step, such as `job/api configured`. The text may have several lines. */
   onProgress(text: string): void;
 }

@@ -4,7 +4,7 @@
  * Invariant: an object is listed in the status before it is applied, so that pruning finds it after any crash.
  */
 
-import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { brotliCompressSync, constants } from 'node:zlib';
 import { maxObjects } from '../../api/kinds/applications/application-names.ts';
 import type { ApplicationStatus, Member, Release } from '../../api/kinds/applications/application-shapes.ts';
 import {
@@ -21,7 +21,9 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { type AnyObject, ownerReference, timestamp } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 import { deleteReleaseSecrets } from '../../controllers/applications/release-secrets.ts';
-import { sameJson } from '../../lib/json.ts';
+import { decompressSync } from '../../lib/bounded-decompression.ts';
+import { InputLimitError, objectLimits, parseBoundedJson } from '../../lib/bounded-reader.ts';
+import { isJsonObject, sameJson } from '../../lib/json.ts';
 import { generatedManifest } from '../apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../apply/manifest-objects.ts';
 import { type AppAccess, changeStatus } from './app-access.ts';
@@ -31,6 +33,10 @@ import { urlsOf } from './urls.ts';
 const keptReleases = 10;
 const maxSecretBytes = 1000 * 1024;
 const maxMessageLength = 4000;
+/** An editor can replace the Secret of a release, so its content is input. The list adds a level to its objects. */
+const depth = objectLimits.depth + 1;
+const ownProcessLimits = { depth, maxBytes: 256 * 1024 ** 2, values: 10_000_000, fields: 10_000_000 };
+const sharedProcessLimits = { depth, maxBytes: 16 * 1024 ** 2, values: 200_000, fields: 200_000 };
 
 export type Origin = Pick<
   Release,
@@ -167,9 +173,9 @@ function shortened(message: string): string {
   return `${message.slice(0, maxMessageLength / 2)}\n…\n${message.slice(-maxMessageLength / 2)}`;
 }
 
-/** Throws ApiError NotFound if the Secret of the release is gone. */
+/** Throws ApiError NotFound if the Secret of the release is gone or damaged, and BadRequest if it is too large. */
 export async function readRelease(
-  { client, namespace }: AppAccess,
+  { client, namespace, isSharedProcess }: AppAccess,
   application: Application,
   release: number,
 ): Promise<AnyObject[]> {
@@ -180,17 +186,28 @@ export async function readRelease(
       'NotFound',
       `the objects of release ${release} are lost, because secret/${name} is gone`,
     );
+  const { maxBytes, ...limits } = isSharedProcess ? sharedProcessLimits : ownProcessLimits;
   try {
     const packed = Buffer.from(secret.data?.['objects'] ?? '', 'base64');
-    return JSON.parse(
-      brotliDecompressSync(packed, { maxOutputLength: 256 * 1024 ** 2 }).toString(),
-    ) as AnyObject[];
-  } catch {
-    throw new ApiError(
-      'NotFound',
-      `the objects of release ${release} are lost, because secret/${name} is damaged`,
-    );
+    const objects = parseBoundedJson(decompressSync('brotliDecompress', packed, { maxBytes }), limits);
+    if (isObjectList(objects)) return objects;
+  } catch (error) {
+    if (isSharedProcess && error instanceof InputLimitError)
+      throw new ApiError(
+        'BadRequest',
+        `release ${release} is too large for the dashboard: ${error.message}; use 'gantry app' instead`,
+      );
   }
+  throw new ApiError(
+    'NotFound',
+    `the objects of release ${release} are lost, because secret/${name} is damaged`,
+  );
+}
+
+function isObjectList(value: unknown): value is AnyObject[] {
+  const isObject = (item: Partial<AnyObject> | null): boolean =>
+    typeof item?.apiVersion === 'string' && typeof item.kind === 'string' && isJsonObject(item.metadata);
+  return Array.isArray(value) && value.length <= maxObjects && value.every(isObject);
 }
 
 /** Returns whether the release has exactly these objects. */

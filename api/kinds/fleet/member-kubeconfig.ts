@@ -2,6 +2,8 @@
  * Parses the kubeconfig in a MemberCluster's Secret. Only inline credentials are accepted, because a file reference
  * or a plugin would let the Secret's author read files or run programs on the hub. Errors never quote a value.
  */
+
+import { InputBudget, InputLimitError, objectLimits, parseBoundedJson } from '../../../lib/bounded-reader.ts';
 import { isHttpsUrl } from '../../../lib/https-url.ts';
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -43,7 +45,7 @@ async function parse(text: string | undefined): Promise<JsonObject> {
   if (!text) throw invalid(`is missing; store it under the key "${kubeconfigKey}"`);
   try {
     // `gantry member add` writes JSON, so most hubs never load the YAML parser.
-    return { ...JSON.parse(text) };
+    return { ...parseBoundedJson<JsonObject>(text) };
   } catch {
     return parseYaml(text);
   }
@@ -52,9 +54,12 @@ async function parse(text: string | undefined): Promise<JsonObject> {
 async function parseYaml(text: string): Promise<JsonObject> {
   const { default: yaml } = await import('yaml');
   try {
+    new InputBudget({ ...objectLimits, values: 20_000 }).countYaml(new yaml.Lexer().lex(text));
     return { ...yaml.parse(text, { logLevel: 'error' }) };
-  } catch {
-    throw invalid('is neither JSON nor YAML');
+  } catch (error) {
+    throw invalid(
+      error instanceof InputLimitError ? `is too large: ${error.message}` : 'is neither JSON nor YAML',
+    );
   }
 }
 

@@ -3,7 +3,9 @@
  * API server records it in the metrics history. Times are ages, so the readers need no earlier report and no
  * synchronized clocks. Pure functions.
  */
-import { isJsonObject, tryParseJson } from '../../../lib/json.ts';
+
+import { tryOrUndefined } from '../../../lib/errors.ts';
+import { isJsonObject } from '../../../lib/json.ts';
 import { sum } from '../../../lib/sum.ts';
 
 export const trafficReportPath = '/traffic';
@@ -47,7 +49,8 @@ export interface TrafficSeries extends TrafficPath {
 
 /** Returns no series for any other text, such as the response of a proxy of an older version. */
 export function parseTrafficReport(text: string): TrafficSeries[] {
-  const report = tryParseJson(text);
+  // The report of a proxy with many routes exceeds the limits on users' input.
+  const report: unknown = tryOrUndefined(() => JSON.parse(text));
   return isJsonObject(report) && Array.isArray(report['series']) ? report['series'] : [];
 }
 

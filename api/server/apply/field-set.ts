@@ -11,6 +11,8 @@
  * Invariants: field sets are immutable. Every leaf of the trie is a field in the set, so the trie has no
  * empty branches. The only exception is the root of an empty set.
  */
+
+import { parseBoundedJson } from '../../../lib/bounded-reader.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 
 export interface FieldSet {
@@ -198,7 +200,7 @@ function isElement(element: string): boolean {
 
 function isJson(text: string, accepts: (value: unknown) => boolean): boolean {
   try {
-    return accepts(JSON.parse(text));
+    return accepts(parseBoundedJson(text));
   } catch {
     return false;
   }

@@ -5,10 +5,11 @@
  * Invariant: the parser never receives text that would take more than a fraction of a second to parse.
  */
 
+import { InputBudget } from '../../../lib/bounded-reader.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { unmarkIntegers } from '../../meta/exact-integers.ts';
 import { longIntegers, octals } from '../../meta/yaml-options.ts';
-import { maxDepth, maxDuplicates, noteDuplicates } from './decode-body.ts';
+import { maxDuplicates, noteDuplicates } from './decode-body.ts';
 
 export const yamlMediaType = 'application/yaml';
 
@@ -27,8 +28,7 @@ export async function yamlToJson(body: Buffer, duplicates?: string[]): Promise<B
     );
   const text = body.toString();
   const { default: yaml } = await import('yaml');
-  if (nesting(text, new yaml.Lexer().lex(text)) > maxDepth)
-    throw malformed(`it is nested deeper than ${maxDepth} levels`);
+  orMalformed(() => new InputBudget().countYaml(new yaml.Lexer().lex(text)));
   // Disable the parser's duplicate key check, which takes quadratic time. Duplicates are detected below.
   const document = yaml.parseDocument(text, {
     uniqueKeys: false,
@@ -52,30 +52,16 @@ export async function yamlToJson(body: Buffer, duplicates?: string[]): Promise<B
     },
   });
   noteDuplicates(repeated, duplicates);
-  return Buffer.from(unmarkIntegers(JSON.stringify(plain(document)) ?? ''));
+  const value: unknown = orMalformed(() => document.toJS({ maxAliasCount: maxAliases }));
+  return Buffer.from(unmarkIntegers(JSON.stringify(value) ?? ''));
 }
 
-function plain(document: { toJS(options: { maxAliasCount: number }): unknown }): unknown {
+function orMalformed<T>(read: () => T): T {
   try {
-    return document.toJS({ maxAliasCount: maxAliases });
+    return read();
   } catch (error) {
     throw malformed(error instanceof Error ? error.message : '');
   }
-}
-
-/**
- * Estimates the nesting depth of YAML from brackets and from repeated dashes on one line. Brackets are
- * counted in the lexer's tokens, so that closing brackets inside a string or comment cannot hide open ones.
- */
-function nesting(text: string, tokens: Iterable<string>): number {
-  let [deepest, brackets] = [0, 0];
-  for (const token of tokens) {
-    if (token === '[' || token === '{') deepest = Math.max(deepest, ++brackets);
-    else if (token === ']' || token === '}') brackets = Math.max(0, brackets - 1);
-  }
-  for (const [indicators] of text.matchAll(/(?:[-?:] +)+/g))
-    deepest = Math.max(deepest, indicators.replaceAll(' ', '').length);
-  return deepest;
 }
 
 function malformed(problem: string): ApiError {

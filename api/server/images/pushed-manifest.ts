@@ -1,4 +1,6 @@
 /** Checks a manifest that a client pushes, and summarizes it for the StoredImage. Pure functions. */
+
+import { parseBoundedJson } from '../../../lib/bounded-reader.ts';
 import { type ImageVersion, maxLargeLayers } from '../../kinds/images/stored-image.ts';
 import { isDigest } from '../../kinds/tasks/image-digest.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -54,7 +56,7 @@ export function contentOf(
 
 function fieldsOf(body: Buffer): Record<string, unknown> {
   try {
-    return JSON.parse(body.toString()) ?? {};
+    return parseBoundedJson<Record<string, unknown> | null>(body) ?? {};
   } catch {
     throw invalid('the body is not JSON');
   }

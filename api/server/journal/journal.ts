@@ -5,7 +5,8 @@
  */
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
-import { deflateRaw, inflateRaw } from 'node:zlib';
+import { deflateRaw } from 'node:zlib';
+import { decompress, storedRecord } from '../../../lib/bounded-decompression.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -133,7 +134,7 @@ function bundleOf(entries: readonly JournalEntry[]): Promise<Buffer> {
 }
 
 async function entriesOf(bundle: Buffer): Promise<JournalEntry[]> {
-  return JSON.parse((await promisify(inflateRaw)(bundle)).toString());
+  return JSON.parse((await decompress('inflateRaw', bundle, storedRecord)).toString());
 }
 
 /**

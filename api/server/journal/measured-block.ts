@@ -6,7 +6,8 @@
  */
 
 import { promisify } from 'node:util';
-import { deflateRaw, inflateRaw } from 'node:zlib';
+import { deflateRaw } from 'node:zlib';
+import { decompress, storedRecord } from '../../../lib/bounded-decompression.ts';
 import type { Measure } from '../../kinds/history/measurements.ts';
 import { summarizeTraffic } from '../../kinds/history/traffic-summary.ts';
 
@@ -40,7 +41,9 @@ export async function decodeBlock(
   value: Buffer,
   isWanted: (key: string) => boolean = () => true,
 ): Promise<Block> {
-  const [head = '[]', ...lines] = (await promisify(inflateRaw)(value)).toString().split('\n');
+  const [head = '[]', ...lines] = (await decompress('inflateRaw', value, storedRecord))
+    .toString()
+    .split('\n');
   const times = JSON.parse(head) as number[];
   const objects = new Map<string, Columns>();
   for (const line of lines) {

@@ -3,7 +3,8 @@
  * other requests are not blocked.
  */
 
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { deflateRawSync } from 'node:zlib';
+import { decompressSync, storedRecord } from '../../../lib/bounded-decompression.ts';
 import { nextTurn } from '../../../lib/in-turns.ts';
 import { type Labels, metricHeader } from '../../../lib/prometheus-text.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -89,7 +90,7 @@ export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGener
     }
     for (const [at, { name, type, help }] of metrics.families.entries()) {
       if (pieces[at]!.length > 0) yield Buffer.from(metricHeader(name, type, help));
-      for (const piece of pieces[at]!) yield inflateRawSync(piece);
+      for (const piece of pieces[at]!) yield decompressSync('inflateRaw', piece, storedRecord);
     }
   }
 }

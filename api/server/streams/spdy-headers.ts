@@ -5,7 +5,8 @@
  * An uncompressed block starts with the number of headers. Each header follows as: name length, name, value
  * length, value. The number of headers and the lengths are 32-bit integers.
  */
-import { constants, inflateRawSync } from 'node:zlib';
+import { constants } from 'node:zlib';
+import { decompressSync } from '../../../lib/bounded-decompression.ts';
 import { spdyProtocolError } from '../../meta/streams/spdy-frames.ts';
 import { spdyDictionary } from './spdy-dictionary.ts';
 
@@ -54,8 +55,8 @@ function zlibHeaderBytes(block: Buffer): number {
 
 function unpack(block: Buffer, dictionary: Buffer): Buffer {
   try {
-    const limits = { maxOutputLength: maxBlockBytes, finishFlush: constants.Z_SYNC_FLUSH };
-    return inflateRawSync(block, { dictionary, ...limits });
+    const limits = { maxBytes: maxBlockBytes, finishFlush: constants.Z_SYNC_FLUSH };
+    return decompressSync('inflateRaw', block, { dictionary, ...limits });
   } catch {
     throw spdyProtocolError(
       `a header block cannot be decompressed, or is larger than ${maxBlockBytes} bytes`,

@@ -3,7 +3,8 @@
  * undo`. These records outlive store compaction. Each is written once, in the same transaction as the change.
  */
 
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { deflateRawSync } from 'node:zlib';
+import { decompressSync, storedRecord } from '../../../lib/bounded-decompression.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { bootstrapSecretType } from '../../kinds/access/bootstrap-secret.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
@@ -195,5 +196,8 @@ function contentOf({ metadata: _metadata, status: _status, ...content }: AnyObje
 }
 
 export function readVersion({ value, modRevision }: Pick<KeyValue, 'value' | 'modRevision'>): HistoryRecord {
-  return { revision: modRevision, ...JSON.parse(inflateRawSync(value).toString()) };
+  return {
+    revision: modRevision,
+    ...JSON.parse(decompressSync('inflateRaw', value, storedRecord).toString()),
+  };
 }

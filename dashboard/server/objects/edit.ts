@@ -11,7 +11,7 @@ import type { Client } from '../../../client/client.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { canonicalJson } from '../../../operations/apply/canonical-json.ts';
-import { type Manifest, parseManifests } from '../../../operations/apply/manifest.ts';
+import type { Manifest } from '../../../operations/apply/manifest.ts';
 import {
   type DesiredObject,
   desiredObjects,
@@ -22,6 +22,7 @@ import { retryOnConflict } from '../../../operations/objects/conflict-retry.ts';
 import type { Located } from '../../../operations/objects/object-source.ts';
 import { affectsPlan, planManifest } from '../../../operations/plan/manifest-plan.ts';
 import type { EditRequest, EditReview } from '../../protocol/http.ts';
+import { boundedManifests } from '../bounded-manifests.ts';
 import type { Viewer } from '../viewer.ts';
 import { mergeEdit } from './merge-edit.ts';
 import { planSummary } from './plan-summary.ts';
@@ -65,7 +66,7 @@ async function readEdit({ client, kinds }: Viewer, request: EditRequest): Promis
 }
 
 function onlyManifest(text: string, { resource, key }: Located): Manifest {
-  const manifests = parseManifests(Buffer.from(text), 'editor');
+  const manifests = boundedManifests(text, 'editor');
   const [manifest] = manifests;
   if (!manifest || manifests.length > 1)
     throw new ApiError('BadRequest', `the editor must contain one object, but contains ${manifests.length}`);

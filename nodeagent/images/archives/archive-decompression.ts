@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
+import { InputLimitError } from '../../../lib/bounded-reader.ts';
 import { pipeToFile } from '../../../lib/pipe-to-file.ts';
 import { compressionOf, decompressedBytes } from '../compression.ts';
 import { freeBytes } from '../disk-space.ts';
@@ -15,21 +16,14 @@ export async function decompressArchive(archive: string, path: string): Promise<
   if ((await stat(archive).catch(() => undefined))?.isFile() !== true) return archive;
   if ((await compressionOf(archive)) === undefined) return archive;
   const maxBytes = (await freeBytes(dirname(path))) / 2;
-  let bytes = 0;
-  const bounded = async function* (chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
-    for await (const chunk of chunks) {
-      bytes += chunk.length;
-      if (bytes > maxBytes)
-        throw new ApiError(
-          'InsufficientStorage',
-          `not enough disk space on the node: the image archive decompresses to more than ${formatMebibytes(maxBytes)}`,
-        );
-      yield chunk;
-    }
-  };
   try {
-    await pipeToFile(decompressedBytes(archive), path, { through: bounded, mode: 0o600 });
+    await pipeToFile(decompressedBytes(archive, maxBytes), path, { mode: 0o600 });
   } catch (error) {
+    if (error instanceof InputLimitError)
+      throw new ApiError(
+        'InsufficientStorage',
+        `not enough disk space on the node: the image archive decompresses to more than ${formatMebibytes(maxBytes)}`,
+      );
     if (error instanceof ApiError) throw error;
     throw new ApiError('BadRequest', 'the image archive is corrupt and cannot be decompressed', {}, error);
   }

@@ -1,10 +1,5 @@
-/**
- * Defines the file names of logs in the log archive, and reads logs back from those files. Any node can read
- * an archived log, even after the node that wrote it is deleted.
- */
-import { promisify } from 'node:util';
-import { gunzip } from 'node:zlib';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { decompress } from '../../../lib/bounded-decompression.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import { type LogQuery, printLog } from '../log-reader.ts';
 import type { LogArchive } from './archive.ts';
@@ -141,7 +136,7 @@ async function* lastLines(
 }
 
 async function entriesIn(archive: LogArchive, { name, format }: Copy): Promise<LogEntry[]> {
-  const bytes = await promisify(gunzip)(await archive.get(name), { maxOutputLength: maxCopyBytes });
+  const bytes = await decompress('gunzip', await archive.get(name), { maxBytes: maxCopyBytes });
   const lines = new LogLines(format);
   return [...lines.push(bytes), ...lines.flush()];
 }

@@ -53,3 +53,12 @@ describe('a Mesos message', () => {
     expect(JSON.parse(event.toString())).toMatchObject({ error: { message: 'größer 🚀' } });
   });
 });
+
+it('a call with too many values is refused in both encodings', () => {
+  const json = Buffer.from(JSON.stringify({ subscribe: Array(300_000).fill(0) }));
+  const emptySubscriptions = Buffer.alloc(600_000, Buffer.from([0x22, 0]));
+  expect(() => decodeMessage('executor.Call', 'application/json', json)).toThrow('200000 values');
+  expect(() => decodeMessage('executor.Call', 'application/x-protobuf', emptySubscriptions)).toThrow(
+    '200000 values',
+  );
+});

@@ -1,6 +1,8 @@
 /** Tests the actions and the live data of an application's pages against an in-process API server. */
+
+import { brotliCompressSync, constants } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { pendingRequest } from '../../../api/kinds/applications/application-state.ts';
+import { pendingRequest, releaseSecretName } from '../../../api/kinds/applications/application-state.ts';
 import {
   Application,
   ConfigMap,
@@ -9,11 +11,14 @@ import {
   Namespace,
   Role,
   RoleBinding,
+  Secret,
   ServiceAccount,
 } from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
 import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
 import { commandOf } from '../../../dashboard/web/actions/action-texts.ts';
+import type { AppAccess } from '../../../operations/apps/app-access.ts';
+import { readRelease } from '../../../operations/apps/release-records.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 import { eventually } from '../../kit/eventually.ts';
 import {
@@ -124,6 +129,31 @@ test('an application without Git is rolled back and pruned, but cannot be synced
   expect(await imageOf(client, 'api', namespace)).toBe('shop:1');
   await expect(client.get(ConfigMap, { namespace, name: 'settings' })).rejects.toThrow('not found');
   expect((await read()).status.releases?.at(-1)).toMatchObject({ restores: 1, phase: 'Succeeded' });
+});
+
+async function replaceFirstRelease(objects: readonly object[]): Promise<void> {
+  await applyTwoReleases();
+  const metadata = { namespace, name: releaseSecretName(await read(), 1) };
+  const packed = brotliCompressSync(JSON.stringify(objects), {
+    params: { [constants.BROTLI_PARAM_QUALITY]: 1 },
+  });
+  await client.delete(Secret, metadata);
+  await client.create(Secret, { metadata, data: { objects: packed.toString('base64') } });
+}
+
+test.each([
+  [1_000_000, {}, 400, 'release 1 is too large for the dashboard'],
+  [5001, settings({}), 404, 'is damaged'],
+  [1, {}, 404, 'is damaged'],
+])('a release that was replaced with %i times %j is refused', async (count, object, status, text) => {
+  await replaceFirstRelease(Array(count).fill(object));
+  expect(await act(rollback)).toEqual([status, expect.stringContaining(text)]);
+});
+
+test('a release that is too large for the dashboard opens in other processes', async () => {
+  await replaceFirstRelease(Array(5000).fill({ ...settings({}), spec: Array(100).fill(0) }));
+  expect((await act(rollback))[0]).toBe(400);
+  expect(await readRelease({ client, namespace } as AppAccess, await read(), 1)).toHaveLength(5000);
 });
 
 test('a rollback whose rollout fails ends with an error line', async () => {
