@@ -114,22 +114,6 @@ const sharedRxjs = {
 };
 
 /**
- * Rewrites `{ ...a, b }` as `{ ...null, ...a, b }`, which has the same value. In Node.js 20, each object that
- * starts with a spread and then gains a field gets a hidden class of its own. That takes 20 times as long, and
- * slows down all code that reads the object (design 0092). esbuild's `minifySyntax` would undo the rewrite.
- * test/structure/fast-spread.test.ts checks that the pattern matches no string.
- */
-const fastSpread = {
-  name: 'fast-spread',
-  setup(build) {
-    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace(/\{(?=\s+\.\.\.[\w(])/g, '{ ...null,'),
-      loader: 'ts',
-    }));
-  },
-};
-
-/**
  * The maximum number of chunks from earlier builds to retain in dist/chunks, which covers about ten builds.
  */
 const maximumOldChunks = 1000;
@@ -346,7 +330,7 @@ function nodeOptions(digest) {
     define: { GANTRY_BUILD: JSON.stringify(digest), GANTRY_COMMIT: JSON.stringify(commit) },
     // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
     alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
-    plugins: [sharedRxjs, fastSpread],
+    plugins: [sharedRxjs],
     external: [...runtimePackages, 'esbuild', 'fast-check', 'vitest'],
     logLevel: 'warning',
   };
@@ -376,12 +360,12 @@ async function buildCachedPrograms(build, draft, digest) {
     entryPoints: ['lib/code-cache.ts'],
     outfile: `${draft}/programs/code-cache.cjs`,
   });
-  const buildScripts = async (entryPoints, ...plugins) => {
+  const buildScripts = async (entryPoints, more) => {
     const { outputFiles } = await build({
       ...options,
       entryPoints,
       outdir: `${draft}/programs`,
-      plugins: [...options.plugins, ...plugins],
+      ...more,
       define: { ...options.define, 'import.meta': 'gantryImportMeta' },
       // A script from a code cache cannot call import(), so esbuild turns it into require().
       supported: { 'dynamic-import': false },
@@ -392,9 +376,15 @@ async function buildCachedPrograms(build, draft, digest) {
     for (const { path, text } of outputFiles) writeFileSync(path, asAscii(text));
   };
   await Promise.all([
-    buildScripts(Object.entries(cachedPrograms).map(([entry, name]) => ({ in: entries[entry], out: name }))),
+    buildScripts(
+      Object.entries(cachedPrograms).map(([entry, name]) => ({ in: entries[entry], out: name })),
+      { sourcemap: true, sourcesContent: false },
+    ),
     ...Object.entries(cachedCommands).map(([name, file]) =>
-      buildScripts({ [`gantry-${name}`]: 'cli/main.ts' }, onlyCommand(file)),
+      buildScripts(
+        { [`gantry-${name}`]: 'cli/main.ts' },
+        { plugins: [...options.plugins, onlyCommand(file)] },
+      ),
     ),
   ]);
   for (const [entry, name] of Object.entries(cachedPrograms)) {

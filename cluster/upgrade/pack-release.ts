@@ -25,7 +25,9 @@ export async function packRelease(directory: string, file: string): Promise<void
   const { exitCode, stderr } = await execa(
     'tar',
     [
-      ...['-czf', file, '--exclude=*.map', '--exclude=dist/types', '--exclude=dist/release'],
+      ...['-czf', file, '--exclude=dist/types', '--exclude=dist/release'],
+      // Keep only the source maps of the servers, which are in dist/programs.
+      ...['--exclude=dist/[!p]*.map', '--exclude=node_modules/*.map'],
       ...(existsSync(leftovers) ? [`--exclude-from=${leftovers}`] : []),
       ...['-C', directory, 'package.json', 'dist', 'cluster/system-packages.sh'],
       ...packages,

@@ -45,7 +45,7 @@ export async function bundleSimulation(outfile: string, reverted?: RevertedFix):
         const faults = reverted?.edits.filter((edit) => edit.file === file) ?? [];
         const text = faults.reduce(withFault, readFileSync(path, 'utf8'));
         const contents = (modelled[file] ?? []).reduce(withModel, text);
-        // build.mjs explains why this rewrite of spreads makes the code faster.
+        // The simulation runs on Node.js 20, where this form of a spread is several times faster (design 0092).
         return { contents: contents.replace(/\{(?=\s+\.\.\.[\w(])/g, '{ ...null,'), loader: 'ts' };
       });
     },
