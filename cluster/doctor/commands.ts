@@ -97,6 +97,7 @@ async function diagnoseHost(flags: DoctorFlags, { clock, userPath }: DoctorConte
     clock,
     userPath,
     known,
+    reportsMissingFixes: true,
     machine: known ?? (await plannedMachine(flags, home)),
     // Check a new machine as if its components ran as root, even if another user runs `gantry doctor`.
     runsAsRoot: !known || process.getuid?.() === 0,

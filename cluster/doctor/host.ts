@@ -17,6 +17,8 @@ export interface Host {
   known: MachineRecord | undefined;
   /** Whether the components run as root. Without root, a node has no containers and no task network. */
   runsAsRoot: boolean;
+  /** Unset in the preflight checks, which report only what affects the installation. */
+  reportsMissingFixes?: boolean;
   /** An API server of the cluster, unless this machine is about to create the cluster. */
   apiServer?: ClusterConfig | undefined;
 }

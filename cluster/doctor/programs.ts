@@ -17,6 +17,7 @@ import { packagesOf } from '../install/machine-components.ts';
 import { usesSystemd } from '../install/start-supervisor.ts';
 import { type Finding, findingsOf } from './finding.ts';
 import { type Host, query } from './host.ts';
+import { missingFixes } from './missing-fixes.ts';
 
 const { ok, warning, failure } = findingsOf('programs');
 
@@ -46,10 +47,12 @@ export async function checkPrograms(host: Host): Promise<Finding[]> {
     name.startsWith('cni/') ? cniPlugins.map((plugin) => `cni/${plugin}`) : name,
   );
   const programs = await Promise.all(names.map((name) => examine(name, host)));
-  return judgePrograms(programs, {
-    node: process.versions.node,
-    hasApt: findProgram('apt-get') !== undefined,
-  });
+  const { node } = process.versions;
+  const findings = judgePrograms(programs, { node, hasApt: findProgram('apt-get') !== undefined });
+  if (host.reportsMissingFixes)
+    for (const { name, versionText } of [{ name: 'Node.js', versionText: node }, ...programs])
+      findings.push(...missingFixes(name, versionIn(versionText) ?? ''));
+  return findings;
 }
 
 async function examine(name: string, { home, userPath, machine }: Host): Promise<ProgramFacts> {

@@ -12,6 +12,7 @@ import { judgeDisk } from '../../../cluster/doctor/disk.ts';
 import type { Finding } from '../../../cluster/doctor/finding.ts';
 import { type FirewallFacts, judgeFirewall } from '../../../cluster/doctor/firewall.ts';
 import type { Host } from '../../../cluster/doctor/host.ts';
+import { missingFixes } from '../../../cluster/doctor/missing-fixes.ts';
 import { checkPorts } from '../../../cluster/doctor/ports.ts';
 import { judgePrograms, type ProgramFacts } from '../../../cluster/doctor/programs.ts';
 import { judgeRanges, type RangeSetting } from '../../../cluster/doctor/ranges.ts';
@@ -54,6 +55,18 @@ describe('programs', () => {
     ['haproxy', 'HAProxy version 3.0.11\nFeature list : +LINUX_CAP -LUA', /^warning: HAProxy lacks Lua/],
   ])('%s that prints %j', (name, text, expected) => {
     expect(problems(judge([installed(name, text)]))).toMatch(expected);
+  });
+
+  it.each([
+    ['runc', '1.1.5', /container escapes.*runc 1.2.8/],
+    ['runc', '1.2.8', /^$/],
+    ['runc', '1.3.2', /runc 1.3.3/],
+    ['runc', '1.4.1', /hang.*runc 1.4.2/],
+    ['runc', '', /^$/],
+    ['etcd', '3.5.9', /etcd 3.5.28/],
+    ['Node.js', '24.17.0', /^$/],
+  ])('%s %j is checked for published fixes', (name, version, expected) => {
+    expect(problems(missingFixes(name, version))).toMatch(expected);
   });
 
   it('that are missing are a failure only where Gantry cannot install them', () => {
