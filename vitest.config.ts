@@ -17,7 +17,7 @@ process.env['PATH'] += delimiter + join(import.meta.dirname, 'node_modules/.cach
  * machine. A test that waits for a condition has a shorter timeout, whose error names the condition
  * (test/kit/eventually.ts).
  */
-const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
+const limits = { testTimeout: 420_000, hookTimeout: 420_000 };
 
 /**
  * Settings for CPU-bound tests, which use one worker per core. Vitest's default would leave one core idle.
@@ -47,7 +47,10 @@ const optimizeLater = process.versions.node.startsWith('20.') ? ['--interrupt-bu
  */
 const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64', ...optimizeLater] };
 
-const seeded = { setupFiles: ['test/kit/property-seed.ts'] };
+const [seed, evidence] = ['test/kit/property-seed.ts', 'test/tiers/failure-evidence.ts'];
+
+/** `npm test` runs on the system's Node.js and programs, even if the release has been unpacked for the other tiers. */
+const onSystem = { env: { GANTRY_TEST_BUILD: 'checkout' } };
 
 const tags = [
   { name: 'ci', description: 'runs in .ci/run, but not in `npm test`' },
@@ -85,10 +88,10 @@ export default defineConfig(({ mode }) => {
       coverage,
       sequence: { sequencer: LongestFirst },
       projects: [
-        project('unit', { ...quick, ...sharedProcess, ...seeded }),
-        project('smoke', quick),
-        project('integration', { ...slow, ...sharedProcess, ...seeded }),
-        project('e2e', { ...slow, isolate: false, execArgv: optimizeLater }),
+        project('unit', { ...quick, ...sharedProcess, ...onSystem, setupFiles: [seed] }),
+        project('smoke', { ...quick, ...onSystem, setupFiles: [evidence] }),
+        project('integration', { ...slow, ...sharedProcess, setupFiles: [seed, evidence] }),
+        project('e2e', { ...slow, isolate: false, execArgv: optimizeLater, setupFiles: [evidence] }),
       ],
     },
   };

@@ -1,6 +1,6 @@
 /**
- * Ends a test run with every skipped test and its reason, every failure, and one line of counts. Failures come
- * last, so that the end of a long log names them.
+ * Ends a test run with every skipped test and its reason, the state of failed clusters, every failure, and one line of
+ * counts. Failures come last, so that the end of a long log names them.
  */
 import type { Reporter, SerializedError, TestModule, Vitest } from 'vitest/node';
 import { failureLine, readOutcome } from './outcome.ts';
@@ -20,9 +20,13 @@ export class SummaryReporter implements Reporter {
       ...outcomes.flatMap((outcome) => outcome.failures),
       ...unhandledErrors.map((error) => failureLine('unhandled error', error)),
     ];
+    const evidence = modules.flatMap((module) => {
+      const text = module.meta().evidence;
+      return text ? `=== the clusters of ${module.relativeModuleId} at its first failure\n${text}` : [];
+    });
     // Vitest does not fail a run for a skip.
     if (failures.length > 0) process.exitCode = 1;
     const counts = `${passed} passed, ${failures.length} failed, ${skips.length} skipped`;
-    for (const line of [...skips, ...failures, counts]) this.#vitest.logger.log(line);
+    for (const line of [...skips, ...evidence, ...failures, counts]) this.#vitest.logger.log(line);
   }
 }
