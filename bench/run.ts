@@ -3,6 +3,7 @@
  * GANTRY_PROFILES=<directory>, each cluster process writes a CPU profile to that directory.
  */
 import { cpus, loadavg } from 'node:os';
+import { releaseTree } from '../test/e2e/built-command.ts';
 import { restartIsolated } from '../test/kit/isolated-network.ts';
 import { benchmarks } from './catalogue.ts';
 import { formatTable, type Table } from './kit/table.ts';
@@ -27,7 +28,8 @@ const result = await run(rest.filter((arg) => arg !== '--json')).catch((error: u
   return process.exit(2);
 });
 const tables = [result].flat();
-const machine = `${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), Node ${process.version}, load ${loadavg()[0]?.toFixed(1)}`;
+const engines = `Node ${process.version}${releaseTree() ? ", servers on the release's Node.js and engines" : ''}`;
+const machine = `${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}), ${engines}, load ${loadavg()[0]?.toFixed(1)}`;
 if (asJson) console.log(JSON.stringify({ machine, tables }, null, 2));
 else
   for (const table of tables)

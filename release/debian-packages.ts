@@ -94,6 +94,8 @@ export async function unpackDebian(locked: LockedPackage): Promise<UnpackedPacka
   return { ...locked, directory };
 }
 
+export class UnavailablePackageError extends Error {}
+
 async function download({ file: path }: LockedPackage, file: string): Promise<void> {
   const { main, security } = await mirrors();
   const url = `${path.startsWith('pool/updates/') ? security : main}/${path}`;
@@ -102,7 +104,7 @@ async function download({ file: path }: LockedPackage, file: string): Promise<vo
     reject: false,
   });
   if (failed)
-    throw new Error(
+    throw new UnavailablePackageError(
       `${stderr.trim()}\nDebian removes a package when it has a newer version. Run 'npm run release -- pin' to use that, or set GANTRY_DEBIAN_MIRRORS to a snapshot of the archives.`,
     );
   await rename(`${file}.part`, file);

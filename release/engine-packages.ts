@@ -18,11 +18,8 @@ export async function unpackPackages(
   return unpacked;
 }
 
-/**
- * Writes the lock with the current packages. It keeps only the dependencies from which the engines need a library or
- * a licence, which shows in a trial bundle in `scratch`.
- */
-export async function pinPackages(platform: Platform, scratch: string): Promise<void> {
+/** Returns the current packages of the engines, with all their dependencies. */
+export async function resolvePackages(platform: Platform): Promise<LockedPackage[]> {
   const engines = enginesOf(platform);
   const resolved: LockedPackage[] = [];
   for (const source of new Set(engines.map((engine) => engine.source))) {
@@ -33,7 +30,15 @@ export async function pinPackages(platform: Platform, scratch: string): Promise<
         : await resolveDebian([...names, 'base-files'], { source, platform })),
     );
   }
-  const packages = await unpackPackages(resolved, platform);
+  return resolved;
+}
+
+/**
+ * Writes the lock with the current packages. It keeps only the dependencies from which the engines need a library or
+ * a licence, which shows in a trial bundle in `scratch`.
+ */
+export async function pinPackages(platform: Platform, scratch: string): Promise<void> {
+  const packages = await unpackPackages(await resolvePackages(platform), platform);
   const { used } = await bundleEngines({
     platform,
     packages,

@@ -1,6 +1,6 @@
 /**
  * `npm run release` builds the artifacts into dist/release. `-- x64` or `-- arm64` builds one architecture, and
- * `-- pin` writes the locks again with the current packages.
+ * `-- pin` writes the locks again with the current packages. `-- tree` unpacks a release for the tests.
  *
  * Invariant: the same commit gives the same bytes. No artifact has a time, a path or an owner of this machine.
  */
@@ -17,6 +17,7 @@ import { type Platform, platforms } from './engines.ts';
 import { engineComponent, npmComponents, writeLicenses } from './licenses.ts';
 import { readLock, sha256Of } from './lock.ts';
 import { writeProgramTree } from './program-tree.ts';
+import { updateTestTree } from './test-tree.ts';
 
 const root = resolve(import.meta.dirname, '..');
 const scratch = join(root, `release-${process.pid}.tmp`);
@@ -81,8 +82,9 @@ async function packTree(tree: string, { file, time }: { file: string; time: stri
 
 async function main(args: readonly string[]): Promise<void> {
   const all = Object.keys(platforms) as Platform[];
-  const unknown = args.find((arg) => ![...all, 'pin'].includes(arg));
-  if (unknown !== undefined) throw new Error(`unknown argument "${unknown}"; give pin, x64 or arm64`);
+  const unknown = args.find((arg) => ![...all, 'pin', 'tree'].includes(arg));
+  if (unknown !== undefined) throw new Error(`unknown argument "${unknown}"; give pin, tree, x64 or arm64`);
+  if (args.includes('tree')) return updateTestTree(root, scratch);
   const named = all.filter((platform) => args.includes(platform));
   const selected = named.length > 0 ? named : all;
   if (!args.includes('pin')) return buildRelease(selected);

@@ -6,7 +6,7 @@
 #
 # Installing Debian packages requires root, and starts none of their services. Programs that are missing or outdated in
 # Debian are installed from conda-forge with micromamba, into node_modules/.cache/test-tools. vitest.config.ts appends
-# its `bin` to the PATH.
+# its `bin` to the PATH. The release that end-to-end tests and benchmarks run goes into .release-tree.
 set -eu
 cd "$(dirname "$0")/.."
 tier=${1:-ci}
@@ -45,6 +45,12 @@ for version in 22.22.3 24.16.0 25.8.2 26.10.0; do install "$tools/nodejs/$versio
 for version in 4.1.6 5.0.11; do install "$tools/openmpi/${version%%.*}" "openmpi=$version"; done
 install "$tools/coredns" coredns=1.8.4
 install "$tools/valkey" valkey-server=9.0.3
+install "$tools/postgresql" postgresql=17.10
+install "$tools/actionlint" actionlint=1.7.12
+if command -v micromamba >/dev/null && [ "$(uname -m)" = x86_64 ]; then
+  node build.mjs
+  npm run --silent release -- tree
+fi
 [ "$tier" = release ] || exit 0
 install "$tools/pytorch" pytorch-cpu=2.14.1
 install "$tools/buildah" buildah=1.43 netavark

@@ -2,6 +2,7 @@
  * The systems that a comparison can run: the working tree, an earlier commit, Kubernetes and a minimal server. Each
  * gets its own etcd, because in a shared one the writes and compactions of one would delay the others.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -9,6 +10,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { buildCommit } from './commit-build.ts';
 import { BenchCluster, ready } from './control-plane.ts';
 import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from './kubernetes-programs.ts';
+import { useReleaseEngines } from './release-engines.ts';
 import { UsageError } from './usage-error.ts';
 
 export interface Contender {
@@ -70,5 +72,6 @@ export async function earlierCommit(name: string): Promise<Contender> {
   if (!file) throw new UsageError(`commit ${name} has no control plane for benchmarks; choose a later one`);
   const kit = await import(pathToFileURL(file).href);
   const Cluster: typeof BenchCluster = kit.BenchCluster ?? kit.Cell;
+  useReleaseEngines();
   return { ...workingTree, name, startCluster: () => Cluster.start('etcd') };
 }

@@ -3,6 +3,7 @@
  * that use TLS. Nodes are simulated and exist only as objects. The benchmark's own process generates the
  * load.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -26,6 +27,7 @@ import { componentsOf } from '../../cluster/local/components.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { cpuSeconds, residentBytes } from './process-usage.ts';
+import { useReleaseEngines } from './release-engines.ts';
 
 export type StoreName = 'embedded' | 'etcd' | 'memory';
 
@@ -47,6 +49,7 @@ export class BenchCluster {
   }
 
   static async start(store: StoreName): Promise<BenchCluster> {
+    useReleaseEngines();
     const scratch = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
     const home = { ...clusterHome('bench', { home: scratch, isRoot: false }) };
     await createHome(home);

@@ -7,10 +7,13 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { type ClusterHome, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
+import { releaseTree } from '../../test/e2e/built-command.ts';
 import { offlineUnlessIsolated } from '../../test/kit/isolated-network.ts';
 import { cpuSeconds } from './process-usage.ts';
 
-export const gantry = resolve(import.meta.dirname, '../../gantry');
+const release = releaseTree();
+export const checkoutScript = resolve(import.meta.dirname, '../../gantry');
+export const gantry = release ? join(release, 'bin/gantry') : checkoutScript;
 export const quickstart = resolve(import.meta.dirname, '../../manifests/quickstart.yaml');
 
 export interface LocalCluster {

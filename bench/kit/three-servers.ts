@@ -2,6 +2,7 @@
  * Runs a cluster of three servers, each with an etcd member and an API server in its own network namespace.
  * Servers can be killed, frozen and disconnected. Requires root on Linux.
  */
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,6 +20,7 @@ import { connect } from '../../client/http-client.ts';
 import { memberArgs, peerUrl, type StoreMember, storeUrl } from '../../cluster/etcd/store-member.ts';
 import { eventually } from '../../test/kit/eventually.ts';
 import { ready } from './control-plane.ts';
+import { useReleaseEngines } from './release-engines.ts';
 
 const dist = resolve(import.meta.dirname, '../../dist');
 const network = '10.213.7';
@@ -49,6 +51,7 @@ export class ThreeServers {
   #identity: Pick<ClusterConfig, 'ca' | 'clientCertificate' | 'clientKey'> = {};
 
   static async start(): Promise<ThreeServers> {
+    useReleaseEngines();
     const cluster = new ThreeServers();
     try {
       cluster.#connect();

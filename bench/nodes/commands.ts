@@ -7,7 +7,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { gantry, type LocalCluster, onLocalCluster, quickstart } from '../kit/local-cluster.ts';
+import {
+  checkoutScript,
+  gantry,
+  type LocalCluster,
+  onLocalCluster,
+  quickstart,
+} from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { type CommandTime, timeCommand } from '../kit/timed-command.ts';
 
@@ -19,10 +25,11 @@ export function run(args: string[]): Promise<Table> {
 async function measure(cluster: LocalCluster, runs: number): Promise<Table> {
   const commands = Object.entries({
     'kubectl get pods': ['kubectl', 'get', 'pods', '--cache-dir', cluster.home.path('kubectl')],
-    './gantry get pods': [gantry, 'get', 'pods'],
-    './gantry history job/web': [gantry, 'history', 'job/web'],
-    './gantry logs job/web --since 1m': [gantry, 'logs', 'job/web', '--since', '1m'],
-    'gantry get pods, as npm installs it': [join(gantry, '../dist/cli/main.js'), 'get', 'pods'],
+    './gantry get pods': [checkoutScript, 'get', 'pods'],
+    './gantry history job/web': [checkoutScript, 'history', 'job/web'],
+    './gantry logs job/web --since 1m': [checkoutScript, 'logs', 'job/web', '--since', '1m'],
+    'gantry get pods, of the build under test': [gantry, 'get', 'pods'],
+    'gantry get pods, as npm installs it': [join(checkoutScript, '../dist/cli/main.js'), 'get', 'pods'],
     'Node.js, one request': [process.execPath, '--use-openssl-ca', await writeBareClient(cluster)],
     'Node.js, empty program': [process.execPath, '-e', '0'],
   }).map(([name, words]) => ({ name, words, times: [] as CommandTime[] }));

@@ -14,7 +14,7 @@ import { offlineUnlessIsolated } from '../../test/kit/isolated-network.ts';
 import type { Account } from '../../test/kit/world/account.ts';
 import { World } from '../../test/kit/world/world.ts';
 import { buildCommit } from '../kit/commit-build.ts';
-import { gantry, partsOf, quickstart } from '../kit/local-cluster.ts';
+import { checkoutScript, gantry, partsOf, quickstart } from '../kit/local-cluster.ts';
 import { childCpuSeconds, cpuSeconds } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { timeCommand } from '../kit/timed-command.ts';
@@ -29,12 +29,12 @@ export async function run(args: string[]): Promise<Table> {
   } as const;
   const { runs, nodes, stores, commit, laptop } = parseArgs({ args, options }).values;
   if (laptop) return onLaptop(Number(runs), nodes.split(','));
-  rmSync(join(gantry, '../.code-cache'), { recursive: true, force: true });
-  const builds = [{ name: 'working tree', program: gantry }];
+  // An earlier commit is built without engines, so a comparison uses the checkout.
+  const own = commit === undefined ? gantry : checkoutScript;
+  rmSync(join(own, own === checkoutScript ? '..' : '../..', '.code-cache'), { recursive: true, force: true });
+  const builds = [{ name: 'working tree', program: own }];
   if (commit !== undefined) builds.push({ name: commit, program: join(await buildCommit(commit), 'gantry') });
-  const rows: Table['rows'] = [
-    ['no code cache', 'embedded', 1, ...(await upAndDown(gantry, ['--nodes', '1']))],
-  ];
+  const rows: Table['rows'] = [['no code cache', 'embedded', 1, ...(await upAndDown(own, ['--nodes', '1']))]];
   for (const store of stores.split(','))
     for (const count of nodes.split(',')) {
       const flags = ['--nodes', count, ...(store === 'etcd' ? ['--etcd'] : [])];

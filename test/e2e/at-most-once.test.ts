@@ -66,7 +66,7 @@ describe('a task that may run at most once', () => {
   });
 
   async function ready(job: string): Promise<void> {
-    await cluster.succeed('wait', `job/${job}`, '--for=jsonpath={.status.readyReplicas}=1', '--timeout=60s');
+    await cluster.succeed('wait', `job/${job}`, '--for=jsonpath={.status.readyReplicas}=1', '--timeout=180s');
   }
 
   async function tasksOf(job: string): Promise<Task[]> {

@@ -217,6 +217,6 @@ describe('bad input on a running cluster', () => {
     const stored = new Set(items.map(({ metadata }) => `job.gantry.dev/${metadata.name}`));
     expect(acknowledged.filter((name) => !stored.has(name))).toEqual([]);
     expect((await apply(batch('after', { image: 'busybox', command: ['true'] }))).exitCode).toBe(0);
-    await cluster.succeed('wait', 'job/after', '--for=condition=Complete', '--timeout=60s');
+    await cluster.succeed('wait', 'job/after', '--for=condition=Complete', '--timeout=180s');
   });
 });

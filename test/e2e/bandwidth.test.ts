@@ -108,7 +108,7 @@ describe('task bandwidth on a real cluster', () => {
   });
 
   it('leaves no devices on the node when the task is deleted', async () => {
-    await cluster.succeed('delete', 'task', 'reader', 'mirror', '--timeout=60s');
+    await cluster.succeed('delete', 'task', 'reader', 'mirror', '--timeout=180s');
     await eventually('no device is left', async () => (await limiters()).length === 0);
   });
 

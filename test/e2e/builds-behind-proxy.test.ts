@@ -28,7 +28,7 @@ const buildInCluster = 'GANTRY_BUILDER=cluster gantry build -t shop:1 shop 2>&1'
 async function machineBehindProxy(world: World, name: string): Promise<Machine> {
   await world.startServers();
   await world.publish('registry.test/private/busybox:1', 'tools/busybox:1', 'other/busybox:1');
-  const machine = await world.add(name, 'home');
+  const machine = await world.add(name, 'home', { fromCheckout: true });
   await machine.root.write({
     '/etc/registries.yaml': registries,
     'proxy.conf': `Port 3128\nListen 0.0.0.0\nBasicAuth alice s3cret\nUpstream http ${serversAddress}:3128\n`,

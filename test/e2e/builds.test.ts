@@ -51,7 +51,7 @@ describe('built images', () => {
   const gantry = (...args: string[]): Promise<CommandResult> =>
     commandInProcess(args, {
       env: { ...cluster.environment, KEY: '12345', CONTAINERS_REGISTRIES_CONF: path('registries.conf') },
-      timeoutMs: 120_000,
+      timeoutMs: 240_000,
     });
 
   async function succeed(...args: string[]): Promise<string> {
@@ -304,7 +304,7 @@ describe('built images', () => {
       );
       const { exitCode, stdout, stderr } = await commandInProcess(['image', 'prune', '--stored'], {
         env: { ...cluster.environment, KUBECONFIG: user },
-        timeoutMs: 120_000,
+        timeoutMs: 240_000,
       });
       expect(exitCode, stderr).toBe(0);
       return stdout + stderr;

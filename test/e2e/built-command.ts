@@ -1,8 +1,12 @@
-/** The command line with which tests start the built CLI. */
+/** The builds of Gantry that tests and benchmarks start: the unpacked release, and the checkout's own. */
 import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
+type Command = [string, ...string[]];
+
 const root = resolve(import.meta.dirname, '../..');
+const tree = join(root, '.release-tree');
 
 /** Node.js 20 otherwise spends 60 ms parsing its bundled CAs, even if a connection trusts only the cluster's CA. */
 const skipBundledCas = '--use-openssl-ca';
@@ -10,11 +14,26 @@ const skipBundledCas = '--use-openssl-ca';
 let isBuilt = false;
 
 /**
- * The `gantry` script searches the sources for changes before every command, which takes a sixth of a command's
- * time, and seconds in a guest. This function lets the script do that once, and then bypasses it.
+ * Runs the checkout's build with the system's Node.js and programs. The `gantry` script searches the sources for
+ * changes before every command, which takes seconds in a guest, so it runs only once.
  */
-export function builtCommand(...args: string[]): [string, ...string[]] {
+export function checkoutCommand(...args: string[]): Command {
   if (!isBuilt) execFileSync(join(root, 'gantry'), ['version', '--client']);
   isBuilt = true;
   return [process.execPath, skipBundledCas, join(root, 'dist/cli/main.js'), ...args];
+}
+
+/** Returns the directory of the up-to-date release, or undefined if test/install-tools.sh has not created it. */
+export function releaseTree(): string | undefined {
+  if (!existsSync(tree) || process.env['GANTRY_TEST_BUILD'] === 'checkout') return undefined;
+  checkoutCommand();
+  const [wanted, present] = [root, tree].map((each) => readFileSync(join(each, 'dist/.built'), 'utf8'));
+  const update = ['npm', 'run', '--silent', 'release', '--', 'tree'];
+  if (wanted !== present) execFileSync('flock', ['node_modules/.release.lock', ...update], { cwd: root });
+  return tree;
+}
+
+/** Runs the release with its own Node.js and engines, or else the checkout's build. */
+export function builtCommand(...args: string[]): Command {
+  return releaseTree() ? [join(tree, 'bin/gantry'), ...args] : checkoutCommand(...args);
 }

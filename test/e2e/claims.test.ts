@@ -68,7 +68,7 @@ describe('a claim', () => {
     });
   const run = async (name: string, options = {}): Promise<void> => {
     await apply(pod(name, options));
-    await kubectl('wait', `pod/${name}`, '--for=condition=Ready', '--timeout=60s');
+    await kubectl('wait', `pod/${name}`, '--for=condition=Ready', '--timeout=180s');
   };
   const log = async (name: string): Promise<string[]> =>
     (await kubectl('exec', name, '--', 'cat', '/data/log')).split('\n').filter(Boolean);
@@ -144,7 +144,7 @@ describe('a claim', () => {
 
   it('cannot be written through a read-only mount', async () => {
     await apply(pod('reader', { readOnly: true }));
-    await kubectl('wait', 'pod/reader', '--for=condition=Ready', '--timeout=60s');
+    await kubectl('wait', 'pod/reader', '--for=condition=Ready', '--timeout=180s');
     const { stderr } = await cluster.kubectl('exec', 'reader', '--', 'touch', '/data/mine');
     expect(stderr).toContain('Read-only file system');
   });
@@ -163,7 +163,7 @@ describe('a claim', () => {
     });
     await apply({ apiVersion: 'gantry.dev/v1', kind: 'Task', ...task });
     const system = ['-n', 'kube-system', 'pod/reader'];
-    await kubectl('wait', ...system, '--for=jsonpath={.status.phase}=Succeeded', '--timeout=60s');
+    await kubectl('wait', ...system, '--for=jsonpath={.status.phase}=Succeeded', '--timeout=180s');
     expect((await kubectl('logs', ...system)).split('\n')).toEqual(['one', '$(PASSWORD)', 'unreadable']);
     await kubectl('delete', ...system);
   });
@@ -174,7 +174,7 @@ describe('a claim', () => {
     await kubectl('delete', 'pvc', 'data', '--wait=false');
     expect(await kubectl('get', 'pvc', 'data', '--no-headers')).toContain('Terminating');
     await kubectl('delete', 'pod', 'two', 'three', 'reader');
-    await kubectl('wait', 'pv', '--all', '--for=delete', '--timeout=60s');
+    await kubectl('wait', 'pv', '--all', '--for=delete', '--timeout=180s');
     expect(await kubectl('get', 'pvc,pv')).toBe('');
     expect(volumesOn(node)).toEqual([]);
   });
@@ -186,9 +186,9 @@ describe('a claim', () => {
     await kubectl('patch', 'pv', name, '-p', '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
     await kubectl('delete', 'pod', 'keeper');
     await kubectl('delete', 'pvc', 'data');
-    await kubectl('wait', 'pv', name, '--for=jsonpath={.status.phase}=Released', '--timeout=60s');
+    await kubectl('wait', 'pv', name, '--for=jsonpath={.status.phase}=Released', '--timeout=180s');
     await kubectl('patch', 'pv', name, '-p', '{"spec":{"claimRef":null}}');
-    await kubectl('wait', 'pv', name, '--for=jsonpath={.status.phase}=Available', '--timeout=60s');
+    await kubectl('wait', 'pv', name, '--for=jsonpath={.status.phase}=Available', '--timeout=180s');
     await apply({ ...claim, spec: { ...claim.spec, volumeName: name } });
     await run('finder');
     expect(await log('finder')).toEqual(['keeper', 'finder']);

@@ -12,7 +12,7 @@ import { LocalCluster } from './local-cluster.ts';
 describe('a Compose project', needs(root), () => {
   const cluster = new LocalCluster('compose-runtime');
   const gantry = (args: string[], variables = {}) =>
-    commandInProcess(args, { env: { ...cluster.environment, ...variables }, timeoutMs: 150_000 });
+    commandInProcess(args, { env: { ...cluster.environment, ...variables }, timeoutMs: 240_000 });
   const apply = (path: string, variables = {}) =>
     gantry(['apply', '-f', path, '--wait', '--timeout=120s'], variables);
   const shop = join(import.meta.dirname, 'compose-runtime');

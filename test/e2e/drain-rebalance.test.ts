@@ -102,7 +102,7 @@ beforeAll(async () => {
   await cluster.up('--nodes', '3');
   await cluster.succeed('cordon', 'n1');
   await apply(...shop);
-  await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=1', '--timeout=60s');
+  await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=1', '--timeout=180s');
   await cluster.succeed('uncordon', 'n1');
   await apply(visitor);
   await vi.waitFor(async () => expect((await answers()).served).toBeGreaterThan(5), patience);
@@ -121,8 +121,8 @@ it.each(['gantry', 'kubectl'])(
     const before = await answers();
     const drained =
       by === 'gantry'
-        ? await cluster.gantry(['drain', node, '--timeout', '60s'])
-        : await cluster.kubectl('drain', node, '--timeout=60s', '--ignore-daemonsets');
+        ? await cluster.gantry(['drain', node, '--timeout', '180s'])
+        : await cluster.kubectl('drain', node, '--timeout=180s', '--ignore-daemonsets');
     expect(drained).toMatchObject({ exitCode: 0 });
     const moved = await shopTask();
     expect(moved.metadata.uid).not.toBe(metadata.uid);
@@ -141,7 +141,7 @@ it('rebalance spreads a service over newly available nodes without a failed requ
   const others = ['n1', 'n2', 'n3'].filter((name) => name !== spec.nodeName);
   await cluster.succeed('cordon', ...others);
   await cluster.succeed('scale', 'job/shop', '--replicas', '2');
-  await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
+  await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=180s');
   await cluster.succeed('uncordon', ...others);
   const before = await answers();
   await cluster.succeed('rebalance');

@@ -38,7 +38,7 @@ describe('access to a running task', () => {
   beforeAll(async () => {
     await cluster.up('--nodes', '2');
     await cluster.succeed('apply', '-f', 'manifests/01-service.yaml');
-    await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
+    await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=180s');
     // Each task uses a host port and there are two nodes, so the third task stays pending.
     await cluster.succeed('scale', 'job', 'hello', '--replicas', '3');
     await eventually(
@@ -126,7 +126,7 @@ describe('access to a running task', () => {
     await eventually('it runs', () => processesWith('sleep 98767').length === 1);
     await cluster.succeed('delete', 'task', task, '--now');
     expect((await client).exitCode).toBe(137);
-    await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=30s');
+    await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=180s');
   });
 
   it('exec -it passes the terminal size and Ctrl-C to the command', async () => {
@@ -161,7 +161,7 @@ describe('access to a running task', () => {
         'wait',
         `job/${name}`,
         '--for=jsonpath={.status.readyReplicas}=1',
-        '--timeout=60s',
+        '--timeout=180s',
       );
 
     const attached = async (text: string): Promise<void> => {

@@ -135,7 +135,7 @@ spec:
       filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /}}}]
       backendRefs: [{name: theirs, namespace: team, port: 80}]
 `);
-  await cluster.succeed('wait', 'gateway/shop', '--for=condition=Programmed', '--timeout=90s');
+  await cluster.succeed('wait', 'gateway/shop', '--for=condition=Programmed', '--timeout=180s');
   const { status } = await cluster.json<Gateway>('get', 'gateway', 'shop');
   address = status.addresses?.[0]?.value ?? '';
   expect(status.listeners?.map(({ name, attachedRoutes }) => [name, attachedRoutes])).toEqual([

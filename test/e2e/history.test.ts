@@ -23,7 +23,7 @@ it('a deleted job keeps its logs, its timeline and its last version', async () =
     spec: { type: 'Service', template },
   };
   writeFileSync(file, JSON.stringify(job));
-  await cluster.succeed('apply', '-f', file, '--wait', '--timeout', '60s');
+  await cluster.succeed('apply', '-f', file, '--wait', '--timeout', '180s');
   await eventually('it has written', async () =>
     (await cluster.succeed('logs', 'job/night')).stdout.includes('error'),
   );

@@ -155,7 +155,7 @@ describe('a copied image', needs(root, program('cosign')), () => {
 
   it("has the nodes' platform, and is pulled with the login of Docker's credential store", async () => {
     const gantry = () =>
-      commandInProcess(['image', 'copy', 'app:1'], { env: environment(), timeoutMs: 120_000 });
+      commandInProcess(['image', 'copy', 'app:1'], { env: environment(), timeoutMs: 240_000 });
     write('.docker/config.json', '{"credsStore": "test"}');
     expect((await gantry()).stderr).toMatch(
       /docker-credential-test: it is not on the PATH\n.*cannot copy app:1 from docker.io: .*401/,

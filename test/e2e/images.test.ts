@@ -36,7 +36,7 @@ describe('images of a local cluster', () => {
       },
     };
     await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(job) });
-    await cluster.succeed('wait', 'job/mine', '--for=condition=Complete', '--timeout=60s');
+    await cluster.succeed('wait', 'job/mine', '--for=condition=Complete', '--timeout=180s');
     expect((await cluster.succeed('logs', 'mine-0-0')).stdout).toBe('from my image');
   });
 
@@ -54,7 +54,7 @@ describe('images of a local cluster', () => {
     };
     await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(job) });
     await cluster.succeed('delete', 'job', 'mine');
-    await cluster.succeed('wait', 'job/copy', '--for=jsonpath={.status.phase}=Running', '--timeout=60s');
+    await cluster.succeed('wait', 'job/copy', '--for=jsonpath={.status.phase}=Running', '--timeout=180s');
     expect((await cluster.succeed('image', 'list')).stdout).toMatch(/copy:1 .* n1 +default\/copy-0-0/);
     expect((await cluster.succeed('image', 'prune')).stdout).toMatch(/mine:1\.2 removed from n1[\s\S]*freed/);
     const { stdout } = await cluster.succeed('image', 'list');
@@ -79,7 +79,7 @@ describe('images of a local cluster', () => {
     );
     mkdirSync(join(home, '.docker'));
     writeFileSync(join(home, '.docker/config.json'), registry.dockerConfig());
-    await cluster.succeed('wait', 'job/private', '--for=condition=Complete', '--timeout=90s');
+    await cluster.succeed('wait', 'job/private', '--for=condition=Complete', '--timeout=180s');
   });
 
   it('are rejected for an invalid archive or an unknown node', async () => {

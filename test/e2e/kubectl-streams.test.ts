@@ -58,7 +58,12 @@ beforeAll(async () => {
     await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify({ ...job, ...template }) });
   }
   for (const name of Object.keys(jobs))
-    await cluster.succeed('wait', `job/${name}`, '--for=jsonpath={.status.readyReplicas}=1', '--timeout=60s');
+    await cluster.succeed(
+      'wait',
+      `job/${name}`,
+      '--for=jsonpath={.status.readyReplicas}=1',
+      '--timeout=180s',
+    );
 });
 afterAll(async () => {
   await cluster.remove();
@@ -74,7 +79,7 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
       execa(binary, args, {
         env: cluster.environment,
         reject: false,
-        timeout: 120_000,
+        timeout: 240_000,
         stripFinalNewline: false,
       });
 

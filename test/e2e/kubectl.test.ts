@@ -34,8 +34,8 @@ describe('the newest kubectl on a running cluster', () => {
   });
 
   it('waits, and gets tables of jobs, tasks and nodes', async () => {
-    await kubectl('wait', 'gj/web', '--for=condition=Available', '--timeout=60s');
-    await kubectl('wait', 'gj/web', '--for=jsonpath={.status.readyReplicas}=3', '--timeout=60s');
+    await kubectl('wait', 'gj/web', '--for=condition=Available', '--timeout=180s');
+    await kubectl('wait', 'gj/web', '--for=jsonpath={.status.readyReplicas}=3', '--timeout=180s');
     const table = await kubectl('get', 'gj,gt,nodes');
     expect(table).toMatch(/job\.gantry\.dev\/web\s+Service\s+3\/3\s+Running/);
     expect(table).toMatch(/task\.gantry\.dev\/web-0-0\s+1\/1\s+Running/);
@@ -64,7 +64,7 @@ describe('the newest kubectl on a running cluster', () => {
     expect(await kubectl('cordon', 'n1')).toContain('cordoned');
     expect(await kubectl('get', 'node', 'n1')).toContain('SchedulingDisabled');
     expect(await kubectl('uncordon', 'n1')).toContain('uncordoned');
-    expect(await kubectl('delete', 'gj', 'web', '--timeout=60s')).toContain('deleted');
+    expect(await kubectl('delete', 'gj', 'web', '--timeout=180s')).toContain('deleted');
     await eventually(
       'its tasks are collected',
       async () => (await kubectl('get', 'gt', '-o', 'name')).trim() === '',

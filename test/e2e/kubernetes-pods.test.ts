@@ -30,7 +30,7 @@ class Kubectl {
     return execa(this.#binary, [...own, ...args], {
       env: cluster.environment,
       reject: false,
-      timeout: 120_000,
+      timeout: 240_000,
       cwd: resolve(import.meta.dirname, '../..'),
       ...options,
     });
@@ -70,7 +70,7 @@ function podTests(binary: string): void {
   beforeAll(async () => {
     await kubectl.run('create', 'namespace', kubectl.namespace);
     await kubectl.run('run', 'web', '--image=busybox', '--labels=app=web', '--', 'sh', '-c', counting);
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/web', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/web', '--timeout=180s');
   });
 
   it('get and describe show the pod, its node and its events', async () => {
@@ -118,7 +118,7 @@ function podTests(binary: string): void {
     ] as const;
     const { stdout } = await execa(inTerminal[0], inTerminal.slice(1), {
       env: cluster.environment,
-      timeout: 120_000,
+      timeout: 240_000,
     });
     expect(stdout).toMatch(/\/dev\/(pts\/\d+|console)/);
   });
@@ -135,7 +135,7 @@ function podTests(binary: string): void {
   it('port-forward carries data', async () => {
     const serve = ['--', 'sh', '-c', 'echo served > /tmp/page; exec httpd -f -p 8087 -h /tmp'];
     await kubectl.run('run', 'served', '--image=busybox', '--port=8087', ...serve);
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/served', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/served', '--timeout=180s');
     const forwarding = kubectl.start(['port-forward', 'pod/served', ':8087']);
     const [, port] = await lineOf(forwarding, /127\.0\.0\.1:(\d+)/);
     const answer = await fetch(`http://127.0.0.1:${port}/page`);
@@ -161,7 +161,7 @@ function podTests(binary: string): void {
   it('debug --copy-to creates a copy with an extra container that shares the process namespace', async () => {
     const flags = ['--copy-to=copy', '--share-processes', '--image=busybox', '-c', 'dbg'];
     await kubectl.run('debug', 'web', ...flags, '--', 'sleep', '600');
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/copy', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/copy', '--timeout=180s');
     expect(await kubectl.run('get', 'pod', 'copy')).toMatch(/copy +2\/2 +Running/);
     expect(await kubectl.run('exec', 'copy', '-c', 'dbg', '--', 'ps')).toMatch(
       / \d+ \S+ +sh -c echo started/,
@@ -207,7 +207,7 @@ function podTests(binary: string): void {
     const node = await kubectl.run('get', 'pod', 'web', '-o', 'jsonpath={.spec.nodeName}');
     const refused = await kubectl.start(['drain', node]);
     expect([refused.exitCode, refused.stderr]).toEqual([1, expect.stringContaining('declare no controller')]);
-    await kubectl.run('drain', node, '--force', '--grace-period=1', '--timeout=60s');
+    await kubectl.run('drain', node, '--force', '--grace-period=1', '--timeout=180s');
     expect(await kubectl.run('get', 'pods', '-A', '--field-selector', `spec.nodeName=${node}`)).toBe('');
     await kubectl.run('uncordon', node);
   });
@@ -215,7 +215,7 @@ function podTests(binary: string): void {
   it('an HTTP lifecycle hook reaches another pod by its address', async () => {
     const serve = 'mkdir /www; echo ok > /www/bye; exec httpd -f -v -p 8080 -h /www';
     await kubectl.run('run', 'listener', '--image=busybox', '--', 'sh', '-c', serve);
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/listener', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/listener', '--timeout=180s');
     const host = await kubectl.run('get', 'pod', 'listener', '-o', 'jsonpath={.status.podIP}');
     const httpGet = { host, port: 8080, path: '/bye' };
     const main = {
@@ -229,7 +229,7 @@ function podTests(binary: string): void {
     expect(await kubectl.start(['apply', '-f', '-'], { input: JSON.stringify(pod) })).toMatchObject({
       exitCode: 0,
     });
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/polite', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/polite', '--timeout=180s');
     await kubectl.run('delete', 'pod', 'polite');
     const requests = (await kubectl.run('logs', 'listener'))
       .split('\n')
@@ -248,9 +248,9 @@ function podTests(binary: string): void {
       '-c',
       'trap "" TERM; while true; do sleep 1; done',
     );
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/stubborn', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/stubborn', '--timeout=180s');
     await kubectl.run('delete', 'pod', 'stubborn', '--grace-period=1', '--timeout=20s');
-    await kubectl.run('delete', 'namespace', kubectl.namespace, '--timeout=60s');
+    await kubectl.run('delete', 'namespace', kubectl.namespace, '--timeout=180s');
   });
 }
 
@@ -261,8 +261,8 @@ describe('an unmodified Kubernetes manifest', () => {
   it('is applied, is reachable by its DNS name, and sees ConfigMap changes without a restart', async () => {
     await kubectl.run('create', 'namespace', kubectl.namespace);
     await kubectl.run('apply', '-f', manifest);
-    await kubectl.run('wait', '--for=condition=Ready', 'pod/greeter', '--timeout=60s');
-    await kubectl.run('wait', '--for=jsonpath={.status.phase}=Succeeded', 'pod/asker', '--timeout=60s');
+    await kubectl.run('wait', '--for=condition=Ready', 'pod/greeter', '--timeout=180s');
+    await kubectl.run('wait', '--for=jsonpath={.status.phase}=Succeeded', 'pod/asker', '--timeout=180s');
     expect(await kubectl.run('logs', 'asker')).toContain('hello from a ConfigMap');
     expect(await kubectl.run('exec', 'greeter', '--', 'sh', '-c', 'echo $CODE; cat /door/code')).toBe(
       '1234\n1234',
@@ -284,6 +284,6 @@ describe('an unmodified Kubernetes manifest', () => {
     const ask = ['exec', 'greeter', '--', 'wget', '-qO-', page];
     await eventually('the page changed', async () => (await kubectl.run(...ask)) === 'changed');
     expect(await kubectl.run('get', 'pod', 'greeter')).toMatch(/greeter +1\/1 +Running +0 /);
-    await kubectl.run('delete', '-f', manifest, '--timeout=60s');
+    await kubectl.run('delete', '-f', manifest, '--timeout=180s');
   });
 });

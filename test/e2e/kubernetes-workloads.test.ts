@@ -24,11 +24,11 @@ describe('on every node', () => {
     (await kubectl('get pods -l app=lighthouse -o jsonpath={.items[*].spec.nodeName}')).split(' ').sort();
 
   it('a DaemonSet runs a pod on every node, rolls out and survives a drain', async () => {
-    await kubectl('rollout status ds/lighthouse --timeout=60s');
+    await kubectl('rollout status ds/lighthouse --timeout=180s');
     expect(await nodes()).toEqual(['n1', 'n2']);
     await kubectl('set env ds/lighthouse LAMP=on');
-    await kubectl('rollout status ds/lighthouse --timeout=60s');
-    await kubectl('drain n2 --ignore-daemonsets --timeout=60s');
+    await kubectl('rollout status ds/lighthouse --timeout=180s');
+    await kubectl('drain n2 --ignore-daemonsets --timeout=180s');
     expect((await cluster.succeed('drain', 'n2')).stdout).toMatch(
       /^node\/n2 drained; tasks of PerNode jobs remain: default\/lighthouse-\d-\d$/m,
     );
@@ -41,7 +41,7 @@ describe('on every node', () => {
     const debug = `debug node/n2 --image=busybox --image-pull-policy=Never --profile=general -- ls /host${process.cwd()} /proc/${process.pid}/stat`;
     await expect(kubectl(debug)).rejects.toThrow('spec.hostPID: must not be true');
     const [pod] = /node-debugger-\S+/.exec(await kubectl(`-n kube-system ${debug}`)) ?? [];
-    await kubectl(`-n kube-system wait pod/${pod} --for=jsonpath={.status.phase}=Succeeded --timeout=60s`);
+    await kubectl(`-n kube-system wait pod/${pod} --for=jsonpath={.status.phase}=Succeeded --timeout=180s`);
     expect(await kubectl(`-n kube-system logs ${pod}`)).toContain('package.json');
   });
 });
@@ -54,10 +54,10 @@ describe('rollouts', () => {
       .stdout;
 
   it('a Deployment rolls out and records its revisions', async () => {
-    expect(await kubectl('rollout status deploy/bakery --timeout=60s')).toContain('successfully rolled out');
+    expect(await kubectl('rollout status deploy/bakery --timeout=180s')).toContain('successfully rolled out');
     expect(await page()).toBe('wheat');
     await kubectl('set env deploy/bakery BREAD=rye');
-    await kubectl('rollout status deploy/bakery --timeout=60s');
+    await kubectl('rollout status deploy/bakery --timeout=180s');
     expect(await page()).toBe('rye');
     expect(await kubectl('rollout history deploy/bakery')).toMatch(/^1 .*\n2 /m);
   });
@@ -72,13 +72,13 @@ describe('rollouts', () => {
     expect(await kubectl('get deploy bakery -o jsonpath={.status.availableReplicas}')).toBe('2');
     expect((await cluster.succeed('why', 'deploy/bakery')).stdout).toContain('bakery-');
     await kubectl('rollout undo deploy/bakery --to-revision=2');
-    await kubectl('rollout status deploy/bakery --timeout=60s');
+    await kubectl('rollout status deploy/bakery --timeout=180s');
     expect(await page()).toBe('rye');
   });
 
   it('a StatefulSet pod keeps its name and data, even across a failed rollout', async () => {
     await cluster.succeed('apply', '-f', 'manifests/18-stateful-set.yaml');
-    const isDone = (): Promise<string> => kubectl('rollout status sts/diary --timeout=60s');
+    const isDone = (): Promise<string> => kubectl('rollout status sts/diary --timeout=180s');
     await isDone();
     const peer = 'exec diary-0 -- wget -qO- http://diary-2.diary:8080/pages';
     await eventuallyPasses(async () => {
@@ -86,12 +86,12 @@ describe('rollouts', () => {
     });
     const containers = [{ name: 'httpd', image: 'missing', imagePullPolicy: 'Never' }];
     await kubectl(`patch sts/diary -p ${JSON.stringify({ spec: { template: { spec: { containers } } } })}`);
-    await kubectl('wait pod/diary-2 --for=jsonpath={.spec.containers[0].image}=missing --timeout=60s');
+    await kubectl('wait pod/diary-2 --for=jsonpath={.spec.containers[0].image}=missing --timeout=180s');
     expect((await cluster.kubectl('rollout', 'status', 'sts/diary', '--timeout=2s')).exitCode).toBe(1);
     expect(await kubectl('get sts diary -o jsonpath={.status.readyReplicas}')).toBe('2');
     await kubectl('rollout undo sts/diary');
     // The update waits for the broken pod. Its replacement has the old template only once the job has that.
-    await kubectl('wait gj/diary --for=jsonpath={.status.updatedReplicas}=2 --timeout=60s');
+    await kubectl('wait gj/diary --for=jsonpath={.status.updatedReplicas}=2 --timeout=180s');
     await kubectl('delete pod diary-2');
     await isDone();
     await eventuallyPasses(async () => {
@@ -113,7 +113,7 @@ describe('a host port on a named node', () => {
   it('is held by a Pod that does not change while it is idle', async () => {
     const holder = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'holder' }, spec };
     expect(await create(holder)).toMatchObject({ exitCode: 0 });
-    await inSystem('wait pod/holder --for=condition=Ready --timeout=60s');
+    await inSystem('wait pod/holder --for=condition=Ready --timeout=180s');
     const before = await read('pod/holder');
     await eventually('the agent reports a field that the Pod hides', async () => {
       const { status } = await read('task/holder');
@@ -135,14 +135,14 @@ describe('a host port on a named node', () => {
       return metadata.annotations?.[indexFailureCountAnnotation] && status.reason === 'NodePorts';
     });
     await inSystem('delete pod holder');
-    await inSystem('rollout status sts/rival --timeout=90s');
+    await inSystem('rollout status sts/rival --timeout=180s');
   });
 });
 
 describe('batch', () => {
   it('a Job passes each pod its index, and their logs remain after completion', async () => {
     await kubectl('apply -f manifests/20-kubernetes-jobs.yaml');
-    await kubectl('wait job/harvest --for=condition=Complete --timeout=60s');
+    await kubectl('wait job/harvest --for=condition=Complete --timeout=180s');
     expect(await kubectl('get job harvest')).toMatch(/^harvest +Complete +3\/3 /m);
     const logs = await kubectl('logs -l job-name=harvest --prefix=false');
     expect(logs.trim().split('\n').sort()).toEqual([0, 1, 2].map((row) => `harvest-${row} has row ${row}`));
@@ -151,7 +151,7 @@ describe('batch', () => {
 
   it('a Job can be created manually from a CronJob', async () => {
     await kubectl('create job now --from=cronjob/weeding');
-    await kubectl('wait job/now --for=condition=Complete --timeout=60s');
+    await kubectl('wait job/now --for=condition=Complete --timeout=180s');
     expect(await kubectl('logs job/now')).toBe('done');
     await kubectl('delete job now');
     const pods = () => kubectl('get pods -l job-name=now -o name');

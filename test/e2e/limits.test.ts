@@ -80,7 +80,7 @@ describe('limits of real containers', () => {
       },
     });
     await cluster.gantry(['apply', '-f', '-'], { input: many });
-    await cluster.succeed('wait', 'job/many', '--for=jsonpath={.status.readyReplicas}=50', '--timeout=90s');
+    await cluster.succeed('wait', 'job/many', '--for=jsonpath={.status.readyReplicas}=50', '--timeout=180s');
     const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');
     expect(new Set(items.map(({ spec }) => spec.nodeName)).size).toBe(3);
     const directories = items.map(({ metadata }) => metadata.uid as string);

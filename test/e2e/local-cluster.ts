@@ -8,6 +8,8 @@ import { join, resolve } from 'node:path';
 import { execa, type Options, type Result } from 'execa';
 import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
+import { shellQuoted } from '../../lib/shell-quote.ts';
+import { evidenceScript, evidenceTimeoutMs, trackCluster, untrackCluster } from '../kit/cluster-evidence.ts';
 import { isProbing } from '../kit/eventually.ts';
 import { offlineUnlessIsolated } from '../kit/isolated-network.ts';
 import { Lines } from '../kit/lines.ts';
@@ -17,7 +19,11 @@ import { commandInProcess } from './command-in-process.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
-const timeoutMs = 120_000;
+const timeoutMs = 240_000;
+
+/** The default of `gantry up`, `server` and `join` assumes that no other cluster takes the cores. */
+export const startTimeout = (flags: readonly string[]): string[] =>
+  flags.some((flag) => /^--(timeout|wait)/.test(flag)) ? [] : ['--timeout=180s'];
 
 /**
  * To save CPU time, the most frequent commands run in the test process: those that change or wait for
@@ -44,9 +50,11 @@ export class LocalCluster {
   readonly #scratch = scratchPath('gantry-e2e-');
   #hasScratch = false;
   readonly #alwaysStartsProgram: boolean;
+  readonly #command: typeof builtCommand;
 
   /** Set `alwaysStartsProgram` if the test is about the built CLI itself; see `runsInProcess`. */
-  constructor(name: string, { alwaysStartsProgram = false } = {}) {
+  constructor(name: string, { alwaysStartsProgram = false, command = builtCommand } = {}) {
+    this.#command = command;
     this.#alwaysStartsProgram = alwaysStartsProgram;
     this.name = name;
     const gantryHome = join(this.#scratch, 'home');
@@ -66,13 +74,21 @@ export class LocalCluster {
   get environment(): Record<string, string> {
     if (!this.#hasScratch) mkdirSync(this.#scratch, { mode: 0o700 });
     this.#hasScratch = true;
+    trackCluster(this);
     return this.#environment;
   }
 
   /** Starts the cluster. Uses the driver in `GANTRY_DRIVER` unless the test specifies one. */
   up(...flags: string[]): Promise<CommandResult> {
     const driver = process.env['GANTRY_DRIVER'];
-    return this.succeed('up', '--name', this.name, ...(driver ? ['--driver', driver] : []), ...flags);
+    return this.succeed(
+      'up',
+      '--name',
+      this.name,
+      ...(driver ? ['--driver', driver] : []),
+      ...startTimeout(flags),
+      ...flags,
+    );
   }
 
   /** Runs the CLI, and rejects with its full output if it fails. */
@@ -89,14 +105,15 @@ export class LocalCluster {
   async gantry(args: string[], options?: Options): Promise<CommandResult> {
     if (!options && !this.#alwaysStartsProgram && runsInProcess(args))
       return commandInProcess(args, { env: this.environment, timeoutMs });
-    const [command, ...rest] = builtCommand(...args, ...(args[0] === 'up' ? offlineUnlessIsolated : []));
+    const [command, ...rest] = this.#command(...args, ...(args[0] === 'up' ? offlineUnlessIsolated : []));
     const settings = { cwd: root, reject: false, timeout: timeoutMs, env: this.environment, ...options };
     return outcome(await execa(command, rest, settings));
   }
 
   /** Starts a long-running command and returns its output lines. */
   lines(...args: string[]): Lines {
-    return this.#linesOf(join(root, 'gantry'), args);
+    const [command, ...rest] = this.#command(...args);
+    return this.#linesOf(command, rest);
   }
 
   kubectlLines(...args: string[]): Lines {
@@ -135,7 +152,14 @@ export class LocalCluster {
     return [...this.#processes(), ...this.#mounts(), ...this.#namespaces(), ...this.#cgroups()];
   }
 
+  async evidence(): Promise<string> {
+    const script = `gantry() { timeout 25 ${this.#command().map(shellQuoted).join(' ')} "$@"; }; ${evidenceScript([this.directory])}`;
+    const options = { env: this.#environment, reject: false, timeout: evidenceTimeoutMs };
+    return (await execa('sh', ['-c', script], options)).stdout;
+  }
+
   async remove(): Promise<void> {
+    await untrackCluster(this);
     try {
       if (existsSync(this.directory)) await this.succeed('down', '--delete-volumes', '--name', this.name);
     } finally {

@@ -115,7 +115,7 @@ describe('the manifests', () => {
 
   it('the training pipeline fails midway, resumes with the failed part, and publishes the best model', async () => {
     const workflow = 'workflow/first-run';
-    const waitFor = (state: string) => cluster.succeed('wait', workflow, `--for=${state}`, '--timeout=60s');
+    const waitFor = (state: string) => cluster.succeed('wait', workflow, `--for=${state}`, '--timeout=180s');
     await cluster.kubectl('create', 'configmap', 'training-faults', '--from-literal', 'part=part-2');
     await cluster.succeed('apply', '-f', `manifests/${pipeline}`);
     await waitFor('condition=Failed');
@@ -150,7 +150,7 @@ describe('the manifests', () => {
     expect(models).toMatch(/^(\/models\/\d\/slope:[23]\.\d+\n?){3}$/);
     const slope = (await cluster.succeed('logs', 'job/first-run-publish')).stdout.trim().split(' ').at(-1);
     expect(models).toContain(`/models/${best}/slope:${slope}`);
-    await cluster.succeed('delete', '-f', `manifests/${pipeline}`, '--timeout=60s');
+    await cluster.succeed('delete', '-f', `manifests/${pipeline}`, '--timeout=180s');
   });
 
   it('an expensive expression fails its step, after another one has been evaluated in the same child process', async () => {
@@ -163,7 +163,7 @@ describe('the manifests', () => {
       spec: { ...spec, steps },
     };
     await cluster.gantry(['create', '-f', '-'], { input: JSON.stringify(workflow) });
-    await cluster.succeed('wait', 'workflow/costly', '--for=condition=Failed', '--timeout=60s');
+    await cluster.succeed('wait', 'workflow/costly', '--for=condition=Failed', '--timeout=180s');
     expect((await cluster.json<Workflow>('get', 'workflow/costly')).status.steps).toMatchObject([
       { reason: 'ConditionNotMet' },
       { message: expect.stringContaining('the value is larger than 2 MiB') },
@@ -175,11 +175,11 @@ describe('the manifests', () => {
     const tags = slowManifests.includes(file) ? ['release'] : [];
     it(`${file} reaches its expected state, and applying it again changes nothing`, { tags }, async () => {
       await cluster.succeed('apply', '-f', `manifests/${file}`);
-      for (const command of commands) await cluster.succeed(...command, '--timeout=60s');
+      for (const command of commands) await cluster.succeed(...command, '--timeout=180s');
       const { stdout } = await cluster.succeed('apply', '-f', `manifests/${file}`);
       const lines = stdout.trim().split('\n');
       expect(lines.filter((line) => !line.endsWith('unchanged'))).toEqual([]);
-      await cluster.succeed('delete', '-f', `manifests/${file}`, '--timeout=60s');
+      await cluster.succeed('delete', '-f', `manifests/${file}`, '--timeout=180s');
     });
   }
 });

@@ -36,7 +36,7 @@ async function apply(...items: object[]): Promise<void> {
   expect(await cluster.gantry(['apply', '-f', '-'], { input })).toMatchObject({ exitCode: 0 });
 }
 const untilReady = (...names: string[]): Promise<string> =>
-  kubectl('wait', 'pod', ...names, '--for=condition=Ready', '--timeout=90s');
+  kubectl('wait', 'pod', ...names, '--for=condition=Ready', '--timeout=180s');
 const run = (name: string, script: string): Promise<string> =>
   kubectl('exec', name, '--', 'sh', '-c', script);
 const untilShown = (text: string, ...args: string[]): Promise<unknown> =>

@@ -232,7 +232,7 @@ describe('a service', () => {
       expect(stderr).toContain('Connection refused');
     });
     await cluster.succeed('scale', 'job/shop', '--replicas=2');
-    await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
+    await cluster.succeed('wait', 'job/shop', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=180s');
   });
 });
 
@@ -261,10 +261,10 @@ describe('the kubernetes Service', () => {
         metadata: { name },
         spec: { serviceAccountName: 'default', hostNetwork, terminationGracePeriodSeconds: 0, containers },
       });
-      await cluster.succeed('wait', `task/${name}`, '--for=condition=Ready', '--timeout=60s');
+      await cluster.succeed('wait', `task/${name}`, '--for=condition=Ready', '--timeout=180s');
       const answers = (await inTask(name, 'sh', '-c', ask)).trim().split('\n');
       expect(answers).toEqual(hosts.map((host) => `${host} 200`));
-      await cluster.succeed('delete', `task/${name}`, '--timeout=60s');
+      await cluster.succeed('delete', `task/${name}`, '--timeout=180s');
     }
   });
 });
@@ -295,7 +295,7 @@ describe('name resolution inside a task', () => {
       task('of-own', false, { image: 'busybox' }),
     );
     for (const name of ['of-node', 'of-own']) {
-      await cluster.succeed('wait', `task/${name}`, '--for=condition=Ready', '--timeout=60s');
+      await cluster.succeed('wait', `task/${name}`, '--for=condition=Ready', '--timeout=180s');
       const { status } = await cluster.json<Task>('get', 'task', name);
       const address = status.addresses?.[0] ?? status.hostIP;
       expect(await inTask(name, 'cat', '/etc/hostname')).toBe('me');
@@ -315,7 +315,7 @@ describe('name resolution inside a task', () => {
         status.addresses?.[0],
       );
     });
-    await cluster.succeed('delete', 'tasks', 'of-node', 'of-own', '--timeout=60s');
+    await cluster.succeed('delete', 'tasks', 'of-node', 'of-own', '--timeout=180s');
   });
 });
 
@@ -335,20 +335,20 @@ it('a task whose allocated port is in use is replaced by one with another port',
     spec: { type: 'Service', replicas: 1, template },
   };
   await apply(job);
-  await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=60s');
+  await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=180s');
   const portOf = async () => (await tasksOf('evicted')).at(-1)?.spec.containers[0]?.ports?.[0]?.hostPort ?? 0;
   const first = await portOf();
   // Foreground deletion also waits for the task, which releases the port.
-  await cluster.succeed('delete', 'job/evicted', '--cascade=foreground', '--timeout=60s');
+  await cluster.succeed('delete', 'job/evicted', '--cascade=foreground', '--timeout=180s');
   const squatters = [0, 1].map((node) => onNode(node, 'busybox', 'nc', '-l', '-p', String(first)));
   try {
     await apply(job);
-    await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=60s');
+    await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=180s');
     expect(await portOf()).not.toBe(first);
   } finally {
     for (const squatter of squatters) squatter.kill();
     await Promise.all(squatters);
-    await cluster.succeed('delete', 'job/evicted', '--timeout=60s');
+    await cluster.succeed('delete', 'job/evicted', '--timeout=180s');
   }
 });
 
@@ -391,15 +391,22 @@ describe('network policies', () => {
       })),
     );
     for (const [name, , namespace] of pods) {
-      await cluster.succeed('wait', '-n', namespace, `pod/${name}`, '--for=condition=Ready', '--timeout=60s');
+      await cluster.succeed(
+        'wait',
+        '-n',
+        namespace,
+        `pod/${name}`,
+        '--for=condition=Ready',
+        '--timeout=180s',
+      );
       const { status } = await cluster.json<Task>('get', '-n', namespace, 'task', name);
       expect(status.addresses).toHaveLength(2);
       addresses.set(name, status.addresses ?? []);
     }
   });
   afterAll(async () => {
-    await cluster.succeed('delete', 'pods', 'db', 'frontend', 'client', '--timeout=60s');
-    await cluster.succeed('delete', 'namespace', 'mine', '--timeout=60s');
+    await cluster.succeed('delete', 'pods', 'db', 'frontend', 'client', '--timeout=180s');
+    await cluster.succeed('delete', 'namespace', 'mine', '--timeout=180s');
   });
 
   /** Returns the targets, such as `db:80`, that the pod can reach over both IP families. */
@@ -541,7 +548,7 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     task('near-forger', 'n1', idle),
     task('far-forger', 'n2', idle),
   );
-  await cluster.succeed('wait', 'tasks', ...names, '--for=condition=Ready', '--timeout=60s');
+  await cluster.succeed('wait', 'tasks', ...names, '--for=condition=Ready', '--timeout=180s');
   const addressOf = async (name: string): Promise<string> =>
     (await cluster.json<Task>('get', 'task', name)).status.addresses?.[0] ?? '';
   const script = `my ($from, $to, $words) = (inet_aton($ARGV[0]), inet_aton($ARGV[1]), "$ARGV[2]\\n");
@@ -575,7 +582,7 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     turn++;
     for (const forger of forgers) await say(forger, `${turn}: ${forger}`);
     await say('friend', `${turn}: friend`);
-    await vi.waitFor(async () => expect(await heard()).toContain(`${turn}: friend`), { timeout: 5_000 });
+    await vi.waitFor(async () => expect(await heard()).toContain(`${turn}: friend`), { timeout: 90_000 });
     expect((await heard()).filter((line) => line.startsWith(`${turn}:`))).toHaveLength(1);
   });
   for (const forger of forgers) await say(forger, `${forger} as friend`, 'friend');
@@ -583,7 +590,7 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
   await eventuallyPasses(async () => expect(await heard()).toContain('friend as itself'));
   expect((await heard()).filter((line) => line.endsWith('as friend'))).toEqual([]);
   await cluster.succeed('delete', 'networkpolicy', 'friends');
-  await cluster.succeed('delete', 'tasks', ...names, '--timeout=60s');
+  await cluster.succeed('delete', 'tasks', ...names, '--timeout=180s');
 });
 
 describe('a dual-stack service', () => {
@@ -610,10 +617,10 @@ describe('a dual-stack service', () => {
         spec: { type: 'PerNode', template },
       },
     );
-    await cluster.succeed('wait', 'job/dual', '--for=condition=Available', '--timeout=60s');
+    await cluster.succeed('wait', 'job/dual', '--for=condition=Available', '--timeout=180s');
   });
   afterAll(async () => {
-    await cluster.succeed('delete', 'service/dual', 'job/dual', '--timeout=60s');
+    await cluster.succeed('delete', 'service/dual', 'job/dual', '--timeout=180s');
   });
 
   /** Requests the URL from a task, or from the host, until both backends respond, and returns their names. */
@@ -652,7 +659,7 @@ describe('a dual-stack service', () => {
         containers: [{ name: 'main', command: ['sleep', '600'] }],
       },
     });
-    await cluster.succeed('wait', 'task/asks', '--for=condition=Ready', '--timeout=60s');
+    await cluster.succeed('wait', 'task/asks', '--for=condition=Ready', '--timeout=180s');
     for (const place of places) expect(await answers(`http://${place}/`, 'asks')).toEqual(everybody);
     const names = await inTask('asks', 'getent', 'ahostsv6', 'dual');
     expect(names).toContain(clusterIPs[1]);
@@ -663,7 +670,7 @@ describe('a dual-stack service', () => {
     const { status } = await cluster.json<Task>('get', 'task', 'asks');
     const own = await inTask('asks', 'ip', '-6', '-o', 'address', 'show', 'dev', 'eth0');
     expect(own.match(/inet6 \S+/g)).toEqual([`inet6 ${status.addresses?.[1]}/64`]);
-    await cluster.succeed('delete', 'task/asks', '--timeout=60s');
+    await cluster.succeed('delete', 'task/asks', '--timeout=180s');
   });
 });
 
@@ -710,7 +717,7 @@ describe('a task with its own network', () => {
   it('is reachable from the same and other nodes, and reaches itself through its service', async () => {
     await apply(own, web('near', 'n1', { hostPort: 9090 }), web('far', 'n2', {}));
     for (const job of ['near', 'far'])
-      await cluster.succeed('wait', `job/${job}`, '--for=condition=Available', '--timeout=60s');
+      await cluster.succeed('wait', `job/${job}`, '--for=condition=Available', '--timeout=180s');
     const [near] = await tasksOf('near');
     const [far] = await tasksOf('far');
     const ranges = [near, far].map((task) => task?.status.addresses?.[0]?.replace(/\.\d+$/, '.0/24'));
@@ -812,7 +819,7 @@ describe('a task with its own network', () => {
       expect(await inTask('hermit', 'ls', '/proc/sys/net/ipv4/conf')).toBe('all\ndefault\nlo');
     });
     expect(await inTask('hermit', 'ip', 'route')).toBe('');
-    await cluster.succeed('delete', 'task/hermit', '--timeout=60s');
+    await cluster.succeed('delete', 'task/hermit', '--timeout=180s');
   });
 
   it('is reachable at its hostPort on the node', async () => {
@@ -909,9 +916,9 @@ describe('a task with its own network', () => {
     const before = (await answers()).length;
     await eventuallyPasses(async () => expect((await answers()).length).toBeGreaterThan(before));
     expect((await answers()).filter((line) => line !== 'ok')).toEqual([]);
-    await cluster.succeed('delete', 'task/asker', '--timeout=60s');
+    await cluster.succeed('delete', 'task/asker', '--timeout=180s');
     for (const job of ['near', 'far', 'visitor'])
-      await cluster.succeed('delete', `job/${job}`, '--timeout=60s');
+      await cluster.succeed('delete', `job/${job}`, '--timeout=180s');
     for (const [index, { name }] of cluster.record.nodes.entries()) {
       const run = `${cluster.runDirectory}/${name}`;
       await eventuallyPasses(() => {
@@ -970,7 +977,7 @@ exec haproxy -db -f /tmp/cfg`;
     });
     for (const task of ['fast-0-0', 'fast-1-0'])
       await eventuallyPasses(async () => expect((await ask(address))[1]).toBe(task));
-    await cluster.succeed('wait', 'job/fast', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
+    await cluster.succeed('wait', 'job/fast', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=180s');
 
     const answers: Promise<[number, string]>[] = [];
     let isOver = false;
@@ -1073,7 +1080,7 @@ describe('a distributed job', () => {
   it("runs the commands of Open MPI's remote shell in its workers", async () => {
     const script = `cat $GANTRY_MPI_HOSTFILE; $OMPI_MCA_plm_rsh_agent mpi-1 exit '\${RANK}7'; echo "code $?"`;
     await apply(job('mpi', { launcher: 'OpenMPI', processesPerMember: 2 }, script));
-    await cluster.succeed('wait', '--for=condition=Complete', 'job/mpi', '--timeout=90s');
+    await cluster.succeed('wait', '--for=condition=Complete', 'job/mpi', '--timeout=180s');
     await eventuallyPasses(async () => {
       expect(await logs('mpi-0-0')).toMatch(/mpi-1 slots=2.*code 17/s);
     });

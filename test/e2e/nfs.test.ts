@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
-import { builtCommand } from './built-command.ts';
+import { checkoutCommand } from './built-command.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 import { claimOf, podWith } from './volume-manifests.ts';
 
@@ -26,7 +26,7 @@ const mountDataDisk = 'mkdir /var/lib/gantry; mount -t tmpfs -o mode=755,size=50
 describe('an NFS volume', needs(program('linux.uml'), program('exportfs')), () => {
   const scratch = scratchPath('gantry-test-nfs-');
   let machine: SystemdMachine;
-  const gantry = (...args: string[]): Promise<string> => machine.run(...builtCommand(...args));
+  const gantry = (...args: string[]): Promise<string> => machine.run(...checkoutCommand(...args));
   beforeAll(async () => {
     mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);

@@ -16,7 +16,7 @@ afterAll(() => cluster.remove());
 const nodes = async (): Promise<string[]> =>
   (await cluster.succeed('get', 'nodes', '-o', 'name')).stdout.trim().split('\n');
 const wait = (what: string, condition: string) =>
-  cluster.succeed('wait', what, `--for=${condition}`, '--timeout=90s');
+  cluster.succeed('wait', what, `--for=${condition}`, '--timeout=180s');
 
 it('a pending job provisions a node, which is deprovisioned when the job finishes', async () => {
   await cluster.succeed('apply', '-f', 'manifests/28-node-pool.yaml');

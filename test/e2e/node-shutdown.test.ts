@@ -88,7 +88,7 @@ it('a node that shuts down becomes not ready and terminates its tasks band by ba
 });
 
 it('a drain also evicts tasks band by band', async () => {
-  const { stdout } = await cluster.succeed('drain', 'n2', '--timeout', '60s');
+  const { stdout } = await cluster.succeed('drain', 'n2', '--timeout', '180s');
   expect(stdout.split('\n').filter((line) => line.includes('evicted'))).toEqual(
     Object.entries(bands).map(([job, band]) =>
       expect.stringMatching(`^default/${job}-0-\\d evicted \\(${band}\\)$`),

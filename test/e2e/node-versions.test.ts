@@ -11,7 +11,7 @@ import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { offlineUnlessIsolated } from '../kit/isolated-network.ts';
 import { howToInstall, needs, program } from '../kit/prerequisites.ts';
 import { exerciseTransport } from '../kit/transport-scenario.ts';
-import { builtCommand } from './built-command.ts';
+import { checkoutCommand } from './built-command.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const installed = resolve(import.meta.dirname, '../../node_modules/.cache/test-tools/nodejs');
@@ -43,7 +43,7 @@ async function upgradeUnder(node: string): Promise<void> {
   const cluster = new LocalCluster('node-versions');
   onTestFinished(() => cluster.remove());
   const env = cluster.environment;
-  const [, ...up] = builtCommand('up', '--name', cluster.name, '--nodes', '0', ...offlineUnlessIsolated);
+  const [, ...up] = checkoutCommand('up', '--name', cluster.name, '--nodes', '0', ...offlineUnlessIsolated);
   await execa(node, up, { env });
 
   const chart = writeChart(env['HOME']!);

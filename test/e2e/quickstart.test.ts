@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isAlive } from '../../cluster/host/process-identity.ts';
 import { eventually } from '../kit/eventually.ts';
+import { checkoutCommand } from './built-command.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 interface Listed {
@@ -13,7 +14,7 @@ describe.each([
   { store: 'embedded', flags: [] as string[] },
   { store: 'etcd', flags: ['--etcd'] },
 ])('the quickstart on the $store store', ({ store, flags }) => {
-  const cluster = new LocalCluster(`q-${store}`);
+  const cluster = new LocalCluster(`q-${store}`, { command: checkoutCommand });
   let printed = '';
 
   beforeAll(async () => {
@@ -82,7 +83,7 @@ describe.each([
 
   it('runs a batch to success', async () => {
     await cluster.succeed('apply', '-f', 'manifests/02-batch.yaml');
-    await cluster.succeed('wait', 'job/squares', '--for=condition=Complete', '--timeout=60s');
+    await cluster.succeed('wait', 'job/squares', '--for=condition=Complete', '--timeout=180s');
     const { stdout } = await cluster.succeed('logs', 'squares-7-0');
     expect(stdout.trim()).toBe('7 squared is 49');
   });

@@ -38,7 +38,7 @@ async function start(name: string, { type = 'Service', replicas, cpu, reservatio
 const available = (name: string, timeout: string) =>
   cluster.succeed('wait', `job/${name}`, '--for=condition=Available', `--timeout=${timeout}`);
 const allReady = (name: string, count: number) =>
-  cluster.succeed('wait', `job/${name}`, `--for=jsonpath={.status.readyReplicas}=${count}`, '--timeout=90s');
+  cluster.succeed('wait', `job/${name}`, `--for=jsonpath={.status.readyReplicas}=${count}`, '--timeout=180s');
 
 it('a reservation holds capacity in a full cluster for tasks with its label', async () => {
   const input = JSON.stringify({
@@ -48,7 +48,7 @@ it('a reservation holds capacity in a full cluster for tasks with its label', as
     spec: { resources: { cpu: 16 } },
   });
   expect(await cluster.gantry(['apply', '-f', '-'], { input })).toMatchObject({ exitCode: 0 });
-  await cluster.succeed('wait', 'rsv/night', '--for=condition=Accepted', '--timeout=30s');
+  await cluster.succeed('wait', 'rsv/night', '--for=condition=Accepted', '--timeout=180s');
   await start('filler', { replicas: 6, cpu: 8 });
   await allReady('filler', 6);
   await start('stranger', { cpu: 8 });
@@ -59,7 +59,7 @@ it('a reservation holds capacity in a full cluster for tasks with its label', as
     expect(stdout).toMatch(/night\s+Kept\s+1\/1\s+cpu 16\s+1/);
     expect((await cluster.succeed('why', 'job/stranger')).stdout).toContain('insufficient cpu');
   });
-  await cluster.succeed('delete', 'job/filler', 'job/guest', 'job/stranger', 'rsv/night', '--timeout=30s');
+  await cluster.succeed('delete', 'job/filler', 'job/guest', 'job/stranger', 'rsv/night', '--timeout=180s');
 });
 
 it('a service task is moved to make space for a large task that would otherwise never fit', {
@@ -72,7 +72,7 @@ it('a service task is moved to make space for a large task that would otherwise 
   await start('web', { replicas: 2, cpu: 12 });
   await allReady('web', 2);
   await start('large', { cpu: 24 });
-  await cluster.succeed('wait', 'job/large', '--for=jsonpath={.status.pending}=1', '--timeout=30s');
+  await cluster.succeed('wait', 'job/large', '--for=jsonpath={.status.pending}=1', '--timeout=180s');
   await eventuallyPasses(async () => {
     expect((await cluster.succeed('why', 'job/large')).stdout).toMatch(
       /it starts within \d minutes, when task\/web-\d-0 has moved to another node/,

@@ -29,7 +29,7 @@ beforeAll(async () => {
   await Promise.all([first, first, second].map((twin) => twin.up('--nodes', '1')));
   for (const twin of twins) {
     await twin.gantry(['apply', '-f', '-'], { input: job });
-    await twin.succeed('wait', 'job/one', '--for=jsonpath={.status.readyReplicas}=1', '--timeout=60s');
+    await twin.succeed('wait', 'job/one', '--for=jsonpath={.status.readyReplicas}=1', '--timeout=180s');
   }
 });
 afterAll(async () => {

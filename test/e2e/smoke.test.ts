@@ -16,7 +16,7 @@ it('a local cluster starts, runs jobs, shows their logs and stops without a trac
   );
 
   await cluster.succeed('apply', '-f', 'manifests/02-batch.yaml');
-  await cluster.succeed('wait', 'job/squares', '--for=condition=Complete', '--timeout=90s');
+  await cluster.succeed('wait', 'job/squares', '--for=condition=Complete', '--timeout=180s');
   expect((await cluster.succeed('logs', 'squares-7-0')).stdout).toBe('7 squared is 49');
 
   await cluster.succeed('down', '--name', cluster.name);

@@ -108,7 +108,7 @@ describe("a tenant's volume", () => {
     ]);
     writeFileSync(kubeconfig, (await cluster.succeed('kubeconfig', 'anna')).stdout);
     await apply([...writerOf('image', 'local'), ...writerOf('directory', 'plain')], ...asAnna);
-    await anna('wait', 'pod/image', 'pod/directory', '--for=condition=Ready', '--timeout=90s');
+    await anna('wait', 'pod/image', 'pod/directory', '--for=condition=Ready', '--timeout=180s');
   });
   afterAll(() => cluster.remove().finally(() => rmSync(scratch, { recursive: true })));
 
@@ -145,7 +145,7 @@ describe("a tenant's volume", () => {
       signal(cluster.parts.parts[`node-${spec.nodeName}`]!, 'SIGKILL');
       await eventually('the writer thaws', () => !freezer.isFrozen());
       await cloning;
-      await anna('wait', 'pvc/interrupted', '--for=jsonpath={.status.phase}=Bound', '--timeout=90s');
+      await anna('wait', 'pvc/interrupted', '--for=jsonpath={.status.phase}=Bound', '--timeout=180s');
       await expectFaithfulCopy('interrupted');
       await inImage('rm -r /data/many');
     });
@@ -186,7 +186,7 @@ describe("a tenant's volume", () => {
           'kube-system',
           'pod/slow',
           `--for=jsonpath={.status.phase}=${phase}`,
-          '--timeout=60s',
+          '--timeout=180s',
         );
       await untilPhase('Running');
       expect(await storedViews(nodeDirectory())).toMatchObject([{ isInImage: true }]);

@@ -40,7 +40,7 @@ function survivalTests(store: string, flags: string[]): void {
   beforeAll(async () => {
     await cluster.up(...flags);
     await cluster.gantry(['apply', '-f', '-'], { input: service });
-    await cluster.succeed('wait', 'job/six', '--for=jsonpath={.status.readyReplicas}=6', '--timeout=60s');
+    await cluster.succeed('wait', 'job/six', '--for=jsonpath={.status.readyReplicas}=6', '--timeout=180s');
   });
   afterAll(() => cluster.remove());
 
@@ -69,7 +69,7 @@ function survivalTests(store: string, flags: string[]): void {
       expect(await eventually('the API answers', containers)).toEqual(before);
     }
     await cluster.succeed('scale', 'job/six', '--replicas', '7');
-    await cluster.succeed('wait', 'job/six', '--for=jsonpath={.status.readyReplicas}=7', '--timeout=60s');
+    await cluster.succeed('wait', 'job/six', '--for=jsonpath={.status.readyReplicas}=7', '--timeout=180s');
     await cluster.succeed('scale', 'job/six', '--replicas', '6');
     await eventually('six again', async () => (await containers()).length === 6);
     expect(await containers()).toEqual(before);

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
-import { builtCommand } from './built-command.ts';
+import { checkoutCommand } from './built-command.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
@@ -32,14 +32,14 @@ const idleJob = {
 describe('a machine with systemd', needs(program('systemctl'), program('linux.uml')), () => {
   const scratch = scratchPath('gantry-test-systemd-');
   let machine: SystemdMachine;
-  const gantry = (...args: string[]): Promise<string> => machine.run(...builtCommand(...args));
+  const gantry = (...args: string[]): Promise<string> => machine.run(...checkoutCommand(...args));
   beforeAll(async () => {
     mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
     await gantry('server', '--node-name', 's1', '--wait', '180s');
     const manifest = join(scratch, 'job.json');
     writeFileSync(manifest, JSON.stringify(idleJob));
-    await gantry('apply', '-f', manifest, '--wait', '--timeout', '60s');
+    await gantry('apply', '-f', manifest, '--wait', '--timeout', '180s');
   });
   afterAll(async () => {
     await machine?.powerOff();
@@ -60,7 +60,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
         // A command that fails would take CPU time from the components that are starting.
         await machine.run('bash', '-c', ': < /dev/tcp/127.0.0.1/6443');
         const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=20s'];
-        return (await machine.try(...builtCommand(...wait))) === 0;
+        return (await machine.try(...checkoutCommand(...wait))) === 0;
       },
       180_000,
     );

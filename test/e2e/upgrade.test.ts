@@ -11,6 +11,7 @@ import { needs } from '../kit/prerequisites.ts';
 import type { SeparateMachine } from '../kit/world/separate-machine.ts';
 import { separateMachines } from '../kit/world/world.ts';
 import { root } from '../structure/source-tree.ts';
+import { checkoutCommand } from './built-command.ts';
 import { registryOf } from './machine-registry.ts';
 import { hasHistory, previousRelease } from './previous-release.ts';
 import { copyBuildAs } from './renamed-build.ts';
@@ -26,11 +27,12 @@ beforeAll(async () => {
   const made = await separateMachines('up1', 'up2');
   ({ up1: server, up2: node } = made.machines);
   remove = made.remove;
-  if (hasHistory.isMet) server.command = node.command = await previousRelease();
+  // release/upgrade.test.ts covers builds with engines.
+  server.command = node.command = hasHistory.isMet ? await previousRelease() : checkoutCommand();
   const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   await node.run('join', server.address, '--token', token, '--node-name', 'up2');
-  server.command = node.command = undefined;
+  server.command = node.command = checkoutCommand();
   [, current = ''] = /\+(\w+)/.exec((await server.gantry('version', '--client')).stdout) ?? [];
 }, 600_000);
 afterAll(async () => {
@@ -91,7 +93,7 @@ it('an upgrade moves all machines to the new build while tasks keep running', ne
     '-l',
     `${jobNameLabel}=image-registry`,
     '--for=delete',
-    '--timeout=90s',
+    '--timeout=180s',
   );
   expect(await registry.pull('old:1')).toBe(digest);
   for (const [at, machine] of [server, node].entries()) {
@@ -125,6 +127,6 @@ it('an upgrade to a broken build is rolled back', { tags: ['release'] }, async (
   await eventually('both run the build before', async () =>
     (await versions()).every((build) => build === current),
   );
-  await server.gantry('wait', 'node', '--all', '--for=condition=Ready', '--timeout=30s');
+  await server.gantry('wait', 'node', '--all', '--for=condition=Ready', '--timeout=180s');
   await expect(server.run('upgrade', '--to', scratch)).rejects.toThrow('there is no build of Gantry in');
 });

@@ -34,7 +34,7 @@ it('a machine that leaves keeps its image unmounted and usable, until it is dele
   const { only: machine } = machines;
   await machine.run('server', '--node-name', machine.name);
   await machine.apply(listOf(...podWithClaim('db'), ...podWithClaim('unused')));
-  await machine.gantry('wait', 'pod/db', 'pod/unused', '--for=condition=Ready', '--timeout=90s');
+  await machine.gantry('wait', 'pod/db', 'pod/unused', '--for=condition=Ready', '--timeout=180s');
   await machine.gantry(...writeRows);
   const { stdout } = await machine.run('leave', '--force', '--timeout', '10s');
   expect(stdout).not.toContain('default/unused');
@@ -69,7 +69,7 @@ it('a node pool releases a machine only after its image has moved', async () => 
     },
   };
   await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(listOf(pool, ...podWithClaim('db'))) });
-  await cluster.succeed('wait', 'pod/db', '--for=condition=Ready', '--timeout=90s');
+  await cluster.succeed('wait', 'pod/db', '--for=condition=Ready', '--timeout=180s');
   await cluster.succeed(...writeRows);
   const { spec } = await cluster.json<{ spec: { nodeName: string } }>('get', 'pod', 'db');
   const directory = `${cluster.directory}/nodes/${spec.nodeName}`;

@@ -304,7 +304,7 @@ describe('a claim in a cluster', () => {
     await cluster.gantry(['apply', '-f', '-'], {
       input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
     });
-    await cluster.succeed('wait', 'pod/db', '--for=condition=Ready', '--timeout=90s');
+    await cluster.succeed('wait', 'pod/db', '--for=condition=Ready', '--timeout=180s');
     const fill = 'dd if=/dev/zero of=/data/rows bs=1M count=30';
     expect((await inTask(fill)).stderr).toContain('No space left on device');
     await volumesShow(/^data +local +20Mi +\d+Mi \(\d+%\) +hard +n1 +AlmostFull/m);

@@ -3,6 +3,7 @@
  * busy machine fails no test, but shorter than the test timeout, so that a failure reports what it was
  * waiting for.
  */
+import { availableParallelism, loadavg } from 'node:os';
 import { sleep, systemClock } from '../../lib/clock.ts';
 
 /** Options for `vi.waitFor` and `expect.poll`, whose default timeout is only one second. */
@@ -20,6 +21,9 @@ function pauseAfter(waitedMs: number, probeMs: number): number {
   return Math.max(patience.interval, Math.min(wantedMs, 1000));
 }
 
+/** Returns how many times longer work takes than on idle cores. The maximum keeps a wait below the test timeout. */
+const slowdown = (): number => Math.min(Math.max(loadavg()[0]! / availableParallelism(), 1), 3);
+
 let runningProbes = 0;
 
 /** Returns whether `eventually` is running a probe at this moment. */
@@ -34,7 +38,7 @@ export async function eventually<T>(
   const startMs = systemClock.monotonicMs();
   const waitedMs = (): number => systemClock.monotonicMs() - startMs;
   let problem = '';
-  while (waitedMs() < timeoutMs) {
+  while (waitedMs() < timeoutMs * slowdown()) {
     const probeStartMs = waitedMs();
     runningProbes++;
     try {

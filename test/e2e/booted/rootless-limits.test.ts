@@ -8,7 +8,7 @@ import { eventually } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { scratchPath } from '../../kit/scratch-path.ts';
 import { root } from '../../structure/source-tree.ts';
-import { builtCommand } from '../built-command.ts';
+import { checkoutCommand } from '../built-command.ts';
 import { bootGuest } from '../guest.ts';
 import { guestKernel } from './guest-files.ts';
 import { GuestShell, guestPatienceMs } from './guest-shell.ts';
@@ -63,7 +63,7 @@ describe(
   needs(program('flex'), program('bison'), program('systemd-run')),
   () => {
     beforeAll(async () => {
-      builtCommand();
+      checkoutCommand();
       guest.boot(await guestKernel());
       await guest.run('loginctl enable-linger user');
     }, 1_800_000);

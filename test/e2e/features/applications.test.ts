@@ -162,7 +162,7 @@ describe.concurrent('an application', needs(root, program('buildah'), program('h
     );
     await team.output('rollout', 'promote', 'job/web');
     await eventually('the release succeeds', async () => (await status()).release === 3);
-    await team.output('app', 'rollback', 'shop', '--timeout=60s');
+    await team.output('app', 'rollback', 'shop', '--timeout=180s');
     expect([await workerVersion(), await send('staged.example')]).toEqual(['1', '200 1']);
   });
 

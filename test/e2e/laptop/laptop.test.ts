@@ -1,6 +1,6 @@
 // @module-tag ci
 /** A new user's first steps with default flags, on a laptop behind NAT. Each test continues from those before it. */
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import type { Machine } from '../../kit/world/machine.ts';
@@ -58,13 +58,6 @@ describe.each([
       laptop = await world.add('laptop', 'home');
       stateBefore = await laptop.root.sh(machineState);
     });
-    beforeEach(({ onTestFailed }) =>
-      onTestFailed(async () => {
-        const script =
-          'gantry get pods -A -o wide; kubectl get events -A --field-selector type=Warning; gantry status';
-        console.error((await laptop[account].try(script, { timeoutMs: 30_000 })).stdout);
-      }),
-    );
     afterAll(() => world.remove());
 
     it('starts three nodes, sends nothing to the internet, and does not become a router', async () => {

@@ -67,7 +67,7 @@ describe('outbound traffic', needs(...worldPrerequisites, program('ufw'), progra
       `${await owner.sh("kubectl get pod two -o 'jsonpath={.status.podIP}'")}/hostname`;
 
     beforeAll(async () => {
-      laptop = await world.add(`of-${who}`, 'home');
+      laptop = await world.add(`of-${who}`, 'home', { fromCheckout: true });
       owner = laptop[who];
       await laptop.root.sh(`${stubResolver}\n${vpn}\nufw logging off; ufw --force enable; ufw allow 8001
         busybox httpd -h /srv -p 127.0.0.1:8000; busybox httpd -h /srv -p 8001`);

@@ -24,7 +24,7 @@ describe('a local cluster', needs(...worldPrerequisites), () => {
   afterAll(() => world.remove());
 
   it('names each thing that an ordinary user lacks, with a command that provides it', async () => {
-    const { root, user } = await world.add('lacking', 'home');
+    const { root, user } = await world.add('lacking', 'home', { fromCheckout: true });
     await root.sh(': >/etc/subuid; : >/etc/subgid; chmod 600 /dev/net/tun; mv /usr/bin/conmon .');
     const followAdvice = (output: string, program: string) =>
       root.sh(new RegExp(`sudo (${program} .*)`).exec(output)![1]!);
@@ -39,7 +39,7 @@ describe('a local cluster', needs(...worldPrerequisites), () => {
   });
 
   it('runs plain processes where neither root nor a user can create the namespaces', async () => {
-    const { root, user } = await world.add('confined', 'home');
+    const { root, user } = await world.add('confined', 'home', { fromCheckout: true });
     expect(await runQuickstart(user, 'setpriv --no-new-privs')).toContain('does not allow user namespaces');
     expect(await runQuickstart(root, 'setpriv --bounding-set=-sys_admin,-net_admin')).toContain(
       "nodes share this machine's network",
@@ -47,14 +47,14 @@ describe('a local cluster', needs(...worldPrerequisites), () => {
   });
 
   it('is not created with a kubeconfig that cannot be written, and is deleted despite one', async () => {
-    const { user } = await world.add('kubeconfig', 'home');
+    const { user } = await world.add('kubeconfig', 'home', { fromCheckout: true });
     await expect(user.sh('KUBECONFIG=/etc/kubernetes/admin.conf gantry up')).rejects.toThrow('--kubeconfig');
     await user.sh('test ! -e .gantry/dev; gantry up --nodes 0; chmod a-w .kube');
     expect(await user.sh('gantry down 2>&1; test ! -e .gantry/dev')).toContain('cannot remove the context');
   });
 
   it("serves a tenant's Ingress at the printed URL, from a home behind a link and with a strict umask", async () => {
-    const { user } = await world.add('linked', 'home');
+    const { user } = await world.add('linked', 'home', { fromCheckout: true });
     user.variables['GANTRY_HOME'] = '/home/user/link/g';
     const output = await user.sh(`mkdir real; ln -s real link; umask 077; gantry up --nodes 1 --timeout 3m
       kubectl create deployment web --image=busybox --dry-run=client -o yaml -- httpd -f -h /etc |
@@ -77,7 +77,7 @@ describe('a local cluster', needs(...worldPrerequisites), () => {
   });
 
   it("without root, has etcd and node pools, and keeps other users' files after all its processes died", async () => {
-    const { root, user } = await world.add('rootless', 'home');
+    const { root, user } = await world.add('rootless', 'home', { fromCheckout: true });
     await user.write({
       'app.yaml': `
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},

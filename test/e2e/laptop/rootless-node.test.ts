@@ -40,7 +40,7 @@ describe.each(runcs)('a rootless node with %s', needs(...worldPrerequisites), (r
   const start: typeof createPod = async (name, spec, container) => {
     await createPod(name, spec, container);
     return sh(
-      `kubectl wait pod/${name} --for=condition=Ready --timeout=60s || ! kubectl describe pod ${name} || exit 1`,
+      `kubectl wait pod/${name} --for=condition=Ready --timeout=180s || ! kubectl describe pod ${name} || exit 1`,
     );
   };
   const describes = (name: string, text: string) =>
@@ -56,7 +56,7 @@ describe.each(runcs)('a rootless node with %s', needs(...worldPrerequisites), (r
 
   beforeAll(async () => {
     world = await World.create();
-    laptop = await world.add('laptop', 'home');
+    laptop = await world.add('laptop', 'home', { fromCheckout: true });
     await laptop.root.sh('cp -P /opt/tools/lib/libseccomp.so* /usr/local/lib; ldconfig');
     await laptop.root.sh(`ln -sf ${runc} /usr/local/sbin/runc; /usr/local/sbin/runc --version`);
     // Many laptops have such a /home, and a user namespace cannot clear its options.

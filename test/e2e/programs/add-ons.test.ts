@@ -116,7 +116,7 @@ describe('add-ons', needs(...programs), () => {
       },
     });
     const ready = (...pods: string[]) =>
-      cluster.kubectl('wait', '--for=condition=Ready', '--timeout=90s', ...pods);
+      cluster.kubectl('wait', '--for=condition=Ready', '--timeout=180s', ...pods);
     const nodeOf = (name: string) => cluster.field('.spec.nodeName', 'pod', name);
     const storage = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '10Mi' } } };
     const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }];

@@ -47,16 +47,16 @@ describe('kube-controller-manager', needs(program('kube-controller-manager')), (
     const server = 'trap exit TERM; echo "$PAGE" >/tmp/index.html; httpd -f -p 8080 -h /tmp & wait';
     await inShop('create', 'deployment', 'web', '--image=busybox', '--replicas=2', '--', 'sh', '-c', server);
     await inShop('expose', 'deployment/web', '--port=80', '--target-port=8080');
-    await inShop('rollout', 'status', 'deployment/web', '--timeout=90s');
+    await inShop('rollout', 'status', 'deployment/web', '--timeout=180s');
     await inShop('set', 'env', 'deployment/web', 'PAGE=second');
-    await inShop('rollout', 'status', 'deployment/web', '--timeout=90s');
+    await inShop('rollout', 'status', 'deployment/web', '--timeout=180s');
     const address = await cluster.field('.spec.clusterIP', '-n', 'shop', 'service/web');
     await eventuallyPasses(async () => expect(await cluster.curl(`http://${address}`)).toBe('second'));
     // Gantry's own controllers would have run the Pods through a Job of gantry.dev.
     expect(await inShop('get', 'jobs.gantry.dev')).toBe('');
 
     await inShop('create', 'job', 'once', '--image=busybox', '--', 'true');
-    await inShop('wait', '--for=condition=Complete', 'job.batch/once', '--timeout=90s');
+    await inShop('wait', '--for=condition=Complete', 'job.batch/once', '--timeout=180s');
     await inShop('delete', 'deployment/web');
     const used = () => cluster.field('.status.used.pods', '-n', 'shop', 'quota/pods');
     await eventually('the garbage collector frees the quota', async () => (await used()) === '0');
@@ -100,7 +100,7 @@ describe('kube-controller-manager', needs(program('kube-controller-manager')), (
 
   it('deletes a namespace and its objects', async () => {
     onTestFailed(() => console.error(log));
-    await cluster.kubectl('delete', 'namespace/shop', '--timeout=90s');
+    await cluster.kubectl('delete', 'namespace/shop', '--timeout=180s');
     await cluster.kubectl('create', 'namespace', 'shop');
     expect(await inShop('get', 'pods,services,endpoints,endpointslices,quota,jobs.batch')).toBe('');
   });

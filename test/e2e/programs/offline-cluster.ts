@@ -7,10 +7,11 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { untrackCluster } from '../../kit/cluster-evidence.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { isIsolated } from '../../kit/isolated-network.ts';
 import { builtCommand } from '../built-command.ts';
-import { LocalCluster, newestKubectl } from '../local-cluster.ts';
+import { LocalCluster, newestKubectl, startTimeout } from '../local-cluster.ts';
 import { powerOffNode } from '../power-off.ts';
 import { type ImageContent, writeImage } from './image.ts';
 
@@ -31,11 +32,12 @@ export class OfflineCluster {
 
   async create(flags: string[]): Promise<void> {
     assert(isIsolated, 'third-party programs run only in an isolated network, which needs root');
-    await this.gantry('up', '--name', this.#local.name, ...flags);
+    await this.gantry('up', '--name', this.#local.name, ...startTimeout(flags), ...flags);
     assert.equal(await this.run(['ip', 'route', 'show', 'default']), '');
   }
 
   async remove(): Promise<void> {
+    await untrackCluster(this.#local);
     try {
       await this.gantry('down', '--name', this.#local.name, '--delete-volumes');
     } finally {

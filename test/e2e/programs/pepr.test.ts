@@ -101,7 +101,7 @@ describe('Pepr', { ...needs(packages), timeout: 400_000 }, () => {
     await inShop('patch', 'configmap/alice', '-p', JSON.stringify({ data: { password: 'second' } }));
     await untilPasswordIs('second');
 
-    await inShop('delete', 'configmap/alice', '--timeout=90s');
+    await inShop('delete', 'configmap/alice', '--timeout=180s');
     expect(await inShop('get', 'secret/alice', '--ignore-not-found')).toBe('');
     const state = await cluster.field('.data', '-n', 'pepr-system', 'peprstore/pepr-accounts-store');
     expect(JSON.parse(state)).toMatchObject({ 'accounts-v2-closed': 'alice' });

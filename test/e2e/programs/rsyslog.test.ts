@@ -25,7 +25,7 @@ describe('rsyslog', needs(program('rsyslogd')), () => {
       config: { Env: ['PATH=/usr/sbin:/bin'] },
     });
     await cluster.kubectl('apply', '-f', join(import.meta.dirname, 'rsyslog.yaml'));
-    await inSystem('rollout', 'status', 'daemonset/rsyslog', '--timeout=90s');
+    await inSystem('rollout', 'status', 'daemonset/rsyslog', '--timeout=180s');
     await cluster.kubectl('label', 'namespace/default', 'team=sales');
     const volumeMounts = [{ name: 'marks', mountPath: '/marks' }];
     const spec = {

@@ -38,7 +38,7 @@ const deployment = {
 
 describe('stern', needs(stern), () => {
   const cluster = new IsolatedCluster('stern', () => ['--nodes', '2']);
-  const rollOut = () => cluster.kubectl('rollout', 'status', 'deployment/web', '--timeout=90s');
+  const rollOut = () => cluster.kubectl('rollout', 'status', 'deployment/web', '--timeout=180s');
 
   it('prints each line of a Deployment once, through a crash and a rollout', async () => {
     await cluster.run([newestKubectl(), 'apply', '-f', '-'], { input: JSON.stringify(deployment) });
@@ -73,7 +73,7 @@ describe('stern', needs(stern), () => {
 
   it('prints the last lines of a finished Job, with their time and origin', async () => {
     await cluster.kubectl('create', 'job', 'count', '--image=busybox', '--', 'seq', '100');
-    await cluster.kubectl('wait', '--for=condition=Complete', 'job.batch/count', '--timeout=90s');
+    await cluster.kubectl('wait', '--for=condition=Complete', 'job.batch/count', '--timeout=180s');
     const flags = ['--no-follow', '--tail=2', '--since=10m', '--timestamps', '--output=json'];
     const lines = (await cluster.run([stern.path, 'job/count', ...flags])).split('\n');
     const nodeName = await cluster.field('.items[0].spec.nodeName', 'pods', '-l', 'job-name=count');

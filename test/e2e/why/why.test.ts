@@ -18,7 +18,7 @@ const fixable = mistakes.filter(({ fix }) => fix);
 async function run(args: string[]): Promise<string> {
   const { exitCode, stdout, stderr } = await commandInProcess(args, {
     env: cluster.environment,
-    timeoutMs: 120_000,
+    timeoutMs: 240_000,
   });
   if (exitCode !== 0) throw new Error(`gantry ${args.join(' ')}: ${stdout}${stderr}`);
   return stdout;

@@ -8,8 +8,9 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
-import { builtCommand } from '../../e2e/built-command.ts';
+import { checkoutCommand } from '../../e2e/built-command.ts';
 import { root } from '../../tiers/test-files.ts';
+import { evidenceScript, evidenceTimeoutMs } from '../cluster-evidence.ts';
 import { Account } from './account.ts';
 import { type Connection, serversAddress } from './network.ts';
 
@@ -69,9 +70,26 @@ export class Machine {
     return new Machine(name, options, await startInit(name, options));
   }
 
-  /** Copies the checkout's build to /opt/gantry, because the ordinary user may have no access to the checkout. */
-  async installGantry(): Promise<void> {
-    builtCommand();
+  async evidence(): Promise<string> {
+    const reports = [this.root, this.user].map((account) => {
+      const { HOME, GANTRY_HOME = `${HOME}/.gantry` } = account.variables;
+      return account.try(evidenceScript([GANTRY_HOME, '/var/lib/gantry']), { timeoutMs: evidenceTimeoutMs });
+    });
+    return (await Promise.all(reports)).map(({ stdout }) => stdout).join('');
+  }
+
+  /** Copies an unpacked release, or else the checkout's build, because the ordinary user may have no access to them. */
+  async installGantry(release: string | undefined): Promise<void> {
+    if (release) {
+      const copy = (flag: string) => execa`cp -RT ${flag} ${release} ${join(this.disk, 'opt/release')}`;
+      // Hard links fail between file systems.
+      await copy('--link').catch(() => copy('--remove-destination'));
+      await this.root.sh(
+        'ln -sf /opt/release/bin/gantry /usr/local/bin; ln -s ../release/manifests /opt/gantry',
+      );
+      return;
+    }
+    checkoutCommand();
     const files = ['package.json', 'dist', 'cluster/system-packages.sh', 'docs/examples', 'manifests'];
     const pack = execa({ cwd: root, buffer: { stdout: false } });
     await pack`tar --create --mode=a+rX --exclude=dist/release --exclude=dist/types ${files}`

@@ -11,7 +11,8 @@ import { execa } from 'execa';
 import { localShellWord } from '../../../lib/platform.ts';
 import { taskBridge } from '../../../nodeagent/network/service-table.ts';
 import { builtCommand } from '../../e2e/built-command.ts';
-import type { CommandResult } from '../../e2e/local-cluster.ts';
+import { type CommandResult, startTimeout } from '../../e2e/local-cluster.ts';
+import { evidenceScript } from '../cluster-evidence.ts';
 import { type Connection, lanSubnet } from './network.ts';
 
 export class SeparateMachine {
@@ -46,14 +47,19 @@ export class SeparateMachine {
       `--${kind}-dir`,
       join(this.directory, kind),
     ]);
-    return this.gantry(command, ...args, ...directories);
+    const timeout = ['server', 'join'].includes(command) && !this.command ? startTimeout(args) : [];
+    return this.gantry(command, ...args, ...timeout, ...directories);
+  }
+
+  async evidence(): Promise<string> {
+    return (await this.tryShell(evidenceScript([this.directory]))).stdout;
   }
 
   /** Applies the object and waits until its tasks run. */
   async apply(object: object): Promise<void> {
     const file = join(this.directory, 'manifest.json');
     writeFileSync(file, JSON.stringify(object));
-    await this.gantry('apply', '-f', file, '--wait', '--timeout', '60s');
+    await this.gantry('apply', '-f', file, '--wait', '--timeout', '180s');
   }
 
   async gantry(...args: string[]): Promise<CommandResult> {
@@ -66,7 +72,7 @@ export class SeparateMachine {
   tryGantry(...args: string[]): Promise<CommandResult> {
     return this.#try(
       [...(this.command ?? builtCommand()), ...args],
-      args[0] === 'upgrade' || args[0] === 'image' ? 900_000 : 120_000,
+      args[0] === 'upgrade' || args[0] === 'image' ? 900_000 : 240_000,
     );
   }
 

@@ -6,6 +6,8 @@ import { chmod, mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import { releaseTree } from '../../e2e/built-command.ts';
+import { trackCluster, untrackCluster } from '../cluster-evidence.ts';
 import { type Prerequisite, program, root } from '../prerequisites.ts';
 import { worldAuthority } from './cache.ts';
 import { Machine } from './machine.ts';
@@ -52,10 +54,11 @@ export class World {
     for (const name of names) await this.servers.publish(name);
   }
 
-  /** Boots a machine that has the checkout's `gantry` and the tests' tools on its PATH. */
-  async add(name: string, kind: ConnectionKind): Promise<Machine> {
+  /** Boots a machine that has `gantry` and the tests' tools on its PATH. With `fromCheckout`, it has no engines. */
+  async add(name: string, kind: ConnectionKind, { fromCheckout = false } = {}): Promise<Machine> {
     const machine = await this.#boot(name, kind);
-    await machine.installGantry();
+    await machine.installGantry(fromCheckout ? undefined : releaseTree());
+    trackCluster(machine);
     return machine;
   }
 
@@ -63,11 +66,13 @@ export class World {
   async addSeparate(name: string): Promise<SeparateMachine> {
     const machine = new SeparateMachine(name, await this.network.connect(name, 'lan'), this.directory);
     this.#separateMachines.push(machine);
+    trackCluster(machine);
     return machine;
   }
 
   /** Deletes everything, whatever state the machines are in. */
   async remove(): Promise<void> {
+    await Promise.all([...this.#separateMachines, ...this.#machines].map(untrackCluster));
     for (const machine of this.#separateMachines.splice(0).reverse())
       await machine.run('leave', '--force', '--timeout', '1s');
     await Promise.all(this.#machines.splice(0).map((machine) => machine.powerOff()));
