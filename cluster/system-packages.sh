@@ -15,8 +15,8 @@
 #   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, rclone, a browser, a Java runtime, an ACME server, gVisor,
-#         an NFS server, a C compiler, Prometheus
-#   release-test  further dependencies of the release tests: PostgreSQL, Patroni, MariaDB, Buildbot, RabbitMQ,
+#         an NFS server, a C compiler, Prometheus, Patroni
+#   release-test  further dependencies of the release tests: PostgreSQL, MariaDB, Buildbot, RabbitMQ,
 #         rsyslog, Open MPI, a Java compiler, and the tools that build a guest
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
@@ -146,13 +146,13 @@ for set in "$@"; do
       need gcc "gcc libc6-dev"
       need prometheus prometheus prometheus
       need prometheus-alertmanager prometheus-alertmanager prometheus-alertmanager
+      need patroni "patroni python3-kubernetes" patroni
       # Only a guest runs the NFS server.
       need rpcbind rpcbind "rpcbind rpcbind.socket"
       need exportfs nfs-kernel-server "nfs-server nfs-kernel-server nfs-mountd nfs-blkmap nfsdcld"
       ;;
     release-test)
       need deb/postgresql postgresql postgresql
-      need patroni "patroni python3-kubernetes" patroni
       need mariadbd mariadb-server mariadb
       need mariadb-backup mariadb-backup
       need buildbot buildbot buildbot

@@ -1,7 +1,6 @@
 /** Cuts the power of the primary of the template postgresql under load, and measures how long no write commits. */
 import { parseArgs } from 'node:util';
 import { databaseCluster } from '../../test/e2e/catalog/database-cluster.ts';
-import { postgresqlVersion } from '../../test/e2e/catalog/images.ts';
 import { interruptible } from '../kit/interruptible.ts';
 import type { Table } from '../kit/table.ts';
 import { UsageError } from '../kit/usage-error.ts';
@@ -20,7 +19,7 @@ export async function run(args: string[]): Promise<Table[]> {
   const measure = async (): Promise<void> => {
     await cluster.start();
     await cluster.gantry(
-      `app create db --template postgresql --set version=${postgresqlVersion()} --set size=2Gi --set archiveSize=2Gi --no-wait`,
+      'app create db --template postgresql --set size=2Gi --set archiveSize=2Gi --no-wait',
     );
     await cluster.untilReady('db-archive', 1);
     await cluster.startWriter();

@@ -47,9 +47,7 @@ it('CI runs the main path of every feature but the largest templates, and the na
       .filter(({ mainPath }) => testFile(mainPath)?.defaultTier !== 'ci')
       .map(({ mainPath }) => testFile(mainPath)?.path),
   ).toEqual(
-    ['postgresql', 'mariadb', 'notebook', 'flink', 'object-store', 'ci'].map(
-      (name) => `test/e2e/catalog/${name}.test.ts`,
-    ),
+    ['mariadb', 'notebook', 'flink', 'object-store', 'ci'].map((name) => `test/e2e/catalog/${name}.test.ts`),
   );
   expect(features.filter(({ failures }) => failures && !testFile(failures))).toEqual([]);
 });

@@ -6,11 +6,11 @@ import { poll } from '../../../lib/poll.ts';
 import { WorkingCopy } from '../../kit/git-server.ts';
 import { builtCommand } from '../built-command.ts';
 import type { OfflineCluster } from '../programs/offline-cluster.ts';
-import { imageNameOf, images, postgresqlVersion } from './images.ts';
+import { imageNameOf, images } from './images.ts';
 
 /** The smallest values that each template allows. */
 const smallest = () => ({
-  postgresql: `size=1Gi archiveSize=512Mi memory=256Mi version=${postgresqlVersion()}`,
+  postgresql: 'size=1Gi archiveSize=512Mi memory=256Mi',
   mariadb: 'size=1Gi memory=512Mi',
   valkey: 'size=128Mi memory=64Mi',
   'object-store': 'size=1Gi indexSize=512Mi memory=384Mi',

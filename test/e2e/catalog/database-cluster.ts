@@ -11,7 +11,7 @@ import { imageNameOf, images } from './images.ts';
 
 /** Each script runs the SQL in its first argument through the Service, with the credentials of the application. */
 const clients = {
-  postgresql: 'PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/*/bin/psql "$URL" -XAtqc "$1"',
+  postgresql: 'PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/17/bin/psql "$URL" -XAtqc "$1"',
   mariadb: 'MYSQL_PWD=$PASSWORD timeout 30 mariadb -h db -u app app -Ne "$1"',
 };
 

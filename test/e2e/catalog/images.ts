@@ -13,7 +13,7 @@ export const seaweedfs = tool('seaweedfs', 'release');
 export const flink = tool('flink', 'release');
 export const jupyter = tool('jupyter', 'release');
 export const spark = tool('spark', 'release');
-export const postgresqlVersion = () => readdirSync('/usr/lib/postgresql')[0]!;
+export const postgresql = tool('postgresql', 'ci');
 
 export function imageNameOf(template: string, parameter = 'image'): string {
   const { parameters } = parseTemplate(template, readTemplateFolders(catalogDirectory).get(template)!);
@@ -69,11 +69,24 @@ export const images = {
 
   postgresql(): ImageContent {
     const { paths, exclude } = withPython(...inUsrBin('patroni patronictl'));
-    const server = ['lib', 'share'].map((part) => `/usr/${part}/postgresql/${postgresqlVersion()}`);
+    const programs = 'initdb postgres psql'
+      .split(' ')
+      .concat(readdirSync(join(postgresql.path, 'bin')).filter((name) => name.startsWith('pg_')));
+    const modules = ['dict_snowball', 'libpqwalreceiver', 'pg_stat_statements', 'plpgsql'].map(
+      (name) => `lib/${name}.so`,
+    );
+    const server = [...programs.map((name) => `bin/${name}`), ...modules, 'share'];
+    const wrappers = programs.map((name) => [
+      `usr/lib/postgresql/17/bin/${name}`,
+      `#!/bin/sh\nexec ${postgresql.path}/bin/${name} "$@"\n`,
+    ]);
     return {
-      paths: [...paths, ...server, ...gnuTools, '/usr/share/zoneinfo/UTC'],
-      exclude: [...exclude, 'llvmjit*', 'bitcode'],
-      files: { 'etc/passwd': 'postgres:x:101:103::/home/postgres:/bin/sh\n' },
+      paths: [...paths, ...server.map((path) => join(postgresql.path, path)), ...gnuTools],
+      exclude: [...exclude, 'terminfo', 'share/doc', 'share/man', 'share/locale'],
+      files: {
+        'etc/passwd': 'postgres:x:101:103::/home/postgres:/bin/sh\n',
+        ...Object.fromEntries(wrappers),
+      },
       config: { Env },
     };
   },

@@ -1,12 +1,12 @@
 // @module-tag ci
-/** The life of an application from a template, with Valkey. The other templates have tests in the release tier. */
+/** The life of an application from a template, with Valkey, and PostgreSQL's main path. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { eventuallyPasses } from '../../kit/eventually.ts';
-import { needs } from '../../kit/prerequisites.ts';
+import { needs, program } from '../../kit/prerequisites.ts';
 import { IsolatedCluster } from '../programs/isolated-cluster.ts';
-import { imageNameOf, images, valkey } from './images.ts';
+import { imageNameOf, images, postgresql, valkey } from './images.ts';
 
 describe('a template', needs(valkey), () => {
   const cluster = new IsolatedCluster('catalog', () => ['--nodes', '2']);
@@ -75,5 +75,23 @@ describe('a template', needs(valkey), () => {
   it('loses its data only on request', async () => {
     await gantry('app delete queue --delete-volumes');
     expect(await gantry('get pvc,secrets -l gantry.dev/data-of -o name')).toBe('');
+  });
+
+  it('runs the default version of PostgreSQL, with three members that serve the same rows', {
+    ...needs(postgresql, program('patroni')),
+    timeout: 900_000,
+  }, async () => {
+    await cluster.loadImage(imageNameOf('postgresql'), images.postgresql());
+    const flags = ['size=1Gi', 'archiveSize=512Mi', 'memory=256Mi', 'separateNodes=false'].map(
+      (text) => `--set=${text}`,
+    );
+    await gantry(`app create db --template postgresql ${flags.join(' ')} --no-wait`);
+    await eventuallyPasses(() => gantry('app sync db'), 200_000);
+    const sql = (member: string, query: string) =>
+      cluster.gantry('exec', member, '--', 'sh', '/scripts/psql.sh', '-Atc', query);
+    expect(await sql('db-0', 'show server_version')).toMatch(/^17\./);
+    await sql('db-1', 'create table orders (id int primary key); insert into orders values (7)');
+    expect(await sql('db-2', 'select id from orders')).toBe('7');
+    expect(await gantry('exec db-0 -- patronictl list')).toContain('Sync Standby');
   });
 });

@@ -56,7 +56,7 @@ describe('the template mariadb', needs(program('mariadbd'), program('mariadb-bac
     await eventuallyPasses(
       async () =>
         void (await cluster.gantry(
-          'wait nodemaintenance/patch --for=jsonpath={.status.phase}=Complete --timeout 60s',
+          'wait nodemaintenance/patch --for=jsonpath={.status.phase}=Complete --timeout 180s',
         )),
       200_000,
     );

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { eventuallyPasses } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { type DatabaseCluster, databaseCluster } from './database-cluster.ts';
-import { postgresqlVersion } from './images.ts';
+import { postgresql } from './images.ts';
 
-describe('the template postgresql', needs(program('patroni'), program('pg_lsclusters')), () => {
+describe('the template postgresql', needs(program('patroni'), postgresql), () => {
   let cluster: DatabaseCluster;
   beforeAll(async () => {
     cluster = await databaseCluster('postgresql');
@@ -17,10 +17,7 @@ describe('the template postgresql', needs(program('patroni'), program('pg_lsclus
 
   const sizes = '--set size=1Gi --set archiveSize=1Gi --set memory=256Mi';
   const create = (name: string, ...flags: string[]) =>
-    cluster.gantry(
-      `app create ${name} --template postgresql --set version=${postgresqlVersion()} ${sizes}`,
-      ...flags,
-    );
+    cluster.gantry(`app create ${name} --template postgresql ${sizes}`, ...flags);
   const sqlIn = (name: string, query: string) =>
     cluster.gantry(`exec ${name}-0 -- sh /scripts/psql.sh -Atc`, query);
   const inArchive = (script: string) =>
