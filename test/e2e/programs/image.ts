@@ -2,7 +2,11 @@
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
+import { catalogDirectory } from '../../../lib/catalog-directory.ts';
 import { architecture } from '../../../nodeagent/node/machine.ts';
+import { readTemplateFolders } from '../../../operations/apps/templates/catalog.ts';
+import { parseTemplate } from '../../../operations/apps/templates/template.ts';
+import { withRegistries } from '../../kit/isolated-network.ts';
 import { createRoot } from '../../kit/program-root.ts';
 
 export interface ImageContent {
@@ -16,8 +20,20 @@ export interface ImageContent {
   config: { Env: string[]; Entrypoint?: string[]; Cmd?: string[]; User?: string; WorkingDir?: string };
 }
 
-/** Writes an archive in the format of `docker save`. */
+const isOfCatalog = (image: string): boolean =>
+  [...readTemplateFolders(catalogDirectory)].some(([name, files]) =>
+    parseTemplate(name, files).parameters.some((parameter) => parameter.default === image),
+  );
+
+/** Writes an archive in the format of `docker save`. GANTRY_UPSTREAM_IMAGES selects the real image of a template. */
 export async function writeImage(archive: string, name: string, content: ImageContent): Promise<void> {
+  if (process.env['GANTRY_UPSTREAM_IMAGES'] && isOfCatalog(name))
+    return void (await withRegistries([
+      'skopeo',
+      'copy',
+      `docker://${name}`,
+      `docker-archive:${archive}:${name}`,
+    ]));
   const { paths, exclude, moved = {}, files = {}, config } = content;
   const cwd = `${archive}.parts`;
   const root = join(cwd, 'root');
