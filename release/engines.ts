@@ -8,8 +8,8 @@ export const platforms = {
 
 export type Platform = keyof typeof platforms;
 
-/** conda-forge, Debian 12 or Debian 13. A program gets its shared libraries from its own source. */
-export type Source = 'conda-forge' | 'bookworm' | 'trixie';
+/** conda-forge, or Debian 12, 13 or 14. A program gets its shared libraries from its own source. */
+export type Source = 'conda-forge' | 'bookworm' | 'trixie' | 'forky';
 
 export interface Engine {
   source: Source;
@@ -55,7 +55,8 @@ const currentPrograms: Record<Platform, Engine[]> = {
     ...['conmon', 'buildah', 'skopeo', 'restic', 'kustomize'].map((name) =>
       engine('trixie', name, ['bin', `usr/bin/${name}`]),
     ),
-    engine('trixie', 'runc', ['bin', 'usr/bin/runc']),
+    // Debian 13's runc lacks the fixes for three container escapes.
+    engine('forky', 'runc', ['bin', 'usr/bin/runc']),
     engine('trixie', 'containernetworking-plugins', [
       'cni',
       ...cniPlugins.map((name) => `usr/lib/cni/${name}`),
@@ -68,7 +69,8 @@ export function enginesOf(platform: Platform): Engine[] {
   return [
     ...currentPrograms[platform],
     // conda-forge's etcd is older than that of any supported system, and could not open their data.
-    engine('trixie', 'etcd-server', ['bin', 'usr/bin/etcd']),
+    // Debian 13's lacks fixes for data corruption.
+    engine('forky', 'etcd-server', ['bin', 'usr/bin/etcd']),
     engine('bookworm', 'haproxy', ['bin', 'usr/sbin/haproxy']),
     engine('bookworm', 'docker-registry', ['bin', 'usr/bin/docker-registry']),
     // buildah refuses to work without netavark, although Gantry's builds use no network that needs it.
