@@ -2,7 +2,7 @@
  * The names and traits of the kinds for gateways, networking, storage, devices, flow control, certificates and
  * runtime classes. names.ts merges them with the other kinds.
  */
-import { appConfig, basic, declareKind, editable, readOnly } from './traits.ts';
+import { appConfig, basic, declareKind, editable, type NetworkTrait, readOnly } from './traits.ts';
 
 const namespaced = { version: 'v1', namespaced: true } as const;
 const clusterWide = { version: 'v1', namespaced: false } as const;
@@ -14,7 +14,9 @@ const flowControl = { ...clusterWide, group: 'flowcontrol.apiserver.k8s.io' } as
 const gateways = { ...namespaced, group: 'gateway.networking.k8s.io', categories: ['gateway-api'] } as const;
 
 const routing = { ...appConfig, roles: editable('status') } as const;
-const route = { ...routing, health: 'route' } as const;
+const serving = { ...routing, member: 'serving' } as const;
+const route = (forwards: Required<NetworkTrait>['forwards']) =>
+  ({ ...serving, health: 'route', network: { type: 'Route', forwards } }) as const;
 
 export const infrastructureNames = {
   GatewayClass: declareKind(
@@ -22,13 +24,21 @@ export const infrastructureNames = {
     { ...gateways, namespaced: false, shortNames: ['gc'] },
     { ...basic, roles: readOnly() },
   ),
-  Gateway: declareKind('Gateway', { ...gateways, shortNames: ['gtw'] }, { ...routing, health: 'gateway' }),
-  HTTPRoute: declareKind('HTTPRoute', gateways, route),
-  GRPCRoute: declareKind('GRPCRoute', gateways, route),
+  Gateway: declareKind(
+    'Gateway',
+    { ...gateways, shortNames: ['gtw'] },
+    { ...serving, health: 'gateway', network: { type: 'Gateway' } },
+  ),
+  HTTPRoute: declareKind('HTTPRoute', gateways, route('HTTP')),
+  GRPCRoute: declareKind('GRPCRoute', gateways, route('gRPC')),
   ReferenceGrant: declareKind('ReferenceGrant', { ...gateways, shortNames: ['refgrant'] }, routing),
-  TCPRoute: declareKind('TCPRoute', gateways, route),
-  TLSRoute: declareKind('TLSRoute', gateways, route),
-  Ingress: declareKind('Ingress', { ...networking, shortNames: ['ing'] }, { ...routing, health: 'ingress' }),
+  TCPRoute: declareKind('TCPRoute', gateways, route('TCP')),
+  TLSRoute: declareKind('TLSRoute', gateways, route('TLS')),
+  Ingress: declareKind(
+    'Ingress',
+    { ...networking, shortNames: ['ing'] },
+    { ...serving, health: 'ingress', network: { type: 'Ingress', forwards: 'HTTP' } },
+  ),
   IngressClass: declareKind('IngressClass', { ...networking, namespaced: false }, basic),
   NetworkPolicy: declareKind('NetworkPolicy', { ...networking, shortNames: ['netpol'] }, appConfig),
   ServiceCIDR: declareKind('ServiceCIDR', { ...networking, namespaced: false }, basic),
@@ -63,7 +73,7 @@ export const infrastructureNames = {
   CertificateSigningRequest: declareKind(
     'CertificateSigningRequest',
     { ...clusterWide, group: 'certificates.k8s.io', shortNames: ['csr'] },
-    { ...basic, health: 'signingRequest' },
+    { ...basic, health: 'signingRequest', history: false },
   ),
   RuntimeClass: declareKind(
     'RuntimeClass',

@@ -34,14 +34,21 @@ const admission = { ...extensions, group: 'admissionregistration.k8s.io' } as co
 
 const viewable = { ...basic, roles: readOnly() } as const;
 const managed = { ...basic, roles: editable('status') } as const;
+const supporting = { ...managed, member: 'supporting' } as const;
+const generated = { ...viewable, history: false } as const;
 const hiddenFromViewers = { read: 'edit', write: 'edit' } as const;
 const accessControl = { ...appConfig, roles: { read: 'admin', write: 'admin' } } as const;
-const autoscaling = { ...managed, restorable: true, health: 'autoscaler', affectsScheduling: true } as const;
+const autoscaling = {
+  ...supporting,
+  restorable: true,
+  health: 'autoscaler',
+  affectsScheduling: true,
+} as const;
 const withoutRollout = { type: 'Replicated', rollout: false } as const;
-const cron = { ...managed, restorable: true, health: 'cron' } as const;
+const cron = { ...supporting, restorable: true, health: 'cron', alerts: true } as const;
 const data = { holds: 'data' } as const;
 const run = { holds: 'run' } as const;
-const task = { ...basic, ...run, template: { type: 'Task', path: 'spec' } } as const;
+const task = { ...basic, ...run, template: { type: 'Task', path: 'spec' }, history: false } as const;
 const podSubresources = [
   'attach',
   'ephemeralcontainers',
@@ -94,6 +101,8 @@ export const names = {
       workload: { type: 'Job', rollout: true },
       restorable: true,
       health: 'job',
+      member: 'serving',
+      alerts: true,
       roles: editable('demand', 'scale', 'status'),
     },
   ),
@@ -110,6 +119,7 @@ export const names = {
       template: { type: 'Kubernetes', path: 'spec.jobTemplate.spec' },
       schedule: { starts: 'BatchJob' },
       health: 'batchCronJob',
+      alerts: false,
     },
   ),
   CronWorkflow: declareKind(
@@ -150,7 +160,7 @@ export const names = {
     health: 'backfill',
     affectsScheduling: true,
   }),
-  Application: declareKind('Application', gantryOnly, { ...managed, health: 'application' }),
+  Application: declareKind('Application', gantryOnly, { ...managed, health: 'application', alerts: true }),
   Queue: declareKind('Queue', { ...gantryCluster, shortNames: ['gq'] }, { ...viewable, health: 'queue' }),
   NodePool: declareKind(
     'NodePool',
@@ -162,9 +172,9 @@ export const names = {
   Reservation: declareKind(
     'Reservation',
     { ...gantry, shortNames: ['rsv'] },
-    { ...managed, health: 'reservation', affectsScheduling: true },
+    { ...supporting, health: 'reservation', affectsScheduling: true },
   ),
-  Probe: declareKind('Probe', gantryOnly, { ...managed, restorable: true, health: 'probe' }),
+  Probe: declareKind('Probe', gantryOnly, { ...supporting, restorable: true, health: 'probe', alerts: true }),
   MemberCluster: declareKind(
     'MemberCluster',
     { ...gantryCluster, shortNames: ['member', 'members'] },
@@ -173,8 +183,9 @@ export const names = {
   BackupTarget: declareKind('BackupTarget', gantryCluster, { ...basic, ...data, health: 'backupTarget' }),
   VolumeBackup: declareKind('VolumeBackup', gantryOnly, { ...managed, ...data, health: 'operation' }),
   VolumeBackupSchedule: declareKind('VolumeBackupSchedule', gantryOnly, {
-    ...managed,
+    ...supporting,
     health: 'backupSchedule',
+    alerts: true,
   }),
   VolumeRestore: declareKind('VolumeRestore', gantryOnly, { ...managed, ...run, health: 'operation' }),
   VolumeMove: declareKind('VolumeMove', gantryOnly, {
@@ -184,13 +195,13 @@ export const names = {
     roles: readOnly('status'),
   }),
   ImagePolicy: declareKind('ImagePolicy', gantryCluster, basic),
-  StoredImage: declareKind('StoredImage', { ...gantry, categories: [] }, viewable),
+  StoredImage: declareKind('StoredImage', { ...gantry, categories: [] }, generated),
   // Viewers may not read Uploads, because a working directory may contain credentials.
-  Upload: declareKind('Upload', { ...gantry, categories: [] }, { ...basic, roles: hiddenFromViewers }),
+  Upload: declareKind('Upload', { ...gantry, categories: [] }, { ...generated, roles: hiddenFromViewers }),
   Framework: declareKind('Framework', { ...gantry, shortNames: ['fw'] }, managed),
   Offer: declareKind('Offer', gantryOnly, viewable),
 
-  ControllerRevision: declareKind('ControllerRevision', { ...apps, categories: [] }, viewable),
+  ControllerRevision: declareKind('ControllerRevision', { ...apps, categories: [] }, generated),
   // Nothing runs the template of a PodTemplate, so admission does not check it.
   PodTemplate: declareKind('PodTemplate', core, { ...basic, restorable: true }),
   Namespace: declareKind('Namespace', { ...coreCluster, shortNames: ['ns'] }, { ...viewable, ...data }),
@@ -199,11 +210,11 @@ export const names = {
     { ...coreCluster, shortNames: ['no'] },
     { ...basic, health: 'node', affectsScheduling: true },
   ),
-  Event: declareKind('Event', { ...core, shortNames: ['ev'] }, viewable),
+  Event: declareKind('Event', { ...core, shortNames: ['ev'] }, generated),
   NewerEvent: declareKind(
     'Event',
     { ...v1, group: 'events.k8s.io', shortNames: ['ev'], viewOf: { group: '', plural: 'events' } },
-    viewable,
+    generated,
   ),
   ResourceQuota: declareKind(
     'ResourceQuota',
@@ -226,9 +237,15 @@ export const names = {
   Service: declareKind(
     'Service',
     { ...core, shortNames: ['svc'], categories: ['all'] },
-    { ...appConfig, health: 'service', roles: editable('proxy') },
+    {
+      ...appConfig,
+      health: 'service',
+      member: 'supporting',
+      network: { type: 'Service' },
+      roles: editable('proxy'),
+    },
   ),
-  Endpoints: declareKind('Endpoints', { ...core, plural: 'endpoints', shortNames: ['ep'] }, viewable),
+  Endpoints: declareKind('Endpoints', { ...core, plural: 'endpoints', shortNames: ['ep'] }, generated),
   PersistentVolume: declareKind(
     'PersistentVolume',
     { ...coreCluster, shortNames: ['pv'] },
@@ -237,18 +254,18 @@ export const names = {
   PersistentVolumeClaim: declareKind(
     'PersistentVolumeClaim',
     { ...core, shortNames: ['pvc'] },
-    { ...basic, ...data, health: 'claim', roles: editable() },
+    { ...basic, ...data, health: 'claim', member: 'supporting', roles: editable() },
   ),
   StorageClass: declareKind(
     'StorageClass',
     { ...coreCluster, group: 'storage.k8s.io', shortNames: ['sc'] },
     basic,
   ),
-  EndpointSlice: declareKind('EndpointSlice', { ...v1, group: 'discovery.k8s.io' }, viewable),
+  EndpointSlice: declareKind('EndpointSlice', { ...v1, group: 'discovery.k8s.io' }, generated),
   Lease: declareKind(
     'Lease',
     { ...v1, group: 'coordination.k8s.io' },
-    { ...basic, roles: hiddenFromViewers },
+    { ...generated, roles: hiddenFromViewers },
   ),
   PriorityClass: declareKind(
     'PriorityClass',

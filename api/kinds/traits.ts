@@ -50,6 +50,16 @@ export interface Traits {
    * controllers write those, use `controllerConditions`, which distrusts them while the controllers are down.
    */
   health: string;
+  /**
+   * How an object counts in the health of its application. A `serving` member passes on its state. A `supporting` one
+   * can only degrade the application. Runs do not count, because the release reports a failed migration.
+   */
+  member: 'serving' | 'supporting' | undefined;
+  network: NetworkTrait | undefined;
+  /** Whether the status holds notifications for the alert delivery controller to send. */
+  alerts: boolean;
+  /** Whether the API server stores previous versions. It does not for objects that programs generate in bulk. */
+  history: boolean;
   roles: RolesTrait;
 }
 
@@ -74,6 +84,13 @@ export interface WorkloadTrait {
   isRevision?: true;
 }
 
+/** The part that a kind plays in bringing requests to tasks. */
+export interface NetworkTrait {
+  type: 'Service' | 'Ingress' | 'Gateway' | 'Route';
+  /** What an Ingress or a route sends to its backend Services. */
+  forwards?: 'HTTP' | 'gRPC' | 'TLS' | 'TCP';
+}
+
 /** The default ClusterRoles. Each has the permissions of those before it. */
 export type DefaultRole = 'view' | 'edit' | 'admin' | 'cluster-admin';
 
@@ -89,6 +106,14 @@ export interface RolesTrait {
 /** Returns whether the kind is a workload that runs its tasks through a Gantry Job of its own. */
 export function ownsJob({ workload }: Traits): boolean {
   return workload !== undefined && workload.type !== 'Job' && workload.type !== 'Fleet';
+}
+
+export function isRoute({ network }: Traits): boolean {
+  return network?.type === 'Route';
+}
+
+export function mayHaveUrls({ network }: Traits): boolean {
+  return network !== undefined && (network.forwards ?? 'HTTP') === 'HTTP';
 }
 
 export function readOnly(...subresources: string[]): RolesTrait {
@@ -108,6 +133,10 @@ export const basic = {
   holds: 'settings',
   affectsScheduling: false,
   health: 'conditions',
+  member: undefined,
+  network: undefined,
+  alerts: false,
+  history: true,
   roles: { read: 'cluster-admin', write: 'cluster-admin' },
 } as const satisfies Traits;
 
@@ -121,6 +150,7 @@ export const replicated = {
   workload: { type: 'Replicated', rollout: true },
   restorable: true,
   health: 'replicated',
+  member: 'serving',
   roles: editable('scale', 'status'),
 } as const satisfies Traits;
 

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { kindsWith } from '../../api/kinds/names.ts';
-import { Gateway, HTTPRoute, Ingress, type Resource, Service } from '../../api/kinds/resources.ts';
-import { ownsJob } from '../../api/kinds/traits.ts';
+import { resourcesWith } from '../../api/kinds/resources-by-trait.ts';
+import { mayHaveUrls, ownsJob } from '../../api/kinds/traits.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -53,14 +53,17 @@ function prefixOf({ kind, group }: { kind: string; group: string }): string {
 
 /** Reads the applied objects that can have URLs. Their names are such as `ingress.networking.k8s.io/web`. */
 async function entryPoints(applied: readonly string[], client: Client): Promise<KubeObject[]> {
-  const lists = [Ingress, Gateway, HTTPRoute, Service].map(async (resource: Resource<KubeObject>) => {
-    const { apiVersion, kind } = resource;
-    const prefix = prefixOf(resource);
-    if (!applied.some((name) => name.startsWith(prefix))) return [];
-    const { items } = await client.list(resource);
-    return items
-      .filter(({ metadata }) => applied.includes(prefix + metadata.name))
-      .map((item) => ({ ...item, apiVersion, kind }));
-  });
+  // Show the URLs of Ingresses and routes before those of Services.
+  const lists = resourcesWith(mayHaveUrls)
+    .reverse()
+    .map(async (resource) => {
+      const { apiVersion, kind } = resource;
+      const prefix = prefixOf(resource);
+      if (!applied.some((name) => name.startsWith(prefix))) return [];
+      const { items } = await client.list(resource);
+      return items
+        .filter(({ metadata }) => applied.includes(prefix + metadata.name))
+        .map((item) => ({ ...item, apiVersion, kind }));
+    });
   return (await Promise.all(lists)).flat();
 }

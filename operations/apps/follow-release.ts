@@ -1,11 +1,13 @@
 /** Waits until the workloads of a release are ready, and ends the wait early if their new tasks keep failing. */
 
-import { isKind } from '../../api/kinds/health/related.ts';
+import { healthOf as objectHealth } from '../../api/kinds/health/health.ts';
+import { routeBackendsHealth } from '../../api/kinds/health/networking.ts';
 import { releasingCondition } from '../../api/kinds/jobs/release-state.ts';
 import { traitsOf } from '../../api/kinds/names.ts';
-import { Ingress, Service, Task } from '../../api/kinds/resources.ts';
+import { type HTTPRoute, Task } from '../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
+import { isRoute } from '../../api/kinds/traits.ts';
 import { releaseAnnotation } from '../../api/kinds/workloads/deployment-annotations.ts';
 import { taskSelectorOf } from '../../api/kinds/workloads/task-selector.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -68,27 +70,34 @@ export async function followRelease(
     () => following,
   );
   await Promise.race([following, checking]).finally(() => ended.abort());
-  await waitForIngresses(access, applied);
+  await waitForBackends(access, applied);
 }
 
 /**
- * If the release has changed an Ingress or a Service, waits until the Ingresses have backends. Otherwise it does not,
- * because an outage that the release did not cause must not block it.
+ * If the release has changed how requests reach its tasks, waits until its Ingresses and routes have backends.
+ * Otherwise it does not, because an outage that the release did not cause must not block it.
  */
-async function waitForIngresses(
+async function waitForBackends(
   { client, clock, signal }: AppAccess,
   applied: readonly AppliedObject[],
 ): Promise<void> {
-  const ingresses = applied.filter(({ object }) => isKind(object, Ingress));
-  const changesRouting = applied.some(
-    ({ object, verb }) => verb !== 'unchanged' && (isKind(object, Ingress) || isKind(object, Service)),
-  );
+  const routes = applied.filter(({ object }) => traitsOf(object).network?.forwards);
+  const changesRouting = applied.some(({ object, verb }) => verb !== 'unchanged' && traitsOf(object).network);
   const haveBackends = async (isLast: boolean): Promise<boolean> => {
-    const readHealth = healthReader(client, clock.now());
-    for (const { resource, object } of ingresses) {
+    // The Gateway of a route usually belongs to another team, so only the route's backends can fail a release.
+    const readHealth = healthReader(client, clock.now(), (object, related) =>
+      isRoute(traitsOf(object))
+        ? routeBackendsHealth(object as HTTPRoute, related)
+        : objectHealth(object, related),
+    );
+    for (const { resource, object } of routes) {
       const health = await readHealth(await client.get(resource, object.metadata));
       if (health?.state !== 'Unavailable') continue;
-      if (isLast) throw new ApiError('Conflict', `ingress/${object.metadata.name}: ${health.message}`);
+      if (isLast)
+        throw new ApiError(
+          'Conflict',
+          `${object.kind.toLowerCase()}/${object.metadata.name}: ${health.message}`,
+        );
       return false;
     }
     return true;

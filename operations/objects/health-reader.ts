@@ -13,16 +13,20 @@ import type { Client } from '../../client/client.ts';
 
 export type HealthReader = (object: KubeObject) => Promise<Health | undefined>;
 
-/** Returns a function that derives an object's health. It lists related objects once for each kind and namespace. */
-export function healthReader(client: Client, nowMs: number): HealthReader {
+/** Returns a function that derives an object's health. Objects with the same related kinds share the lists. */
+export function healthReader(
+  client: Client,
+  nowMs: number,
+  derive: (object: KubeObject, related: Related) => Health | undefined = healthOf,
+): HealthReader {
   const known = new Map<string, Related>();
   let controllers: ControllersStatus | undefined;
   return async (object) => {
     controllers ??= await readControllersStatus(client);
-    const key = `${object.apiVersion} ${object.kind} ${object.metadata.namespace}`;
+    const key = `${object.metadata.namespace} ${relatedKindsOf(object).map(({ group, kind }) => `${group}/${kind}`)}`;
     const related = known.get(key) ?? (await readRelated(client, object, nowMs));
     known.set(key, related);
-    return healthOf(object, { ...related, ...controllers });
+    return derive(object, { ...related, ...controllers });
   };
 }
 

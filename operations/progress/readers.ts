@@ -34,15 +34,14 @@ const readers: Readonly<Record<string, Reader>> = {
   'gantry.dev/v1 Job': readJob,
   'gantry.dev/v1 Workflow': workflowProgress,
   'gantry.dev/v1 FleetDeployment': fleetProgress,
-  'apps/v1 Deployment': workloadProgress,
-  'apps/v1 StatefulSet': workloadProgress,
-  'apps/v1 DaemonSet': workloadProgress,
   'batch/v1 Job': batchJobProgress,
 };
 
 export async function readProgress(object: AnyObject, context: ReadContext): Promise<Progress> {
-  const read = readers[`${object.apiVersion} ${object.kind}`] ?? readHealth;
-  const hasOwnTasks = traitsOf(object).workload?.type !== 'Fleet';
+  const { workload } = traitsOf(object);
+  const read =
+    readers[`${object.apiVersion} ${object.kind}`] ?? (workload?.rollout ? workloadProgress : readHealth);
+  const hasOwnTasks = workload?.type !== 'Fleet';
   const progress = await read(object as never, context);
   const applied =
     progress.state === 'done' &&

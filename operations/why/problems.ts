@@ -9,9 +9,7 @@ import {
   BackupTarget,
   Deployment,
   Gateway,
-  GRPCRoute,
   HorizontalPodAutoscaler,
-  HTTPRoute,
   Ingress,
   Job,
   MemberCluster,
@@ -28,14 +26,13 @@ import {
   Service,
   StorageClass,
   Task,
-  TCPRoute,
-  TLSRoute,
   VolumeBackupSchedule,
   VolumeMove,
   VolumeRestore,
   Workflow,
 } from '../../api/kinds/resources.ts';
 import { resourcesWith, scheduleKinds } from '../../api/kinds/resources-by-trait.ts';
+import { isRoute } from '../../api/kinds/traits.ts';
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -63,10 +60,7 @@ export const problemKinds: readonly Kind[] = [
   Workflow,
   Backfill,
   Ingress,
-  HTTPRoute,
-  GRPCRoute,
-  TLSRoute,
-  TCPRoute,
+  ...resourcesWith(isRoute),
   Gateway,
   Service,
   PersistentVolumeClaim,

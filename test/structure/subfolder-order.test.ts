@@ -30,7 +30,8 @@ const orders: Record<string, readonly string[]> = {
     'schema',
   ],
   'api/kinds': [
-    'health registry resources-by-trait',
+    'health registry',
+    'resources-by-trait',
     'resources',
     'applications backups disruptions maintenance mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',

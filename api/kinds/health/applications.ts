@@ -1,4 +1,4 @@
-/** The health of an Application: that of its workloads, its last release and its deployer. Pure functions. */
+/** The health of an Application: that of its members, its last release and its deployer. Pure functions. */
 
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health, isProblem, withSince, worstFirst } from '../../meta/health.ts';
@@ -6,38 +6,55 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { deployerName } from '../applications/application-names.ts';
 import { conditionTypes, currentRelease, releaseName } from '../applications/application-state.ts';
 import { overdueCheck } from '../applications/deployer-heartbeat.ts';
-import { type Application, DaemonSet, Deployment, Ingress, Job, StatefulSet } from '../resources.ts';
+import { apiGroupOf, traitsOf } from '../names.ts';
+import { type Application, Job, type Resource } from '../resources.ts';
+import { resourcesWith } from '../resources-by-trait.ts';
 import { byConditions } from './conditions.ts';
 import type { Related } from './related.ts';
 
 type HealthOf = (object: KubeObject, related: Related) => Health | undefined;
 
-/** The kinds whose health counts. Runs do not, because the release reports a failed migration. */
-export const memberKinds = [Job, Deployment, StatefulSet, DaemonSet, Ingress] as const;
+export const memberKinds: readonly Resource<KubeObject>[] = resourcesWith(({ member }) => member);
 
 export interface MemberHealth extends Health {
   /** Unset if the object does not exist. */
   object?: KubeObject;
 }
 
-/** Returns the health of the long-running workloads and Ingresses in the application's namespace, worst first. */
+/** Returns the members whose health counts. The manifest may have used another version of a member's kind. */
+export function observedMembers({
+  metadata,
+  status,
+}: Application): { resource: Resource<KubeObject>; name: string }[] {
+  return (status?.objects ?? []).flatMap(({ apiVersion, kind, namespace, name, run, kept }) => {
+    const resource = memberKinds.find((each) => each.kind === kind && each.group === apiGroupOf(apiVersion));
+    return !resource || run || kept !== undefined || namespace !== metadata.namespace
+      ? []
+      : { resource, name };
+  });
+}
+
+/** Returns the health of the serving members and the problems of the supporting ones, worst first. */
 export function memberHealths(
   application: Application,
   related: Related,
   healthOf: HealthOf,
 ): MemberHealth[] {
-  const { metadata, status } = application;
-  return (status.objects ?? [])
-    .flatMap(({ apiVersion, kind, namespace, name, run, kept }): MemberHealth[] => {
-      const resource = memberKinds.find((each) => each.apiVersion === apiVersion && each.kind === kind);
-      if (!resource || run || kept !== undefined || namespace !== metadata.namespace) return [];
-      const shown = `${resource.singular}/${name}`;
-      const object = related.objects?.named(resource as typeof Job, application, name);
-      if (!object) return [health('Degraded', 'Missing', `${shown} does not exist`)];
-      const found = healthOf(object, related);
-      return found ? [{ ...found, object, message: `${shown}: ${found.message || found.reason}` }] : [];
-    })
-    .sort(worstFirst);
+  const serving: MemberHealth[] = [];
+  const supporting: MemberHealth[] = [];
+  for (const { resource, name } of observedMembers(application)) {
+    const shown = `${resource.singular}/${name}`;
+    const object = related.objects?.named(resource, application, name);
+    if (!object) serving.push(health('Degraded', 'Missing', `${shown} does not exist`));
+    const found = object && healthOf(object, related);
+    if (!object || !found) continue;
+    const member = { ...found, object, message: `${shown}: ${found.message || found.reason}` };
+    if (traitsOf(resource).member === 'serving') serving.push(member);
+    // A Service may select nothing by design, as the one for the replicas of a database with one member does.
+    else if (isProblem(found) && found.reason !== 'NoMatchingTasks')
+      supporting.push({ ...member, state: 'Degraded' });
+  }
+  return [...serving, ...supporting].sort(worstFirst);
 }
 
 export function applicationHealth(application: Application, related: Related, healthOf: HealthOf): Health {
@@ -56,6 +73,7 @@ export function applicationHealth(application: Application, related: Related, he
   const last = status.releases?.at(-1);
   if (!current && last?.phase === 'Failed')
     return health('Degraded', 'Failed', `${releaseName(last)} failed, and none has succeeded`);
+  if (worst.state === 'Suspended' && !members.some(({ state }) => state === 'Healthy')) return worst;
   return health('Healthy', 'Running', current ? `${releaseName(current)} is running` : '');
 }
 

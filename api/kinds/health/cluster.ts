@@ -46,9 +46,10 @@ function poolNodesHealth(pool: NodePool, { objects }: Related): Health | undefin
   if (ready >= nodes) return undefined;
   if (!objects) return health('Unknown', 'NodesNotReady', `${ready} of ${nodes} nodes accept tasks`);
   for (const { phase, node: nodeName = '' } of machines) {
-    const node = phase === 'Joined' ? objects.named(Node, pool, nodeName) : undefined;
+    if (phase !== 'Joined') continue;
+    const node = objects.named(Node, pool, nodeName);
     const found = node && nodeHealth(node);
-    if (found?.state === 'Unavailable')
+    if (!found || found.state === 'Unavailable')
       return {
         ...found,
         state: 'Degraded',

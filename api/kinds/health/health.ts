@@ -11,9 +11,9 @@ import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { fleetDeploymentHealth } from '../fleet/deployment-state.ts';
 import { jobHealth } from '../jobs/job-health.ts';
 import { type BuiltinNames, type KindReference, traitsOf } from '../names.ts';
-import { type Application, Job, Node, type Resource, Service, Task } from '../resources.ts';
+import { Application, Job, Node, type Resource, Service, Task } from '../resources.ts';
 import { taskHealth } from '../tasks/task-health.ts';
-import { applicationHealth, memberKinds } from './applications.ts';
+import { applicationHealth, memberKinds, observedMembers } from './applications.ts';
 import {
   autoscalerHealth,
   maintenanceHealth,
@@ -28,7 +28,7 @@ import { genericHealth } from './conditions.ts';
 import { controllersDown, isOutdated, reconciling } from './evidence.ts';
 import { gatewayHealth, ingressHealth, routeHealth, serviceHealth } from './networking.ts';
 import { probeHealth } from './probes.ts';
-import type { Related } from './related.ts';
+import { isKind, type Related } from './related.ts';
 import {
   backupScheduleHealth,
   backupTargetHealth,
@@ -73,7 +73,6 @@ const rules: Readonly<Record<BuiltinNames['traits']['health'], Rule>> = {
   application: [
     (application: Application, related) => applicationHealth(application, related, healthOf),
     ...memberKinds,
-    Service,
     Task,
   ],
   node: [nodeHealth],
@@ -137,7 +136,12 @@ function awaitsController(object: AnyObject): boolean {
 }
 
 /** Returns the kinds to list, in the object's namespace, for `relatedIn`. */
-export function relatedKindsOf(type: TypeMeta): Resource<KubeObject>[] {
+export function relatedKindsOf(type: TypeMeta | KubeObject): Resource<KubeObject>[] {
+  // A given application needs only the kinds that it has, so its reader needs no permission for the others.
+  if ('metadata' in type && isKind(type, Application)) {
+    const own = [...new Set(observedMembers(type).map(({ resource }) => resource))];
+    return [...new Set([Job, ...own, ...own.flatMap(relatedKindsOf)])];
+  }
   const [, ...kinds] = ruleOf(type);
   return kinds;
 }

@@ -6,7 +6,7 @@ import { type Health, health, isProblem, unprocessedGraceMs, worstFirst } from '
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { jobHealth } from '../jobs/job-health.ts';
-import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
+import { type Gateway, type HTTPRoute, Ingress, Job, Service, Task } from '../resources.ts';
 import {
   backendsCell,
   certificateExpiryAnnotation,
@@ -125,8 +125,11 @@ export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
 export function routeHealth(route: HTTPRoute, related: Related): Health {
   const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
   if (!accepted) return notAccepted(route, 'no Gateway has accepted the route', related.nowMs);
-  const backends = backendsHealth(route, routeBackends(route), related);
-  return withRequestFailure(worstOf([accepted, backends]) ?? accepted, route);
+  return withRequestFailure(worstOf([accepted, routeBackendsHealth(route, related)]) ?? accepted, route);
+}
+
+export function routeBackendsHealth(route: HTTPRoute, related: Related): Health | undefined {
+  return backendsHealth(route, routeBackends(route), related);
 }
 
 /** The health of a Gateway or route that no controller has accepted, as when its class or Gateway does not exist. */
@@ -136,18 +139,23 @@ function notAccepted({ metadata }: KubeObject, message: string, nowMs: number): 
     : health('Progressing', 'Pending', `${message} yet`);
 }
 
-/** Returns the health of the worst backend Service, or undefined if every Service that was found is healthy. */
+/** Returns the health of the worst backend Service, or undefined if all are healthy or none could be read. */
 function backendsHealth(
   from: KubeObject,
   backends: readonly RouteBackend[],
   related: Related,
 ): Health | undefined {
-  const all = [...new Set(backends.map(({ name }) => name))].flatMap((name): Health[] => {
-    const service = related.objects?.named(Service, from, name);
-    const found = service && endpointsHealth(service, related);
+  const { objects } = related;
+  if (!objects) return undefined;
+  // These are the reasons that the controllers report.
+  const notFound = from.kind === Ingress.kind ? 'ServiceNotFound' : 'BackendNotFound';
+  const all = [...new Set(backends.map(({ name }) => name))].map((name): Health => {
+    const service = objects.named(Service, from, name);
+    if (!service) return health('Unavailable', notFound, `Service ${name} not found`);
+    const found = endpointsHealth(service, related);
     // The proxies observe a backend without tasks, and report it if its requests fail.
-    if (found?.reason === 'NoSelector') return [health('Healthy', found.reason)];
-    return found ? [{ ...found, message: `Service ${name}: ${found.message}` }] : [];
+    if (found.reason === 'NoSelector') return health('Healthy', found.reason);
+    return { ...found, message: `Service ${name}: ${found.message}` };
   });
   const worst = worstOf(all);
   if (!worst || worst.state === 'Healthy') return undefined;

@@ -4,17 +4,7 @@ import { addToGroup, groupBy } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 import { annotatedWorkload } from '../pods/pod-owner.ts';
-import {
-  DaemonSet,
-  Deployment,
-  Ingress,
-  Job,
-  Node,
-  type Resource,
-  Service,
-  StatefulSet,
-  Task,
-} from '../resources.ts';
+import { Job, type Resource, type Service, Task } from '../resources.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
 import type { ControllersStatus } from './evidence.ts';
 
@@ -40,7 +30,7 @@ export function isKind<T extends KubeObject>(
 export class RelatedObjects {
   readonly #byKind: Map<string, KubeObject[]>;
   /** The index of each kind, built on its first use. */
-  readonly #indexes = new Map<string, Map<string, KubeObject[]>>();
+  readonly #indexes = new Map<Resource<KubeObject>, Map<string, KubeObject[]>>();
 
   constructor(objects: Iterable<KubeObject>) {
     this.#byKind = groupBy(objects, ({ kind }) => kind);
@@ -67,9 +57,11 @@ export class RelatedObjects {
     return fewest.filter((object) => selector.every(([key, value]) => taskLabels(object)[key] === value));
   }
 
-  #find<T extends KubeObject>({ kind }: Resource<T>, { metadata }: KubeObject, term: string): T[] {
-    const index = this.#indexes.get(kind) ?? indexOf(this.#byKind.get(kind) ?? []);
-    this.#indexes.set(kind, index);
+  #find<T extends KubeObject>(resource: Resource<T>, { metadata }: KubeObject, term: string): T[] {
+    const index =
+      this.#indexes.get(resource) ??
+      indexOf(this.#byKind.get(resource.kind)?.filter((each) => isKind(each, resource)) ?? []);
+    this.#indexes.set(resource, index);
     return (index.get(`${metadata.namespace} ${term}`) ?? []) as T[];
   }
 }
@@ -84,19 +76,9 @@ function indexOf(objects: readonly KubeObject[]): Map<string, KubeObject[]> {
   return index;
 }
 
-const kindsFoundByName: readonly Resource<KubeObject>[] = [
-  Service,
-  Ingress,
-  Deployment,
-  StatefulSet,
-  DaemonSet,
-  Node,
-];
-
 function termsOf(object: KubeObject): string[] {
   const { metadata } = object;
-  if (kindsFoundByName.some((kind) => isKind(object, kind))) return [`name ${metadata.name}`];
-  if (!isKind(object, Task) && !isKind(object, Job)) return [];
+  if (!isKind(object, Task) && !isKind(object, Job)) return [`name ${metadata.name}`];
   const workload = annotatedWorkload(metadata);
   return [
     `name ${metadata.name}`,

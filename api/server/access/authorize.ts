@@ -11,9 +11,10 @@ import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { ingressCaConfigMap, serviceCaConfigMap } from '../../kinds/certificates/certificate-names.ts';
 import { controllersStatusPath } from '../../kinds/health/evidence.ts';
-import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
+import { kindsWith, names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { ingressDestinations } from '../../kinds/networking/ingress-names.ts';
 import { nodeRanges } from '../../kinds/nodes/node-ranges.ts';
+import { isRoute } from '../../kinds/traits.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { fieldTerms } from '../../meta/field-selector.ts';
 import {
@@ -202,15 +203,9 @@ const ingressRules: readonly Rule[] = [
   {
     verbs: read,
     group: names.Gateway.group,
-    resources: [
-      names.GatewayClass,
-      names.Gateway,
-      names.HTTPRoute,
-      names.GRPCRoute,
-      names.TLSRoute,
-      names.TCPRoute,
-      names.ReferenceGrant,
-    ].map(({ plural }) => plural),
+    resources: [names.GatewayClass, names.Gateway, ...kindsWith(isRoute), names.ReferenceGrant].map(
+      ({ plural }) => plural,
+    ),
   },
   // Lets the ingress proxies read Namespaces. Gateway listeners use namespace labels to select the namespaces
   // from which routes may attach.

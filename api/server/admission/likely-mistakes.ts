@@ -4,7 +4,7 @@
  * later, so nothing is rejected. A value that the stored object already has gets no warning.
  */
 import { isJsonObject } from '../../../lib/json.ts';
-import { type KindNames, names } from '../../kinds/names.ts';
+import { type KindNames, kindsWith, names } from '../../kinds/names.ts';
 import { didYouMean, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isQuantity, NANO, parseQuantity } from '../../meta/quantity.ts';
@@ -20,9 +20,7 @@ interface Field<T = unknown> {
   schema: JsonSchema | undefined;
 }
 
-const groups: readonly string[] = [names.Job, names.Pod, names.Deployment, names.BatchJob].map(
-  ({ group }) => group,
-);
+const groups: readonly string[] = kindsWith(({ template }) => template).map(({ group }) => group);
 /** The most warnings in one response. Warnings are sent as headers, whose size clients limit. */
 const maxWarnings = 10;
 const maxListedClasses = 10;

@@ -5,6 +5,7 @@
 
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type KindNames, kindsWith, names } from '../../kinds/names.ts';
+import { isRoute, ownsJob } from '../../kinds/traits.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isTenant } from '../access/tenants.ts';
 import type { Call } from '../call.ts';
@@ -87,9 +88,6 @@ const { Task, Job, Namespace, Secret, ConfigMap, Queue, Workflow, Ingress } = na
 const { PersistentVolumeClaim: Claim, CertificateSigningRequest: SigningRequest } = names;
 const withTemplate = kindsWith(({ template }) => template);
 const withTemplateExceptTasks = kindsWith(({ template }) => template && template.type !== 'Task');
-const { Deployment, ReplicaSet, ReplicationController, StatefulSet, DaemonSet, BatchJob } = names;
-const kubernetesWorkloads = [Deployment, ReplicaSet, ReplicationController, StatefulSet, DaemonSet, BatchJob];
-const routes = [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute];
 const isPod = ({ group, plural }: AnyKind): boolean =>
   group === names.Pod.group && plural === names.Pod.plural;
 const isRbac = ({ group }: AnyKind): boolean => group === names.Role.group;
@@ -111,7 +109,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitPinnedRevisions, kinds: withTemplate, subresources: main },
   { run: admitImages, kinds: withTemplate, subresources: main },
   { run: admitPodTemplate, kinds: withTemplate, subresources: main },
-  { run: admitWorkloadStatus, kinds: kubernetesWorkloads, verb: 'update', subresources: ['status'] },
+  { run: admitWorkloadStatus, kinds: kindsWith(ownsJob), verb: 'update', subresources: ['status'] },
   { run: warnOfResourceNames, subresources: main },
   { run: warnOfLikelyMistakes, subresources: main },
   { run: admitClaimSize, kinds: [Claim], verb: 'update', subresources: main },
@@ -151,7 +149,7 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitBackupFinalizer, kinds: [names.VolumeBackup], verb: 'update' },
   { run: admitNodeCommands, kinds: [names.NodeMaintenance, names.NodeHealthCheck] },
   { run: recordIngressHosts, kinds: [Ingress] },
-  { run: recordRouteHosts, kinds: routes },
+  { run: recordRouteHosts, kinds: kindsWith(isRoute) },
   { run: warnOfIngress, kinds: [Ingress], subresources: main },
   { run: warnOfIngressClass, kinds: [names.IngressClass], subresources: main },
   { run: admitLimits, kinds: [Task, Claim], verb: 'create' },

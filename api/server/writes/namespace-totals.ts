@@ -7,8 +7,9 @@
  */
 
 import type { Clock } from '../../../lib/clock.ts';
-import { type KindNames, names } from '../../kinds/names.ts';
+import { type KindNames, kindsWith, names } from '../../kinds/names.ts';
 import type { HTTPRoute, Ingress, NetworkPolicy, Service } from '../../kinds/resources.ts';
+import { isRoute } from '../../kinds/traits.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
 import { forbiddenWrite } from '../objects/object-lifecycle.ts';
@@ -32,7 +33,7 @@ const totals: readonly Total[] = [
     countOf: ingressEntries,
   },
   {
-    kinds: [names.HTTPRoute, names.GRPCRoute, names.TLSRoute, names.TCPRoute],
+    kinds: kindsWith(isRoute),
     field: 'spec.rules',
     what: 'route entries (parents × host names × matches, plus backends)',
     max: 20_000,

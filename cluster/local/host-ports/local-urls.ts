@@ -1,8 +1,9 @@
 /** The file in which the process that forwards host ports tells the commands which URLs work on the machine. */
 import { join } from 'node:path';
-import { apiGroupOf, names } from '../../../api/kinds/names.ts';
+import { traitsOf } from '../../../api/kinds/names.ts';
 import type { Service } from '../../../api/kinds/resources.ts';
 import { isPublished } from '../../../api/kinds/services/host-ports.ts';
+import { mayHaveUrls } from '../../../api/kinds/traits.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { poll } from '../../../lib/poll.ts';
@@ -37,10 +38,9 @@ export async function readLocalUrls(home: ClusterHome): Promise<LocalUrls[]> {
 
 /** Returns whether the file gets an entry for the object. */
 export function mayHaveLocalUrls(object: KubeObject): boolean {
-  const is = ({ group, kind }: { group: string; kind: string }): boolean =>
-    object.kind === kind && apiGroupOf(object.apiVersion) === group;
-  if (is(names.Service)) return 'spec' in object && isPublished(object as Service);
-  return [names.Ingress, names.Gateway, names.HTTPRoute].some(is);
+  const traits = traitsOf(object);
+  if (traits.network?.type === 'Service') return 'spec' in object && isPublished(object as Service);
+  return mayHaveUrls(traits);
 }
 
 /** Returns the entries of the objects, once the forwarding process has seen these versions of them. */

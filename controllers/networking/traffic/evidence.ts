@@ -5,22 +5,17 @@ import {
   type TrafficSeries,
   type TrafficSlot,
 } from '../../../api/kinds/networking/traffic-report.ts';
-import {
-  GRPCRoute,
-  HTTPRoute,
-  Ingress,
-  Job,
-  type Resource,
-  Service,
-  Task,
-} from '../../../api/kinds/resources.ts';
+import { Job, type Resource, Service, Task } from '../../../api/kinds/resources.ts';
+import { resourcesWith } from '../../../api/kinds/resources-by-trait.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Caches } from '../../../client/controller.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import type { Evidence } from './decide.ts';
 
-export const routeKinds: readonly Resource<KubeObject>[] = [Ingress, HTTPRoute, GRPCRoute];
+export const routeKinds: readonly Resource<KubeObject>[] = resourcesWith(
+  ({ network }) => network?.forwards === 'HTTP' || network?.forwards === 'gRPC',
+);
 
 /** Returns the evidence for each object that had requests, and for each of `failing`. */
 export function gatherEvidence(

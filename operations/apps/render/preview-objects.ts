@@ -1,13 +1,7 @@
 /** Adapts the manifests of a branch to its preview, so that they take nothing from production. Pure functions. */
 import { isKind } from '../../../api/kinds/health/related.ts';
-import {
-  GRPCRoute,
-  HTTPRoute,
-  Ingress,
-  Service,
-  TLSRoute,
-  VolumeBackupSchedule,
-} from '../../../api/kinds/resources.ts';
+import { traitsOf } from '../../../api/kinds/names.ts';
+import { Ingress, Service, VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { copyJson, isJsonObject, type JsonObject, omitFields } from '../../../lib/json.ts';
 import type { DesiredObject } from '../../apply/manifest-objects.ts';
@@ -61,7 +55,8 @@ function adapt(object: AnyObject, preview: string): string | undefined {
     const ports = itemsOf(spec['ports']).map(({ nodePort: _nodePort, ...port }) => port);
     object.spec = { ...omitFields(spec, externalFields), type: 'ClusterIP', ports };
   }
-  if ([HTTPRoute, GRPCRoute, TLSRoute].some(is)) {
+  const { network } = traitsOf(object);
+  if (network?.type === 'Route' && network.forwards !== 'TCP') {
     if (!Array.isArray(spec['hostnames']) || spec['hostnames'].length === 0) return 'it has no host name';
     spec['hostnames'] = renamedAll(spec['hostnames']);
   }

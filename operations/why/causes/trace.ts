@@ -8,8 +8,6 @@ import {
   Application,
   Framework,
   Gateway,
-  GRPCRoute,
-  HTTPRoute,
   Ingress,
   Job,
   Node,
@@ -17,11 +15,10 @@ import {
   PersistentVolumeClaim,
   Service,
   Task,
-  TCPRoute,
-  TLSRoute,
   Workflow,
 } from '../../../api/kinds/resources.ts';
-import { jobOwnerKinds, scheduleKinds } from '../../../api/kinds/resources-by-trait.ts';
+import { jobOwnerKinds, resourcesWith, scheduleKinds } from '../../../api/kinds/resources-by-trait.ts';
+import { isRoute } from '../../../api/kinds/traits.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { walkOwnership } from '../../../api/meta/owner-walk.ts';
@@ -48,7 +45,7 @@ type Rule = (object: never, graph: ObjectGraph) => Finding;
 const kindsByRule: [Rule, ...Kind[]][] = [
   [examineApplication, Application],
   [examineIngress, Ingress],
-  [examineRoute, HTTPRoute, GRPCRoute, TLSRoute, TCPRoute],
+  [examineRoute, ...resourcesWith(isRoute)],
   [examineGateway, Gateway],
   [examineService, Service],
   [examineSchedule, ...scheduleKinds],

@@ -50,3 +50,10 @@ it.each([
 ])('the tasks of a workload with the spec %j are selected by %s', (spec, selector) => {
   expect(taskSelectorOf({ metadata: { name: 'shop' }, spec } as unknown as AnyObject)).toBe(selector);
 });
+
+it('exactly the kinds with notifications in their status have the trait for alerts', () => {
+  for (const kind of builtinKinds) {
+    const status = (kind.schema as Schema).properties?.['status'];
+    expect(traitsOf(kind).alerts, kind.kind).toBe('notifications' in (status?.properties ?? {}));
+  }
+});

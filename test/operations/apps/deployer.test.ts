@@ -323,20 +323,21 @@ test.each([
   );
 });
 
-test('a release whose Ingress has lost its backend is rolled back', async () => {
-  const backend = { service: { name: 'api', port: { number: 80 } } };
-  const ingress = object('networking.k8s.io/v1', 'Ingress', 'api', { spec: { defaultBackend: backend } });
+test.each([
+  ['Ingress', 'networking.k8s.io/v1', { defaultBackend: { service: { name: 'api', port: { number: 80 } } } }],
+  ['HTTPRoute', 'gateway.networking.k8s.io/v1', { rules: [{ backendRefs: [{ name: 'api', port: 80 }] }] }],
+])('a release whose %s has lost its backend is rolled back', async (kind, apiVersion, spec) => {
   await deployFirst();
   await rig.git.push(
     shop(
       '2',
-      ingress,
+      object(apiVersion, kind, 'api', { spec }),
       object('v1', 'Service', 'api', { spec: { selector: { app: 'typo' }, ports: [{ port: 80 }] } }),
     ),
   );
   await rig.run();
   expect((await condition('Released'))?.message).toMatch(
-    /was rolled back: ingress\/api: .*app=typo matches no task/,
+    new RegExp(`was rolled back: ${kind.toLowerCase()}/api: .*app=typo matches no task`),
   );
 });
 

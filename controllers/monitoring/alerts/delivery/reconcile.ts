@@ -11,20 +11,8 @@ import {
   receiverLabel,
   receiversOf,
 } from '../../../../api/kinds/alerts/receiver.ts';
-import {
-  Application,
-  ConfigMap,
-  CronJob,
-  CronWorkflow,
-  Job,
-  Node,
-  Probe,
-  type Resource,
-  Secret,
-  Service,
-  Task,
-  VolumeBackupSchedule,
-} from '../../../../api/kinds/resources.ts';
+import { ConfigMap, Node, type Resource, Secret, Service, Task } from '../../../../api/kinds/resources.ts';
+import { resourcesWith } from '../../../../api/kinds/resources-by-trait.ts';
 import { undefinedIfNotFound } from '../../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../../api/meta/object-meta.ts';
 import type { Client } from '../../../../client/client.ts';
@@ -48,14 +36,7 @@ import { announcedCause, buildAlertMessage, type ObjectNotification } from './me
 import { decideResend, isFiringInAlertmanager, resendMs } from './resend.ts';
 import { type Send, type SendContext, send as sendToReceiver } from './send.ts';
 
-const kinds = [
-  Job,
-  CronJob,
-  CronWorkflow,
-  Probe,
-  VolumeBackupSchedule,
-  Application,
-] as readonly Resource<AlertingObject>[];
+const kinds = resourcesWith(({ alerts }) => alerts) as Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**
