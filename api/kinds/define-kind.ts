@@ -94,6 +94,8 @@ export interface Strategy<T> {
   validate?: (object: T, old?: T) => Cause[];
   /** Returns warnings about likely mistakes in a valid object. Warnings do not prevent the write. */
   warnings?: (object: T) => string[];
+  /** An annotation that `applyDefaults` strips from a new object, but that a create keeps once admission checked it. */
+  admittedAnnotation?: string;
   /** Whether a request that creates an object may set its status. */
   keepsInitialStatus?: true;
   /** Like `applyDefaults`, for writes to the status subresource. */

@@ -34,3 +34,7 @@ function listsKinds(text: string): boolean {
 it('no file lists workloads, schedules or routes without a reason', () => {
   expect(sourceFiles.filter((file) => listsKinds(textOf(file))).sort()).toEqual(Object.keys(allowed));
 });
+
+it.each(['apply', 'create', 'list', 'update', 'watch'])('the verb %s compares with no kind', (verb) => {
+  expect(textOf(`api/server/verbs/${verb}.ts`)).not.toMatch(/\bnames\.[A-Z]|\.(kind|plural) [!=]== '/);
+});

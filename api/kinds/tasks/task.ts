@@ -74,6 +74,7 @@ export const taskKind = defineKind<Task>({
     ),
   ],
   strategy: {
+    admittedAnnotation: podAnnotation,
     applyDefaults: (task, old) => {
       const { spec } = task;
       defaultTemplateSpec(spec);

@@ -12,7 +12,20 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { invalidError } from '../schema/field-errors.ts';
+import { componentNames } from '../user.ts';
+import { lacksAccount } from './pod-defaults.ts';
 import { assignPriority } from './task-priority.ts';
+
+/**
+ * Admission reads image tags and accounts from the cache, which must show a write to another API server. The
+ * controllers need not wait for images, because they act on later changes that they saw in the same cache.
+ */
+export function awaitTaskReferences(call: Call, draft: AnyObject): Promise<unknown> | undefined {
+  const { cache } = call.backend;
+  const mayUseNewImage =
+    call.user.name !== componentNames.controllers && cache.kind(names.StoredImage).size > 0;
+  return mayUseNewImage || lacksAccount(call, draft) ? cache.waitUntilCurrent() : undefined;
+}
 
 /** Throws ApiError Invalid or Forbidden. */
 export function admitNewTask(call: Call, task: AnyObject): void {

@@ -1,6 +1,6 @@
 /**
- * The table of built-in admission plugins. The plugins that apply to a request run from top to bottom. Each sees
- * the changes of those above it, and the first one that throws decides the response.
+ * The table of built-in admission plugins. The plugins that apply to a request run stage by stage, and from top to
+ * bottom. Each sees the changes of those above it, and the first one that throws decides the response.
  */
 
 import type { AnyKind } from '../../kinds/define-kind.ts';
@@ -26,19 +26,21 @@ import { admitFleetDeployment } from './fleet-deployments.ts';
 import { admitHostAccess, admitHostPorts } from './host-access.ts';
 import { recordIngressHosts, recordRouteHosts } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
+import { admitSignedImages, keepPinnedDigests, needsImageCheck } from './image-policies/admit-images.ts';
 import { warnOfIngress, warnOfIngressClass } from './ingress-annotations.ts';
 import { admitIntegerRanges } from './integer-ranges.ts';
 import { warnOfLikelyMistakes } from './likely-mistakes.ts';
 import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
 import { admitNamespaceDeletion, preserveNamespaceFinalizer } from './namespace-lifecycle.ts';
 import { taintNewNode } from './new-node.ts';
-import { admitNewTask } from './new-task.ts';
+import { admitNewTask, awaitTaskReferences } from './new-task.ts';
 import { admitNodeCommands } from './node-commands.ts';
 import { admitDeletionByNode, admitWriteByNode } from './node-writes.ts';
 import { admitComplexity } from './object-complexity.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
-import { admitPod } from './pod-defaults.ts';
+import { admitPod, defaultServiceAccount } from './pod-defaults.ts';
+import { admitPodOnlyFields } from './pod-only-fields.ts';
 import { admitNamespacePolicy, admitSecurity } from './pod-security.ts';
 import { admitPodTemplate } from './pod-templates.ts';
 import { admitPriority } from './priority-use.ts';
@@ -54,6 +56,7 @@ import { admitStoredImages } from './stored-images.ts';
 import { admitSurplusClass } from './surplus-class.ts';
 import { recordPhaseTransition } from './volume-phase.ts';
 import { admitScheduledRun } from './workflow-authors.ts';
+import { verifyCronWorkflow, verifyWorkflow, verifyWorkflowTemplate } from './workflow-definitions.ts';
 import { admitWorkflowSchedule } from './workflow-schedules.ts';
 import { admitWorkflow, admitWorkflowTemplate } from './workflow-templates.ts';
 import { admitWorkloadStatus } from './workload-status.ts';
@@ -61,7 +64,18 @@ import { admitWorkloadStatus } from './workload-status.ts';
 /** A patch or server-side apply counts as the create or update that it results in. */
 export type AdmissionVerb = 'create' | 'update' | 'delete';
 
+/**
+ * The stages of a write, in order. `prepare` sees the unvalidated request. `beforeWebhooks` runs only for a create that
+ * a webhook or policy reviews. `main` follows validation, and `verify` has the checks that take time. `identified`
+ * sees a new object with its UID. Only `prepare` and `verify` may return a promise.
+ */
+export type AdmissionStage = 'prepare' | 'beforeWebhooks' | 'main' | 'verify' | 'identified';
+
 interface Scope {
+  /** Defaults to `main`. */
+  stage?: AdmissionStage;
+  /** Skips the plugin unless true. An update without `prepare` and `verify` plugins takes a faster path. */
+  when?: (call: Call) => boolean;
   /**
    * The kinds to run for, by name or by a predicate. A name includes other API views of the same objects, so
    * `names.Task` includes Pods. If unset, the plugin runs for all kinds, including custom resources.
@@ -75,9 +89,9 @@ interface Scope {
 /** Without a verb, a plugin runs for creates and updates. `run` may change `object`, add warnings or throw. */
 export type AdmissionPlugin = Scope &
   (
-    | { verb?: undefined; run: (call: Call, object: AnyObject, old: AnyObject | undefined) => void }
-    | { verb: 'create' | 'delete'; run: (call: Call, object: AnyObject) => void }
-    | { verb: 'update'; run: (call: Call, object: AnyObject, old: AnyObject) => void }
+    | { verb?: undefined; run: (call: Call, object: AnyObject, old: AnyObject | undefined) => unknown }
+    | { verb: 'create' | 'delete'; run: (call: Call, object: AnyObject) => unknown }
+    | { verb: 'update'; run: (call: Call, object: AnyObject, old: AnyObject) => unknown }
   );
 
 /** Stands for the object itself in a list of subresources. */
@@ -94,6 +108,13 @@ const isRbac = ({ group }: AnyKind): boolean => group === names.Role.group;
 
 /** A plugin that selects its kinds itself, such as `admitSecretUse`, has no `kinds` in this table. */
 export const admissionPlugins: readonly AdmissionPlugin[] = [
+  { run: admitPodOnlyFields, stage: 'prepare', kinds: [Task], verb: 'create' },
+  { run: awaitTaskReferences, stage: 'prepare', kinds: [Task], verb: 'create' },
+  { run: awaitTemplates, stage: 'prepare', kinds: [Workflow], verb: 'create' },
+  { run: keepPinnedDigests, stage: 'prepare', kinds: [Task], verb: 'update', when: needsImageCheck },
+  // Webhooks see a Task as a Pod, and may depend on its service account.
+  { run: defaultServiceAccount, stage: 'beforeWebhooks', kinds: [Task], verb: 'create' },
+
   { run: admitWriteByNode },
   { run: admitIntegerRanges, kinds: [hasMessage] },
   { run: admitCredentialRecord, kinds: [ConfigMap] },
@@ -136,7 +157,6 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   { run: admitDeviceAdminAccess, kinds: [names.ResourceClaim, names.ResourceClaimTemplate] },
   { run: admitSigningRequest, kinds: [SigningRequest], verb: 'create' },
   { run: admitRequestChange, kinds: [SigningRequest], verb: 'update' },
-  // For a new Secret, verbs/create.ts calls this function once the Secret has a UID.
   { run: populateServiceAccountSecret, kinds: [Secret], verb: 'update' },
   { run: admitBootstrapToken, kinds: [Secret] },
   { run: admitClaim, kinds: [Claim], verb: 'create' },
@@ -159,11 +179,22 @@ export const admissionPlugins: readonly AdmissionPlugin[] = [
   // The size of a local snapshot is known only when the controller writes it to the status.
   { run: admitQuotaGrowth, kinds: [names.VolumeSnapshot], verb: 'update', subresources: ['status'] },
 
+  { run: verifyWorkflow, stage: 'verify', kinds: [Workflow], subresources: main },
+  { run: verifyWorkflowTemplate, stage: 'verify', kinds: [names.WorkflowTemplate], subresources: main },
+  { run: verifyCronWorkflow, stage: 'verify', kinds: [names.CronWorkflow], subresources: main },
+  { run: admitSignedImages, stage: 'verify', kinds: withTemplate, when: needsImageCheck },
+  { run: populateServiceAccountSecret, stage: 'identified', kinds: [Secret], verb: 'create' },
+
   { run: admitDeletionByNode, verb: 'delete' },
   { run: guardCredentialRecord, kinds: [ConfigMap], verb: 'delete' },
   { run: admitQueueDeletion, kinds: [Queue], verb: 'delete' },
   { run: admitNamespaceDeletion, kinds: [Namespace], verb: 'delete' },
 ];
+
+/** `admitWorkflow` copies templates from the cache, which must show one that was just applied. */
+function awaitTemplates({ backend }: Call): Promise<unknown> {
+  return backend.cache.waitUntilCurrent();
+}
 
 /** Limits the work that a tenant's objects can cause in shared processes, for each object and each namespace. */
 function admitTenantLimits({ user, served, backend, audit }: Call, object: AnyObject, old?: AnyObject): void {

@@ -29,7 +29,7 @@ export function admitPod(call: Call, pod: AnyObject): void {
     );
   const spec = (pod.spec = withUnsupportedFieldGates(pod.spec ?? {}));
   if (cache.kind(names.Node).fact(allSupportTaskNetworks)) spec['hostNetwork'] ??= false;
-  defaultServiceAccount(spec);
+  defaultServiceAccount(call, pod);
   addDefaultTolerations(spec as PodSpec);
   // A controller creates Pods only as dry runs, for a template that is meant for another cluster.
   if (call.user.name !== componentNames.controllers) {
@@ -57,11 +57,8 @@ function accountProblem({ metadata, spec }: AnyObject): string {
   return `error looking up service account ${metadata.namespace}/${name}: serviceaccount "${name}" not found`;
 }
 
-/**
- * Sets the default service account on a Pod spec. Also called before mutating webhooks run, because they may
- * depend on the service account.
- */
-export function defaultServiceAccount(spec: Record<string, unknown>): void {
+export function defaultServiceAccount(_call: Call, pod: AnyObject): void {
+  const spec = (pod.spec ??= {});
   spec['serviceAccountName'] ??= defaultAccount;
   // `serviceAccount` is the deprecated alias of `serviceAccountName`.
   spec['serviceAccount'] = spec['serviceAccountName'];

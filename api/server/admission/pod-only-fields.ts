@@ -18,11 +18,18 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { fillDefaults } from '../objects/object-validation.ts';
 
+export function admitPodOnlyFields(call: Call, draft: AnyObject): void {
+  const value = admittedPodOnlyFields(call, draft);
+  const { metadata } = draft;
+  if (value === undefined) delete metadata.annotations?.[podAnnotation];
+  else metadata.annotations = { ...metadata.annotations, [podAnnotation]: value };
+}
+
 /**
  * Returns the value of the annotation that a new Task or Pod may keep. Returns undefined unless the
  * object is a Task whose annotation holds only valid Pod-only fields. The object need not be valid.
  */
-export function admittedPodOnlyFields(call: Call, draft: AnyObject): string | undefined {
+function admittedPodOnlyFields(call: Call, draft: AnyObject): string | undefined {
   const { served } = call;
   const written = draft.metadata.annotations?.[podAnnotation];
   if (typeof written !== 'string' || served.kind.view) return undefined;
@@ -54,10 +61,4 @@ function validPodSpec(
   if (schema.validate(pod).length + schema.unknownFields(pod).length > 0) return undefined;
   defaultPodSpec(spec);
   return forbiddenFieldCauses(spec, 'spec').length === 0 ? spec : undefined;
-}
-
-/** Sets the annotation to `value`, or removes it if `value` is undefined. */
-export function setPodOnlyFields({ metadata }: AnyObject, value: string | undefined): void {
-  if (value === undefined) delete metadata.annotations?.[podAnnotation];
-  else metadata.annotations = { ...metadata.annotations, [podAnnotation]: value };
 }

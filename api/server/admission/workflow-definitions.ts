@@ -5,7 +5,6 @@
  * Invariant: a definition is checked only when a user writes it, so new rules never stop an existing CronWorkflow.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { names } from '../../kinds/names.ts';
 import type { CronWorkflow, Workflow, WorkflowTemplate } from '../../kinds/resources.ts';
 import { type Checks, runChecks } from '../../kinds/workflows/checks.ts';
 import { workflowSpecPath } from '../../kinds/workflows/cron-workflow.ts';
@@ -14,7 +13,6 @@ import { definitionOf } from '../../kinds/workflows/workflow-state.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
-import { kindId } from '../objects/keys.ts';
 import { componentNames } from '../user.ts';
 import { admitArtifactImages } from './workflow-artifacts.ts';
 import { callerChecks } from './workflow-authors.ts';
@@ -31,7 +29,7 @@ type Admit = (call: Call, object: AnyObject, old?: AnyObject) => Promise<void>;
 
 const causesOf = ({ request }: Call, checks: Checks): Promise<Cause[]> => runChecks(checks, request.signal);
 
-const admitRun: Admit = async (call, object, old) => {
+export const verifyWorkflow: Admit = async (call, object, old) => {
   const workflow = object as Workflow;
   const { templates = [], depth } = workflow.status;
   // The steps are immutable, and the templates of a sub-workflow were checked together with its parent.
@@ -44,7 +42,7 @@ const admitRun: Admit = async (call, object, old) => {
   admitArtifactImages(call, object);
 };
 
-const admitTemplate: Admit = async (call, object, old) => {
+export const verifyWorkflowTemplate: Admit = async (call, object, old) => {
   if (isDeepStrictEqual(object.spec, old?.spec)) return;
   const template = object as WorkflowTemplate;
   refuseIf(call, object, await causesOf(call, definitionChecks(template.spec, 'spec')));
@@ -53,7 +51,7 @@ const admitTemplate: Admit = async (call, object, old) => {
   admitArtifactImages(call, object);
 };
 
-const admitSchedule: Admit = async (call, object, old) => {
+export const verifyCronWorkflow: Admit = async (call, object, old) => {
   if (!changesSchedule(object, old)) return;
   const {
     metadata,
@@ -71,17 +69,3 @@ const admitSchedule: Admit = async (call, object, old) => {
   else refuseIf(call, object, causes);
   admitArtifactImages(call, object);
 };
-
-const byKind = new Map<string, Admit>([
-  [kindId(names.Workflow), admitRun],
-  [kindId(names.WorkflowTemplate), admitTemplate],
-  [kindId(names.CronWorkflow), admitSchedule],
-]);
-
-export function writesDefinition({ served, path }: Call): boolean {
-  return path.subresource === undefined && byKind.has(kindId(served.kind));
-}
-
-/** Throws ApiError Invalid or Forbidden. Call it if `writesDefinition` is true. */
-export const admitDefinition: Admit = async (call, object, old) =>
-  byKind.get(kindId(call.served.kind))?.(call, object, old);

@@ -3,19 +3,13 @@
  * transaction.
  */
 
-import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { turnFor } from '../access/request-turns.ts';
-import { admit } from '../admission/admission.ts';
-import { admitSignedImages, needsImageCheck } from '../admission/image-policies/admit-images.ts';
-import { defaultServiceAccount, lacksAccount } from '../admission/pod-defaults.ts';
-import { admittedPodOnlyFields, setPodOnlyFields } from '../admission/pod-only-fields.ts';
+import { admit, admitAt } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
-import { populateServiceAccountSecret } from '../admission/service-account-secrets.ts';
 import { needsAllocation } from '../admission/service-address.ts';
-import { admitDefinition, writesDefinition } from '../admission/workflow-definitions.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { followsKubernetes, setOwnerships, type Track, trackerOf } from '../apply/tracking.ts';
 import { dataTaskGuard } from '../binding/data-task-guard.ts';
@@ -25,11 +19,9 @@ import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { isOwnKind } from '../objects/field-validation.ts';
-import { kindId } from '../objects/keys.ts';
 import { stampObject, startObject } from '../objects/object-lifecycle.ts';
 import { fillDefaults, objectOf, validateObject, warningsOf } from '../objects/object-validation.ts';
 import { objectResponse } from '../responses/object-response.ts';
-import { componentNames } from '../user.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { bothGuards } from '../writes/disruption-guard.ts';
 import { objectBody } from './body.ts';
@@ -47,11 +39,8 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   if (typeof draft.metadata.name === 'string') call.audit.name = draft.metadata.name;
   startObject(call.served.kind, draft);
   settleNamespace(call, draft);
-  if (kindId(call.served.kind) === kindId(names.Task))
-    setPodOnlyFields(draft, admittedPodOnlyFields(call, draft));
-  // Admission copies a Workflow's templates from the cache, which must show a template that was just applied.
-  if (kindId(call.served.kind) === kindId(names.Workflow)) await call.backend.cache.waitUntilCurrent();
-  if (mayUseNewImage(call) || lacksAccount(call, draft)) await call.backend.cache.waitUntilCurrent();
+  const preparing = admitAt('prepare', call, { object: draft });
+  if (preparing) await preparing;
   const generated = !draft.metadata.name && !!draft.metadata.generateName;
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const { wanted, ...tracking } = review
@@ -87,13 +76,17 @@ function withoutVersion(created: CachedObject): CachedObject {
   return new CachedObject(created.key, created.revision, Buffer.from(JSON.stringify(object)));
 }
 
-/**
- * Admission resolves image tags from the cache, which must show a push to another API server. The controllers
- * need not wait, because they act on later changes that they saw in the same cache.
- */
-function mayUseNewImage({ backend, served, user }: Call): boolean {
-  const isOwnTask = user.name !== componentNames.controllers && kindId(served.kind) === kindId(names.Task);
-  return isOwnTask && backend.cache.kind(names.StoredImage).size > 0;
+/** Runs a step that applies defaults, and restores the annotation that admission checked or a mutating webhook set. */
+function keepingAdmitted(
+  { served }: Call,
+  object: AnyObject,
+  step: (served: Call['served'], object: AnyObject) => void,
+): void {
+  const key = served.kind.strategy.admittedAnnotation;
+  const value = key && object.metadata.annotations?.[key];
+  step(served, object);
+  if (key && value !== undefined)
+    object.metadata.annotations = { ...object.metadata.annotations, [key]: value };
 }
 
 /**
@@ -106,11 +99,9 @@ async function changedBy(
   { draft, track }: { draft: AnyObject; track: Track },
 ): Promise<{ wanted: AnyObject; track: Track }> {
   const { served } = call;
-  const podOnlyFields = draft.metadata.annotations?.[podAnnotation];
-  fillDefaults(served, draft);
-  setPodOnlyFields(draft, podOnlyFields);
+  keepingAdmitted(call, draft, fillDefaults);
   const owners = followsKubernetes(call) ? track(call, draft) : undefined;
-  if (kindId(served.kind) === kindId(names.Pod)) defaultServiceAccount((draft.spec ??= {}));
+  void admitAt('beforeWebhooks', call, { object: draft });
   const changed = objectOf(served, await review.change(draft));
   served.schema.prune(changed);
   startObject(served.kind, changed);
@@ -135,18 +126,14 @@ async function create(
   const object: AnyObject = { ...draft, metadata: { ...draft.metadata } };
   if (generated) object.metadata.name = generatedName(object.metadata.generateName ?? '', random);
   if (generated) call.audit.name = object.metadata.name;
-  // Defaulting strips the annotation with the Pod-only fields from a new Task. Restore it, because it has been
-  // checked, or comes from a mutating webhook that saw the Task as a Pod.
-  const podOnlyFields = object.metadata.annotations?.[podAnnotation];
-  validateObject(served, object);
-  setPodOnlyFields(object, podOnlyFields);
+  keepingAdmitted(call, object, validateObject);
   const owners = followsKubernetes(call) ? track(call, object) : undefined;
   admit(call, object);
-  if (writesDefinition(call)) await admitDefinition(call, object);
-  if (needsImageCheck(call)) await admitSignedImages(call, object);
+  const verifying = admitAt('verify', call, { object });
+  if (verifying) await verifying;
   stampObject(object, { nowMs: clock.now(), random });
   served.kind.strategy.identify?.(object);
-  if (kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);
+  void admitAt('identified', call, { object });
   await review?.check(object);
   call.warnings.push(...warningsOf(served, object));
   const { kind } = served;

@@ -1,5 +1,5 @@
 /** The dispatch table from verb and subresource to handler, shared by all kinds. */
-import { names } from '../../kinds/names.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
 import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
 import type { Verb } from '../access/authorize.ts';
 import { withConnectAdmission, withPostAdmission } from '../admission/reviews/subresources.ts';
@@ -38,12 +38,11 @@ const objectVerbs: Verbs = {
   deletecollection: deleteCollection,
 };
 const statusVerbs: Verbs = { get: getObject, update: updateObject, patch: patchOrApply };
-const approvalVerbs: Verbs = { get: getObject, update: updateObject, patch: patchObject };
+const fieldVerbs: Verbs = { get: getObject, update: updateObject, patch: patchObject };
 const scaleVerbs: Verbs = { get: getScale, update: updateScale, patch: applyOr(applyScale, patchScale) };
 const tokenRequest = { group: 'authentication.k8s.io', version: 'v1', kind: 'TokenRequest' };
 const eviction = { group: 'policy', version: 'v1', kind: 'Eviction' };
 const binding = { group: '', version: 'v1', kind: 'Binding' };
-const tokenVerbs: Verbs = { create: withPostAdmission(tokenRequest, createToken, jsonBody) };
 const everyMethod = (handle: VerbFunction): Verbs => ({
   get: handle,
   create: handle,
@@ -51,21 +50,44 @@ const everyMethod = (handle: VerbFunction): Verbs => ({
   patch: handle,
   delete: handle,
 });
-const serviceVerbs = everyMethod(withConnectAdmission(proxyToService));
 
-/** The subresources that only tasks have. */
-const taskSubresources: ReadonlyMap<string, Verbs> = new Map<string, Verbs>([
-  ['binding', { create: withPostAdmission(binding, bindTask, jsonBody) }],
-  ['ephemeralcontainers', { get: getObject, update: updateObject, patch: patchObject }],
-  ['eviction', { create: withPostAdmission(eviction, evict, jsonBody) }],
-  ['resize', { get: getObject, update: updateResize, patch: patchResize }],
-  ['log', { get: taskLog }],
-  ['exec', { create: withConnectAdmission(taskExec) }],
-  ['attach', { create: withConnectAdmission(taskAttach) }],
-  ['messages', { get: streamMessages, create: sendMessage }],
-  ['portforward', { create: withConnectAdmission(taskPortForward) }],
-  ['proxy', everyMethod(withConnectAdmission(proxyToTask))],
-]);
+const ownSubresources: [KindNames, Record<string, Verbs>][] = [
+  [
+    names.Task,
+    {
+      binding: { create: withPostAdmission(binding, bindTask, jsonBody) },
+      ephemeralcontainers: fieldVerbs,
+      eviction: { create: withPostAdmission(eviction, evict, jsonBody) },
+      resize: { get: getObject, update: updateResize, patch: patchResize },
+      log: { get: taskLog },
+      exec: { create: withConnectAdmission(taskExec) },
+      attach: { create: withConnectAdmission(taskAttach) },
+      messages: { get: streamMessages, create: sendMessage },
+      portforward: { create: withConnectAdmission(taskPortForward) },
+      proxy: everyMethod(withConnectAdmission(proxyToTask)),
+    },
+  ],
+  [
+    names.Node,
+    {
+      proxy: { get: withConnectAdmission(proxyToNode) },
+      removal: { create: removeNode },
+      imagepeers: { get: imagePeers },
+    },
+  ],
+  [
+    names.Workflow,
+    Object.fromEntries(workflowActions.map((one) => [one, { create: workflowActionHandlers[one] }])),
+  ],
+  [names.CertificateSigningRequest, { approval: fieldVerbs }],
+  [names.Job, { demand: { create: noteDemand } }],
+  [names.Namespace, { finalize: { update: finalizeNamespace } }],
+  [names.Service, { proxy: everyMethod(withConnectAdmission(proxyToService)) }],
+  [names.ServiceAccount, { token: { create: withPostAdmission(tokenRequest, createToken, jsonBody) } }],
+];
+const subresourcesByKind = new Map(
+  ownSubresources.map(([kind, own]) => [kindId(kind), new Map(Object.entries(own))]),
+);
 
 export function verbFor({ served, path, verb }: Call): VerbFunction | 'no such subresource' | 'no such verb' {
   if (path.subresource === undefined && served.kind.verbs?.includes(verb) === false) return 'no such verb';
@@ -74,36 +96,8 @@ export function verbFor({ served, path, verb }: Call): VerbFunction | 'no such s
 }
 
 function verbsOf(kind: Call['served']['kind'], subresource: string | undefined): Verbs | undefined {
-  const action =
-    kindId(kind) === kindId(names.Workflow) && workflowActions.find((one) => one === subresource);
-  if (action) return { create: workflowActionHandlers[action] };
-  switch (subresource) {
-    case undefined:
-      return objectVerbs;
-    case 'status':
-      return kind.statusSubresource ? statusVerbs : undefined;
-    case 'scale':
-      return kind.scale ? scaleVerbs : undefined;
-    case 'approval':
-      return kindId(kind) === kindId(names.CertificateSigningRequest) ? approvalVerbs : undefined;
-    case 'finalize':
-      return kindId(kind) === kindId(names.Namespace) ? { update: finalizeNamespace } : undefined;
-    case 'token':
-      return kindId(kind) === kindId(names.ServiceAccount) ? tokenVerbs : undefined;
-    case 'proxy':
-      if (kindId(kind) === kindId(names.Node)) return { get: withConnectAdmission(proxyToNode) };
-      return kindId(kind) === kindId(names.Service) ? serviceVerbs : ofTask(kind, subresource);
-    case 'demand':
-      return kindId(kind) === kindId(names.Job) ? { create: noteDemand } : undefined;
-    case 'removal':
-      return kindId(kind) === kindId(names.Node) ? { create: removeNode } : undefined;
-    case 'imagepeers':
-      return kindId(kind) === kindId(names.Node) ? { get: imagePeers } : undefined;
-    default:
-      return ofTask(kind, subresource);
-  }
-}
-
-function ofTask(kind: Call['served']['kind'], subresource: string): Verbs | undefined {
-  return kindId(kind) === kindId(names.Task) ? taskSubresources.get(subresource) : undefined;
+  if (subresource === undefined) return objectVerbs;
+  if (subresource === 'status') return kind.statusSubresource ? statusVerbs : undefined;
+  if (subresource === 'scale') return kind.scale ? scaleVerbs : undefined;
+  return subresourcesByKind.get(kindId(kind))?.get(subresource);
 }

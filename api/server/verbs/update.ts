@@ -5,22 +5,14 @@
  */
 
 import { copyJson, sameJson } from '../../../lib/json.ts';
-import { names } from '../../kinds/names.ts';
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { keepExactIntegers } from '../../meta/exact-integers.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
-import { admit } from '../admission/admission.ts';
-import {
-  admitSignedImages,
-  keepPinnedDigests,
-  needsImageCheck,
-  writesTask,
-} from '../admission/image-policies/admit-images.ts';
+import { admit, admitAt, hasSlowAdmission } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
-import { admitDefinition, writesDefinition } from '../admission/workflow-definitions.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
 import { type TrackedUpdate, trackUpdate } from '../apply/tracking.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
@@ -28,7 +20,6 @@ import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { checkFields, isOwnKind } from '../objects/field-validation.ts';
-import { kindId } from '../objects/keys.ts';
 import { encodeAtRevision } from '../objects/object-bytes.ts';
 import {
   bumpGeneration,
@@ -150,7 +141,7 @@ function storeChange(call: Call, propose: Proposal, track: Track): Promise<Chang
     return decideVerified(call, { old, proposed: proposedOf(call, old, propose), track });
   };
   if (backend.cache.isComputed(served.kind)) return changeEndpoints(call, decideSlowly, options);
-  if (review || needsImageCheck(call) || writesDefinition(call))
+  if (review || hasSlowAdmission(call))
     return backend.objects.changeAfter(served.kind, key, decideSlowly, options);
   return backend.objects.change(
     served.kind,
@@ -194,14 +185,13 @@ interface ProposedUpdate {
   track: Track;
 }
 
-/** Like `decideChange`, but also runs the checks that take time: workflow definitions, and image policies. */
+/** Like `decideChange`, but also runs the stages of admission that can take time. */
 async function decideVerified(call: Call, update: ProposedUpdate): Promise<Change> {
-  const checksImages = needsImageCheck(call);
-  if (checksImages && writesTask(call)) keepPinnedDigests(call, update.proposed, update.old);
+  const { old, proposed } = update;
+  const preparing = admitAt('prepare', call, { object: proposed, old });
+  if (preparing) await preparing;
   const change = decideChange(call, update);
-  if (change.type !== 'put') return change;
-  if (writesDefinition(call)) await admitDefinition(call, change.object, update.old);
-  if (checksImages) await admitSignedImages(call, change.object, update.old);
+  if (change.type === 'put') await admitAt('verify', call, { object: change.object, old });
   return change;
 }
 
@@ -272,8 +262,9 @@ const nextBySubresource: Readonly<Record<string, typeof nextObject>> = {
   demand: nextStatus,
   ephemeralcontainers: nextEphemeral,
   finalize: nextFinalizers,
+  // The handler of a POST has computed the whole status.
   approval: (call, proposed, old) =>
-    (kindId(call.served.kind) === kindId(names.Workflow) ? nextStatus : nextApproval)(call, proposed, old),
+    (call.verb === 'create' ? nextStatus : nextApproval)(call, proposed, old),
   retry: nextStatus,
   stop: nextStatus,
 };

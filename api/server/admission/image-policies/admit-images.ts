@@ -7,7 +7,7 @@
 
 import { messageOf } from '../../../../lib/errors.ts';
 import { canonicalName, isCatchAll, matchesImage } from '../../../kinds/images/image-patterns.ts';
-import { names, systemNamespace, traitsOf } from '../../../kinds/names.ts';
+import { names, systemNamespace } from '../../../kinds/names.ts';
 import type { ImagePolicy } from '../../../kinds/resources.ts';
 import { type ImageName, parseReference } from '../../../kinds/tasks/image-reference.ts';
 import type { TaskSpec } from '../../../kinds/tasks/task.ts';
@@ -28,15 +28,15 @@ type SpecImage = ImageUse & { spec: TaskSpec };
 
 const maxReferenceLength = 1024;
 
-export const writesTask = ({ served }: Call): boolean => kindId(served.kind) === kindId(names.Task);
+const writesTask = ({ served }: Call): boolean => kindId(served.kind) === kindId(names.Task);
 const isController = ({ user }: Call): boolean => user.name === componentNames.controllers;
 
 export function needsImageCheck(call: Call): boolean {
-  const { backend, served, path } = call;
+  const { backend, path } = call;
   if (backend.cache.kind(names.ImagePolicy).size === 0) return false;
   if (path.subresource !== undefined) return path.subresource === 'ephemeralcontainers';
   // Skip a template that a controller copies. Its tasks are checked, and the controller reports a refusal and retries.
-  return writesTask(call) || (traitsOf(served.kind).template !== undefined && !isController(call));
+  return writesTask(call) || !isController(call);
 }
 
 /** Verifies the images that the write adds, and pins those of a task. Throws ApiError Forbidden. */

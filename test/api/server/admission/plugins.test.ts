@@ -3,14 +3,16 @@ import type { AnyKind } from '../../../../api/kinds/define-kind.ts';
 import { type KindNames, kindsWith, names } from '../../../../api/kinds/names.ts';
 import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import { pluginsFor } from '../../../../api/server/admission/admission.ts';
-import type { AdmissionVerb } from '../../../../api/server/admission/plugins.ts';
+import { type AdmissionVerb, admissionPlugins } from '../../../../api/server/admission/plugins.ts';
 
 function definitionOf({ group, plural }: KindNames): AnyKind {
   return builtinKinds.find((kind) => kind.group === group && kind.plural === plural)!;
 }
 
 function selected(kind: KindNames, verb: AdmissionVerb, subresource?: string): string[] {
-  return pluginsFor(definitionOf(kind), verb, subresource).map(({ run }) => run.name);
+  return pluginsFor(definitionOf(kind), verb, subresource)
+    .get('main')!
+    .map(({ run }) => run.name);
 }
 
 it('the node restriction runs first for every kind, verb and subresource', () => {
@@ -49,6 +51,11 @@ it('a status update counts against quotas only for a VolumeSnapshot', () => {
     selected(kind, 'update', 'status').includes('admitQuotaGrowth'),
   );
   expect(counted.map(({ kind }) => kind)).toEqual(['VolumeSnapshot']);
+});
+
+it('no asynchronous plugin is in a stage that does not wait for it', () => {
+  const waiting = admissionPlugins.filter(({ run }) => run.constructor.name === 'AsyncFunction');
+  expect(waiting.filter(({ stage }) => stage !== 'prepare' && stage !== 'verify')).toEqual([]);
 });
 
 it('a deletion runs no plugin of creates and updates', () => {
