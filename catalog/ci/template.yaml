@@ -49,6 +49,7 @@ parameters:
     type: quantity
     default: 10Gi
     minimum: 64Mi
+    keepsData: true
   - name: storageClass
     description: A class of ReadWriteMany volumes for the cache, such as shared. If empty, all tests run on one node.
     references: StorageClass

@@ -35,6 +35,7 @@ parameters:
     type: quantity
     default: 20Gi
     minimum: 256Mi
+    keepsData: true
   - name: storageClass
     description: A class of ReadWriteMany volumes. If empty, the volume is local, and everything runs on its node.
     references: StorageClass

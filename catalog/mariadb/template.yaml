@@ -5,6 +5,7 @@ parameters:
     type: quantity
     default: 10Gi
     minimum: 1Gi
+    keepsData: true
   - name: memory
     description: The memory of each member.
     type: quantity

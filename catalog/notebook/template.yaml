@@ -7,6 +7,7 @@ parameters:
     type: quantity
     default: 10Gi
     minimum: 64Mi
+    keepsData: true
   - name: memory
     description: The memory of JupyterLab, its kernels and their Spark drivers.
     type: quantity

@@ -17,11 +17,13 @@ parameters:
     type: quantity
     default: 50Gi
     minimum: 1Gi
+    keepsData: true
   - name: indexSize
     description: The size of each of the four volumes for names and encryption keys. It can only grow.
     type: quantity
     default: 4Gi
     minimum: 512Mi
+    keepsData: true
   - name: memory
     description: The memory limit of each process. It requests a quarter.
     type: quantity

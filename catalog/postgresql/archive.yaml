@@ -2,6 +2,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: ${{ name }}-archive
+  annotations: {gantry.dev/retention: "${{ string(parameters.archiveDays) }}"}
   labels: {postgresql-archive: "${{ name }}"}
 spec:
   accessModes: [ReadWriteOnce]
@@ -12,6 +13,7 @@ apiVersion: gantry.dev/v1
 kind: Job
 metadata:
   name: ${{ name }}-archive
+  annotations: {gantry.dev/retention: "${{ string(parameters.archiveDays) }}"}
 spec:
   type: Service
   identity: {order: Parallel}

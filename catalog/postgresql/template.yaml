@@ -5,6 +5,7 @@ parameters:
     type: quantity
     default: 10Gi
     minimum: 1Gi
+    keepsData: true
   - name: memory
     description: The memory of each member.
     type: quantity
@@ -29,21 +30,25 @@ parameters:
     type: quantity
     default: 20Gi
     minimum: 512Mi
+    keepsData: true
   - name: archiveDays
     description: How many days back a restore can go.
     type: integer
     default: 3
     minimum: 1
+    keepsData: true
   - name: restoreFrom
     description: Starts with the data of another database. The claim of its archive, such as db-archive.
     references: PersistentVolumeClaim
     default: ""
     immutable: true
+    initial: true
   - name: restoreTo
     description: The point in time to restore, if not the end of that archive.
     type: time
     default: ""
     immutable: true
+    initial: true
   - name: storageClass
     description: The class of the volumes, if not the cluster's default.
     references: StorageClass

@@ -5,6 +5,7 @@ parameters:
     type: quantity
     default: 2Gi
     minimum: 64Mi
+    keepsData: true
   - name: memory
     description: The memory of the server.
     type: quantity

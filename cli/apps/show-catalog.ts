@@ -38,6 +38,7 @@ function parameterText(parameter: TemplateParameter): string {
     minimum && `at least ${minimum}`,
     immutable && 'cannot change later',
     parameter.growsOnly && 'can only grow',
+    parameter.keepsData && 'not lowered by a rollback',
   ];
   return `${name} (${facts.filter(Boolean).join('; ')})\n    ${description}\n`;
 }

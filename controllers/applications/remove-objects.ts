@@ -1,9 +1,10 @@
 /**
  * Deletes objects of an application, for pruning and for the deletion of the application.
  *
- * Invariant: an object is deleted only if it names the application as its own, and only if no volume data goes with it.
+ * Invariant: an object is deleted only if it names the application as its own, and only if the data guards allow it.
  * The list in the status is not trusted, because editors can write it.
  */
+
 import { hookAnnotation, resourcePolicyAnnotation } from '../../api/kinds/applications/application-names.ts';
 import type { Member } from '../../api/kinds/applications/application-shapes.ts';
 import { belongsTo } from '../../api/kinds/applications/application-state.ts';
@@ -12,6 +13,7 @@ import { PersistentVolumeClaim, type Resource } from '../../api/kinds/resources.
 import { hasReason, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { checkRewind } from '../../client/rewind-check.ts';
 
 export interface RemovalContext {
   client: Client;
@@ -43,7 +45,7 @@ export async function removeObjects(
     if (isSpared?.(live as AnyObject)) return undefined;
     const { namespace, uid } = live.metadata;
     if (!claimOwners.has(namespace)) claimOwners.set(namespace, await ownersOfClaims(context, namespace));
-    const reason = whyKept(live, claimOwners.get(namespace)?.get(uid));
+    const reason = await whyKept(client, live as AnyObject, claimOwners.get(namespace)?.get(uid));
     if (reason !== undefined) return { member, outcome: 'kept', reason };
     await client
       .delete(resource, member, { preconditions: { uid }, propagationPolicy: 'Background', dryRun })
@@ -65,12 +67,14 @@ export function isHook({ metadata }: KubeObject): boolean {
   return metadata.annotations?.[hookAnnotation] !== undefined;
 }
 
-function whyKept(live: KubeObject, ownedClaim: string | undefined): string | undefined {
-  if (traitsOf(live).holds === 'data') return 'deleting it could delete data';
-  if (ownedClaim !== undefined) return `deleting it would delete the claim ${ownedClaim}`;
-  if (live.metadata.annotations?.[resourcePolicyAnnotation] === 'keep')
-    return 'it has helm.sh/resource-policy: keep';
-  return undefined;
+async function whyKept(
+  client: Client,
+  now: AnyObject,
+  ownedClaim: string | undefined,
+): Promise<string | undefined> {
+  const { refusal } = await checkRewind(client, { now, wanted: undefined, ownedClaim });
+  const isMarked = now.metadata.annotations?.[resourcePolicyAnnotation] === 'keep';
+  return refusal ?? (isMarked ? 'it has helm.sh/resource-policy: keep' : undefined);
 }
 
 /**

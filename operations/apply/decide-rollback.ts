@@ -1,15 +1,13 @@
 /**
  * Decides how to revert what an apply did to one object. Pure functions.
  *
- * Invariant: a rollback deletes no object, makes no controller delete a claim, and changes a field only if it
- * still has the value that the apply wrote.
+ * Invariant: a rollback deletes no object, and changes a field only if it still has the value that the apply wrote.
  */
 
 import { isDeepStrictEqual } from 'node:util';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
-import { names, traitsOf } from '../../api/kinds/names.ts';
+import { traitsOf } from '../../api/kinds/names.ts';
 import { settingsAnnotation } from '../../api/kinds/tasks/config-pins.ts';
-import { valueAt } from '../../api/meta/field-path.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { copyJson, isJsonObject } from '../../lib/json.ts';
 import type { Applied } from './apply-objects.ts';
@@ -22,20 +20,11 @@ export type AppliedObject = Applied & Pick<DesiredObject, 'resource'>;
 
 /** The spec fields of a StatefulSet and of a Job that say when claims are deleted. */
 const retentionFields = ['persistentVolumeClaimRetentionPolicy', 'identity'];
-const whenScaledPaths = [
-  'spec.persistentVolumeClaimRetentionPolicy.whenScaled',
-  'spec.identity.claimRetention.whenScaled',
-];
 
 /** Returns the reason why a rollback skips the object, or undefined if the object can be reverted. */
 export function whyKept({ resource, object, verb }: AppliedObject): string | undefined {
   if (verb === 'created') return 'it is new, and a rollback deletes nothing';
   if (isGantryJob(object) && object.spec?.['type'] === 'Batch') return 'a batch job cannot be undone';
-  if (
-    resource.kind === names.HorizontalPodAutoscaler.kind &&
-    valueAt(object, 'spec.scaleTargetRef.kind') !== names.Deployment.kind
-  )
-    return 'scaling its target down could delete claims';
   return traitsOf(resource).restorable ? undefined : `${resource.plural} are not rolled back`;
 }
 
@@ -48,6 +37,8 @@ interface Versions<T> {
 export interface Reversal {
   /** A merge patch for the live object. Empty if there is nothing to revert. */
   patch: Json;
+  /** The object with the patch applied. */
+  wanted: AnyObject;
   /** The applied fields that are not reverted. */
   keptFields: string[];
   /** The applied fields that another client has changed since. */
@@ -66,9 +57,15 @@ export function decideRollback(versions: Versions<AnyObject>): Reversal {
   for (const field of keptFields) for (const { spec } of [before, applied, live]) delete spec?.[field];
   if (isGantryJob(live)) adoptConfigPins(applied, live);
   const conflicts: string[] = [];
-  const restored = reverted({ before, applied, live }, [], conflicts) as Json;
+  const restored = reverted({ before, applied, live }, [], conflicts) as AnyObject;
+  const keptSpec = Object.fromEntries(keptFields.map((field) => [field, versions.live.spec?.[field]]));
   return {
     patch: threeWayMergePatch(live, restored, live),
+    wanted: {
+      ...restored,
+      metadata: { ...versions.live.metadata, ...restored.metadata },
+      ...(restored.spec && { spec: { ...restored.spec, ...keptSpec } }),
+    },
     keptFields: keptFields.map((field) => `spec.${field}`),
     conflicts,
   };
@@ -84,8 +81,6 @@ function contentOf({
 
 /** Returns the spec fields not to revert, because that could delete claims or undo scaling done after the apply. */
 function protectedFields({ applied, live }: Versions<AnyObject>): string[] {
-  if (whenScaledPaths.some((path) => valueAt(live, path) === 'Delete'))
-    return [...retentionFields, 'replicas', 'ordinals', 'scale'];
   const isRescaled = live.spec?.['replicas'] !== applied.spec?.['replicas'];
   return isRescaled ? [...retentionFields, 'replicas'] : retentionFields;
 }

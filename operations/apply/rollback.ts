@@ -1,9 +1,10 @@
 /** Reverts the objects of an atomic apply in one transaction, or none of them. */
-import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Protection } from '../../api/kinds/data-guards/guard.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
-import { dependentVolumeNotes, ephemeralVolumeNotes } from '../history/ephemeral-data.ts';
-import { whyDataNeeds } from '../history/undo-safety.ts';
+import { checkRewind, storeProtections } from '../../client/rewind-check.ts';
+import { endingVolumeNotes } from '../history/ephemeral-data.ts';
 import { retryOnConflict } from '../objects/conflict-retry.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { applyManager } from './apply-objects.ts';
@@ -15,6 +16,7 @@ export interface RollbackResult extends Pick<AppliedObject, 'resource' | 'object
   outcome: string;
   /** Set if the rollback changed the object. */
   write?: Write;
+  protections?: Protection[];
 }
 
 /**
@@ -45,6 +47,10 @@ export async function rollBack(client: Client, applied: readonly AppliedObject[]
   return retryOnConflict(plan, async (steps) => {
     const writes = steps.flatMap(({ write }) => write ?? []);
     if (writes.length === 0) return steps;
+    await storeProtections(
+      client,
+      steps.flatMap(({ protections = [] }) => protections),
+    );
     // Write as apply's field manager, so that a later server-side apply takes over these fields without a conflict.
     const written = (await client.transact(writes, { fieldManager: applyManager })) as AnyObject[];
     return steps.map((step) => (step.write ? { ...step, object: written.shift()! } : step));
@@ -60,15 +66,17 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
   const live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   if (!live || live.metadata.uid !== object.metadata.uid || live.metadata.deletionTimestamp)
     return unwritten('skipped: it was deleted after the apply');
-  const unchecked: string[] = [];
-  const rewind = { resource, key: live.metadata, now: live, wanted: one.before ?? live };
-  const need = await whyDataNeeds(client, rewind, unchecked);
-  if (need) return unwritten(`kept: ${need}`);
-  const { patch, keptFields, conflicts } = decideRollback({
+  const { patch, wanted, keptFields, conflicts } = decideRollback({
     before: verb === 'unchanged' ? object : one.before!,
     applied: object,
     live,
   });
+  const change = { now: live, wanted };
+  const { refusal, protections, notes } = await checkRewind(client, change).catch((error: unknown) => {
+    if (!hasReason(error, 'Forbidden')) throw error;
+    return { refusal: `its data cannot be checked: ${error.message}`, protections: [], notes: [] };
+  });
+  if (refusal) return unwritten(`kept: ${refusal}`);
   if (conflicts.length > 0) {
     const what = conflicts.find((field) => !field.endsWith(lastAppliedAnnotation)) ?? 'the manifest';
     throw new ApiError(
@@ -82,12 +90,11 @@ async function planStep(client: Client, one: AppliedObject): Promise<RollbackRes
     ...patch,
     metadata: { ...(patch['metadata'] as object), resourceVersion: live.metadata.resourceVersion },
   };
-  const change = { now: live, wanted: one.before ?? object };
-  const notes = [...ephemeralVolumeNotes(change), ...(await dependentVolumeNotes(client, change))];
   return {
     resource,
     object,
-    outcome: [`rolled back${exceptions}`, ...unchecked, ...notes].join('; '),
+    outcome: [`rolled back${exceptions}`, ...notes, ...(await endingVolumeNotes(client, change))].join('; '),
+    protections,
     write: { verb: 'patch', resource, key: live.metadata, patch: { type: 'merge', body } },
   };
 }

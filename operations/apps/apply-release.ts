@@ -1,6 +1,8 @@
 /** Writes the objects of a release: for the first time, or again for a rollback or to revert drift. */
+
 import { traitsOf } from '../../api/kinds/names.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { checkRewind, storeProtections } from '../../client/rewind-check.ts';
 import { isHook } from '../../controllers/applications/remove-objects.ts';
 import { applyManifestObjects } from '../apply/apply-group.ts';
 import { type ApplySettings, applyManager } from '../apply/apply-objects.ts';
@@ -9,7 +11,7 @@ import { isGantryJob, JobOrder } from '../apply/job-order.ts';
 import type { DesiredObject } from '../apply/manifest-objects.ts';
 import { ServerDryRun } from '../apply/server-dry-run.ts';
 import { serverSideManager } from '../apply/server-side-apply.ts';
-import { planConsequences } from '../history/undo-safety.ts';
+import { endingVolumeNotes } from '../history/ephemeral-data.ts';
 import { shownName } from '../objects/resource-names.ts';
 import type { AppAccess } from './app-access.ts';
 
@@ -101,7 +103,7 @@ export function isRestorable(one: Pick<DesiredObject, 'object'>): boolean {
   return traitsOf(one.object).holds === 'settings' && !isRun(one) && !isHook(one.object);
 }
 
-/** Applies the restorable objects again, with the protections of `gantry undo` for claims and backups. */
+/** Applies the restorable objects again, as far as the data guards allow. */
 export async function restoreObjects(
   access: AppAccess,
   wanted: readonly DesiredObject[],
@@ -111,20 +113,23 @@ export async function restoreObjects(
   for (const one of wanted.filter(isRestorable)) {
     const { resource, object } = one;
     const [preview] = await applyManifestObjects(access, [one], settingsFor(one, { dryRun: true }));
-    try {
-      const rewind = { resource, key: object.metadata, now: preview!.before, wanted: preview!.object };
-      const { protections = [], notes = [] } =
-        preview!.verb === 'configured' ? await planConsequences(client, rewind) : {};
-      for (const { resource, object, patch } of protections)
-        await client.patch(resource, object.metadata, patch);
-      for (const note of notes) onProgress(note);
-    } catch (error) {
-      if (!hasReason(error, 'Conflict')) throw error;
-      onProgress(`${shownName(resource, object.metadata.name)} kept: ${error.message}`);
+    if (preview!.verb === 'unchanged') {
+      applied.push({ ...preview!, resource });
       continue;
     }
-    if (preview!.verb === 'unchanged') applied.push({ ...preview!, resource });
-    else applied.push(...(await applyInOrder(access, [one], 0)));
+    const change = { now: preview!.before, wanted: preview!.object };
+    const { refusal, amended, protections, notes } = await checkRewind(client, change);
+    if (refusal) {
+      onProgress(`${shownName(resource, object.metadata.name)} kept: ${refusal}`);
+      continue;
+    }
+    await storeProtections(client, protections);
+    if (change.now) notes.push(...(await endingVolumeNotes(client, change)));
+    for (const note of notes) onProgress(note);
+    const metadata = { ...object.metadata, annotations: amended?.metadata.annotations };
+    applied.push(
+      ...(await applyInOrder(access, [amended ? { ...one, object: { ...object, metadata } } : one], 0)),
+    );
   }
   return applied;
 }

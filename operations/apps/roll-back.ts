@@ -59,9 +59,10 @@ export async function rollBackApplication(
   const application = await readApplication(access);
   const target = rollbackTarget(application, to);
   if (!application.spec.source) {
-    if (target.template !== undefined)
-      await (await import('./templates/release-template.ts')).requireNotLowered(access, application, target);
-    await restoreRelease(access, application, { target, wait });
+    const templates =
+      target.template === undefined ? undefined : await import('./templates/release-template.ts');
+    const isDone = await templates?.rollBackKeepingData(access, application, { target, wait });
+    if (!isDone) await restoreRelease(access, application, { target, wait });
     return target;
   }
   const request = await sendRequest(access, `rollback/${target.number}`);

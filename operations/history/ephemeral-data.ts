@@ -10,10 +10,10 @@ import { undefinedIf } from '../../api/meta/api-error.ts';
 import { valueAt } from '../../api/meta/field-path.ts';
 import { type AnyObject, controllerOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { uncheckedNote } from '../../client/unchecked-note.ts';
 import { sameJson } from '../../lib/json.ts';
-import { uncheckedNote } from '../objects/unchecked-note.ts';
 
-interface Change {
+export interface Change {
   /** The object as it is, or undefined if it was deleted. */
   now: AnyObject | undefined;
   wanted: AnyObject;
@@ -41,8 +41,12 @@ export function ephemeralVolumeNotes({ now, wanted }: Change): string[] {
   return [...(endsTasks ? volumeNotes(now, 'the present tasks') : []), ...(expiry ? [expiry] : [])];
 }
 
+export async function endingVolumeNotes(client: Client, change: Change): Promise<string[]> {
+  return [...ephemeralVolumeNotes(change), ...(await dependentVolumeNotes(client, change))];
+}
+
 /** Returns notes on the ephemeral volumes of the jobs that a changed ConfigMap, Secret or autoscaler affects. */
-export async function dependentVolumeNotes(client: Client, change: Change): Promise<string[]> {
+async function dependentVolumeNotes(client: Client, change: Change): Promise<string[]> {
   const isAffected = dependentsOf(change);
   if (!isAffected) return [];
   const { namespace } = change.wanted.metadata;

@@ -2,9 +2,11 @@
  * Restores an earlier version of an object. For a job, the ConfigMaps and Secrets that it used at the time
  * are restored too.
  */
-import { ApiError, undefinedIf, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+
+import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
+import { checkRewind, storeProtections } from '../../client/rewind-check.ts';
 import { sameJson } from '../../lib/json.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import {
@@ -18,9 +20,10 @@ import { retryOnConflict } from '../objects/conflict-retry.ts';
 import type { Located } from '../objects/object-source.ts';
 import { shownName } from '../objects/resource-names.ts';
 import { changeText } from './change-summary.ts';
+import { endingVolumeNotes } from './ephemeral-data.ts';
 import { objectAt, versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
-import { planConsequences, undoneMetadata } from './undo-safety.ts';
+import { recreationNotes, undoneMetadata } from './undo-effects.ts';
 
 export interface UndoRequest {
   /** A version number (`v3`) or a store revision (`1234`). By default, the last change is undone. */
@@ -41,7 +44,7 @@ export type UndoResult = {
 );
 
 /**
- * Restores an object to an earlier version. Throws ApiError Conflict if that would lose data (undo-safety.ts), or if
+ * Restores an object to an earlier version. Throws ApiError Conflict if that would lose data (see the data guards), or if
  * another client changes the object's desired state in the meantime.
  */
 export async function undoChange(
@@ -52,19 +55,23 @@ export async function undoChange(
   const { now: seen, wanted } = await chooseVersions(client, located, toRevision);
   const plan = async () => {
     const now = seen && (await readAgain(client, located, seen));
-    const consequences = await planConsequences(client, { ...located, now, wanted });
+    const change = { now, wanted };
+    const { refusal, amended = wanted, protections, notes } = await checkRewind(client, change);
+    if (refusal)
+      throw new ApiError(
+        'Conflict',
+        `cannot ${now ? 'revert' : 'bring back'} ${nameOf(located)}, because ${refusal}`,
+      );
+    notes.push(...(await endingVolumeNotes(client, change)), ...recreationNotes(change));
     const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
-    return { now, back, ...consequences };
+    return { now, back, amended, protections, notes };
   };
-  return retryOnConflict(plan, async ({ now, back, protections, notes }): Promise<UndoResult> => {
-    const own = ownWrite(located, { now, wanted }, back);
+  return retryOnConflict(plan, async ({ now, back, amended, protections, notes }): Promise<UndoResult> => {
+    const own = ownWrite(located, { now, wanted: amended }, back);
     // Do a dry run before patching claims and backups, so that an undo that the API server refuses changes nothing.
     if (dryRun || protections.length > 0) await write(client, [own, ...(back?.writes ?? [])], true);
     if (!dryRun) {
-      for (const { resource, object, patch } of protections)
-        await client
-          .patch(resource, object.metadata, patch, { fieldManager: 'gantry' })
-          .catch(undefinedIfNotFound);
+      await storeProtections(client, protections);
       await write(client, [own, ...(back?.writes ?? [])], false);
     }
     const common = { settings: back?.descriptions ?? [], notes };
@@ -129,7 +136,7 @@ function ownWrite(
   const { resource } = located;
   const { status: _status, metadata, ...content } = wanted;
   const { name, namespace, ownerReferences } = metadata;
-  const { labels, annotations: base } = undoneMetadata({ ...located, now, wanted });
+  const { labels, annotations: base } = undoneMetadata({ now, wanted });
   const annotations = back ? { ...base, ...back.annotations } : base;
   if (now) {
     const object = { ...content, status: now.status, metadata: { ...now.metadata, labels, annotations } };

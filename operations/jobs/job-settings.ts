@@ -4,6 +4,7 @@
  * template, which triggers a rolling update. Of the exported functions, only `planSettingsRestore` makes API
  * requests.
  */
+
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
 import {
@@ -15,6 +16,7 @@ import {
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
+import { checkRewind } from '../../client/rewind-check.ts';
 import { clockText, dayText } from '../../lib/terminal/local-time.ts';
 import { canonicalJson } from '../apply/canonical-json.ts';
 
@@ -144,6 +146,9 @@ async function restoreWrite(
     return { verb: 'create', resource: of, draft: { ...content, metadata: { ...key, labels, annotations } } };
   const { metadata: current, ...present } = now;
   if (canonicalJson(present) === canonicalJson(content)) return undefined;
+  const { refusal } = await checkRewind(client, { now, wanted: then });
+  if (refusal)
+    throw new ApiError('Conflict', `cannot restore ${name} together with the job, because ${refusal}`);
   return {
     verb: 'update',
     resource: of,

@@ -12,7 +12,7 @@ import {
 import { ApiError, undefinedIf } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { uncheckedNote } from '../objects/unchecked-note.ts';
+import { uncheckedNote } from '../../client/unchecked-note.ts';
 import { claimsText } from '../plan/volume-moves.ts';
 
 const overrideHint = 'To remove the node anyway, which makes its claims Lost, pass --keep-volumes';

@@ -204,19 +204,20 @@ it('later changes are never overwritten', async () => {
   expect(await config()).toMatchObject({ version: 'theirs', v2: 'set' });
 });
 
-it('new objects stay, and so do replicas whose claims would be deleted', async () => {
-  const database = (replicas: number): string =>
+it('new objects stay, and so does the policy that retains claims', async () => {
+  const database = (policy: string): string =>
     workload(
       'StatefulSet',
       'db',
       'v1',
-      `serviceName: db, replicas: ${replicas}, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}`,
+      `serviceName: db, persistentVolumeClaimRetentionPolicy: {whenDeleted: ${policy}}`,
     );
-  await apply(database(1));
-  const { out } = await apply(release('broken') + database(2));
+  await apply(database('Delete'));
+  const { out } = await apply(release('broken') + database('Retain'));
   expect(out).toContain('configmap/conf kept: it is new');
-  expect(out).toContain('/db rolled back, except for spec.replicas');
-  expect((await plane.client.get(StatefulSet, key('db'))).spec.replicas).toBe(2);
+  expect(out).toContain('/db rolled back, except for spec.persistentVolumeClaimRetentionPolicy');
+  const { spec } = await plane.client.get(StatefulSet, key('db'));
+  expect(spec.persistentVolumeClaimRetentionPolicy?.whenDeleted).toBe('Retain');
 });
 
 it('an interrupt, --no-rollback and a paused Deployment revert nothing', async () => {
@@ -232,14 +233,13 @@ it('an interrupt, --no-rollback and a paused Deployment revert nothing', async (
   expect((await apply(workload('Deployment', 'web', 'broken', 'paused: true'))).code).toBe(0);
 });
 
-it('a rollback skips batch jobs, claims, and the autoscalers of workloads that can have claims', () => {
+it('a rollback skips batch jobs and claims', () => {
   const isKept = (resource: Resource<KubeObject>, spec: object): boolean => {
     const object = { apiVersion: resource.apiVersion, kind: resource.kind, metadata: key('one'), spec };
     return whyKept({ resource, object, verb: 'configured' } as AppliedObject) !== undefined;
   };
   expect(isKept(Job, { type: 'Batch' })).toBe(true);
   expect(isKept(PersistentVolumeClaim, {})).toBe(true);
-  expect(isKept(HorizontalPodAutoscaler, { scaleTargetRef: { kind: 'StatefulSet' } })).toBe(true);
   expect(isKept(HorizontalPodAutoscaler, { scaleTargetRef: { kind: 'Deployment' } })).toBe(false);
 });
 

@@ -1,5 +1,6 @@
 // @module-tag ci
 /** Tests that `gantry restore` and `gantry undo` make no controller delete data, with those controllers running. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,8 +20,10 @@ import {
 } from '../../api/kinds/resources.ts';
 import { isUnconfirmed } from '../../api/kinds/storage/volume-names.ts';
 import { type AnyObject, type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
+import { checkRewind } from '../../client/rewind-check.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
-import { planConsequences, type Rewind, undoneMetadata } from '../../operations/history/undo-safety.ts';
+import type { Change } from '../../operations/history/ephemeral-data.ts';
+import { undoneMetadata } from '../../operations/history/undo-effects.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
@@ -209,7 +212,7 @@ it('an undo succeeds without the permissions for its checks, and names the check
 });
 
 /** Describes an undo from the spec `now`, or from a deletion, to the spec `wanted`. */
-function rewind(resource: Resource<KubeObject>, now: object | undefined, wanted: object): Rewind {
+function rewind(resource: Resource<KubeObject>, now: object | undefined, wanted: object): Change {
   const place = { namespace: 'kube-system', name: 'shared-storage' };
   const version = (spec: object, state: string) =>
     ({
@@ -219,11 +222,9 @@ function rewind(resource: Resource<KubeObject>, now: object | undefined, wanted:
       spec,
     }) as AnyObject;
   return {
-    resource,
-    key: place,
     now: now && version(now, 'live'),
     wanted: version(wanted, 'earlier'),
-  } as Rewind;
+  };
 }
 
 it('an undo is refused if it would repeat work on volumes, or lead to the deletion of their data', async () => {
@@ -232,7 +233,7 @@ it('an undo is refused if it would repeat work on volumes, or lead to the deleti
     claimRef: { uid },
   });
   const [deleting, retaining] = [{ deletionPolicy: 'Delete' }, { deletionPolicy: 'Retain' }];
-  const cases: [Rewind, string][] = [
+  const cases: [Change, string][] = [
     [rewind(VolumeSnapshot, undefined, { source: { persistentVolumeClaimName: 'data' } }), 'new snapshot'],
     [rewind(VolumeSnapshot, undefined, { source: { volumeSnapshotContentName: 'old' } }), 'allowed'],
     [rewind(VolumeSnapshotContent, undefined, { source: { volumeHandle: 'data' } }), 'new snapshot'],
@@ -247,7 +248,7 @@ it('an undo is refused if it would repeat work on volumes, or lead to the deleti
     [rewind(ConfigMap, {}, {}), 'monitors of shared storage'],
   ];
   for (const [undo, expected] of cases) {
-    const outcome = planConsequences(plane.client, undo).then(() => 'allowed', String);
+    const outcome = checkRewind(plane.client, undo).then(({ refusal = 'allowed' }) => refusal);
     expect(await outcome, JSON.stringify(undo.wanted)).toContain(expected);
   }
 });
@@ -354,6 +355,23 @@ describe('a restored NFS volume', () => {
       true,
       expect.stringContaining(phase === 'Running' ? 'Healthy' : 'NotMounted'),
     ]);
+  });
+
+  it('never leaves its claim Pending after an undo', async () => {
+    const phase = async () => (await plane.client.get(PersistentVolumeClaim, key('files'))).status.phase;
+    expect((await line.gantry('undo pvc/files')).err).toContain('its volume share no longer exists');
+    await succeed(
+      'apply -f -',
+      '{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: editor}, roleRef: {kind: ClusterRole, name: edit}, subjects: [{kind: User, name: editor}]}',
+    );
+    const user = { name: 'editor', groups: ['system:authenticated'] };
+    expect((await line.gantry('undo pvc/files', { user })).out).toContain('the claim is Lost');
+    await converge();
+    expect(await phase()).toBe('Lost');
+    await succeed('undo pv/share');
+    expect(await phase()).toBe('Lost');
+    await succeed('patch pv/share -p {"spec":{"claimRef":{"uid":null}}}');
+    expect(await phase()).toBe('Bound');
   });
 
   it('is unconfirmed after an undo too', async () => {

@@ -18,8 +18,8 @@ export const revertedFixes: RevertedFix[] = [
       'Undoing a scale-up of a StatefulSet with whenScaled: Delete deletes the newer claims and their data.',
     edits: [
       {
-        file: 'operations/history/undo-safety.ts',
-        fixed: 'await scaledClaims(client, rewind),',
+        file: 'operations/history/undo.ts',
+        fixed: 'await storeProtections(client, protections);',
         faulty: '',
       },
     ],

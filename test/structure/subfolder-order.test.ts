@@ -30,7 +30,7 @@ const orders: Record<string, readonly string[]> = {
     'schema',
   ],
   'api/kinds': [
-    'health registry',
+    'data-guards health registry',
     'resources-by-trait',
     'resources',
     'applications backups disruptions maintenance mesos networking reservations workflows workloads',

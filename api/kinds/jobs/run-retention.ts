@@ -4,14 +4,14 @@ import { artifactsFinalizer } from '../names.ts';
 
 const limits = ['ttlSecondsAfterFinished', 'successfulJobsHistoryLimit', 'failedJobsHistoryLimit'];
 
-/** Returns the name of a TTL or history limit field that is lower in `next` than in `present`, if there is one. */
-export function loweredRunLimit(present: AnyObject | undefined, next: AnyObject): string | undefined {
+/** Returns the TTL and history limit fields that are lower in `next` than in `present`. */
+export function loweredRunLimits(present: AnyObject | undefined, next: AnyObject): string[] {
   const limitOf = ({ spec }: AnyObject, field: string): number => Number(spec?.[field] ?? Infinity);
-  return present && limits.find((one) => limitOf(next, one) < limitOf(present, one));
+  return limits.filter((one) => present && limitOf(next, one) < limitOf(present, one));
 }
 
 export function loweredRunLimitNote(present: AnyObject | undefined, next: AnyObject): string | undefined {
-  const field = loweredRunLimit(present, next);
+  const [field] = loweredRunLimits(present, next);
   return field && `the earlier spec.${field} deletes finished runs sooner, with their ephemeral volumes`;
 }
 

@@ -8,7 +8,7 @@ import { apiVersionOf, type KindNames, names } from '../names.ts';
 import { claimNameOf } from './claim-names.ts';
 
 /**
- * Annotation on PersistentVolumeClaim, set by users, restores and `gantry undo`. With "true", `whenScaled: Delete`
+ * Annotation on PersistentVolumeClaim, set by users, rollbacks, restores and `gantry undo`. With "true", `whenScaled: Delete`
  * does not delete the claim.
  */
 export const retainWhenScaledAnnotation = 'gantry.dev/retain-when-scaled';

@@ -5,10 +5,11 @@
  * 1. What cannot or must not come back is removed from the backup, or adapted to this cluster.
  * 2. The desired state is reset (reset-state.ts), or replaced if the backup is from another cluster (replace-state.ts).
  * 3. Restored volumes are matched with the present ones, and restored observations are withdrawn.
- * 4. Data is protected from what controllers will do afterwards (protect-data.ts).
+ * 4. Data is protected from what controllers will do afterwards (protect-data.ts, guarded-restore.ts).
  *
  * Invariant: planning the same restore again afterwards yields no further writes.
  */
+
 import type { AddressRange } from '../../../lib/ip-address.ts';
 import { sameJson } from '../../../lib/json.ts';
 import { loweredRunLimitNote } from '../../kinds/jobs/run-retention.ts';
@@ -20,9 +21,10 @@ import { ApiError } from '../../meta/api-error.ts';
 import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { reassignAddresses, settingsWarnings } from './cluster-settings.ts';
+import { addProtections, applyRefusals } from './guarded-restore.ts';
 import { isSharedStoragePart, KeptObjects } from './kept-objects.ts';
 import { isMachineRecord } from './machine-records.ts';
-import { keepRunLimits, protectData } from './protect-data.ts';
+import { protectData } from './protect-data.ts';
 import { clusterKey, type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
 import { replaceState } from './replace-state.ts';
 import { type MarkForDeletion, resetState } from './reset-state.ts';
@@ -62,19 +64,21 @@ export function decideRestore(
   for (const item of [...saved.objects.values()].filter(isOutOfScope)) saved.delete(item);
   const formerUids = keepNamespaceUids(saved, now, { kept, isNewCluster });
   dropUnrestorable(saved, plan, { ...options, isNewCluster, formerUids });
-  keepRunLimits(saved, plan);
+  const facts = { saved, kept, end, isOutOfScope };
+  const amendments = applyRefusals(plan, facts);
   const addressChanges = reassignAddresses(saved, { plan, serviceRanges, isOutOfScope });
 
-  (isNewCluster ? replaceState : resetState)(plan, { saved, kept, end, isOutOfScope });
+  (isNewCluster ? replaceState : resetState)(plan, facts);
   for (const key of plan.writes.keys())
     if (isMachineRecord(key, now.objects.has(key))) plan.writes.delete(key);
-  for (const [key, detail] of addressChanges)
+  for (const [key, detail] of [...addressChanges, ...amendments])
     if (plan.writes.has(key)) plan.amend(key, plan.after(key)!, detail);
   describeWorkloadChanges(plan);
 
   matchRevivedVolumes(plan, { isNewCluster, nowMs });
   withdrawObservations(plan, { nowMs, formerUids });
   protectData(plan, { saved, kept });
+  addProtections(plan);
   for (const item of now.objects.values())
     if (kept.has(item) && !isOutOfScope(item) && !plan.writes.has(item.key))
       kept.explain(item, saved.objects.get(item.key), plan);

@@ -3,6 +3,7 @@
  * is on the disks and in the backup targets now, so no restore deletes them or resets them to the backup.
  * Pure functions.
  */
+
 import { isJsonObject, sameJson } from '../../../lib/json.ts';
 import { imageRegistry, replicaNames } from '../../kinds/images/registry-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
@@ -11,6 +12,7 @@ import { isEphemeral } from '../../kinds/storage/move-rules.ts';
 import { roleLabel, sharedStorage } from '../../kinds/storage/shared-storage.ts';
 import { isDataTask } from '../../kinds/storage/volume-names.ts';
 import { referencedNames } from '../../kinds/tasks/volume-references.ts';
+import { valueAt } from '../../meta/field-path.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import type { Item, RegistryState } from './registry-state.ts';
 import type { RestorePlan } from './restore-plan.ts';
@@ -43,8 +45,8 @@ const registryKeys = [
 
 export class KeptObjects {
   readonly #now: RegistryState;
-  /** The Secrets that kept objects need, by store key, each with the reason. */
-  readonly #secrets = new Map<string, string>();
+  /** The Secrets that kept objects need, and the objects that a data guard keeps, by store key, each with the reason. */
+  readonly #reasons = new Map<string, string>();
   /** The namespaces and classes of kept objects, by store key. A restore may change them, but not delete them. */
   readonly #inUse = new Set<string>();
 
@@ -52,7 +54,7 @@ export class KeptObjects {
     this.#now = now;
     for (const item of now.objects.values()) {
       const { metadata, spec = {} } = item.object;
-      for (const [key, why] of neededSecrets(item)) this.#secrets.set(key, why);
+      for (const [key, why] of neededSecrets(item)) this.#reasons.set(key, why);
       if (!dataKinds.has(item.kindId)) continue;
       for (const [kind, name] of [
         [names.Namespace, metadata.namespace],
@@ -63,12 +65,16 @@ export class KeptObjects {
     }
   }
 
+  add({ key }: Item, reason: string): void {
+    this.#reasons.set(key, reason);
+  }
+
   /** Reports whether a restore leaves an existing object as it is. */
   has(item: Item): boolean {
     return (
       dataKinds.has(item.kindId) ||
       operationKinds.has(item.kindId) ||
-      this.#secrets.has(item.key) ||
+      this.#reasons.has(item.key) ||
       registryKeys.includes(item.key) ||
       isSharedStoragePart(item) ||
       (item.kindId === tasks && isDataTask(item.object))
@@ -95,8 +101,10 @@ export class KeptObjects {
 
   #differenceOf(item: Item, old: Item | undefined): string | undefined {
     const [present, saved] = [item.object, old?.object];
-    const secretUse = this.#secrets.get(item.key);
-    if (secretUse) return sameJson(present['data'], saved?.['data']) ? undefined : secretUse;
+    const reason = this.#reasons.get(item.key);
+    const isSame = (path: string): boolean =>
+      !!saved && sameJson(valueAt(present, path), valueAt(saved, path));
+    if (reason) return ['data', 'spec', 'subsets', 'metadata.annotations'].every(isSame) ? undefined : reason;
     if (item.kindId === targets && saved && !sameJson(present.spec, saved.spec)) {
       const { directory, s3 } = (saved as BackupTarget).spec;
       return `in the backup, this name refers to ${directory?.path ?? s3?.url}; to use that, add it under another name`;

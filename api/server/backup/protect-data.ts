@@ -1,26 +1,10 @@
 /**
- * Predicts what controllers do once a restore has changed the desired state, and adds the writes that keep them from
- * deleting data. Pure, apart from changing the plan.
+ * Detaches data from the objects that a restore deletes or replaces. Pure, apart from changing the plan.
  *
  * Invariant: no restore leads to the deletion of a volume's data or of a volume backup.
  */
-import { addToGroup } from '../../../lib/group-by.ts';
-import { scheduleLabel } from '../../kinds/backups/backup-names.ts';
-import { backupsAtRisk } from '../../kinds/backups/retention-changes.ts';
-import { artifactOwnerUids, loweredRunLimit } from '../../kinds/jobs/run-retention.ts';
-import {
-  autoscalerTargetOf,
-  claimsScaledAway,
-  deletesClaimsWhenScaled,
-  retainWhenScaledAnnotation,
-} from '../../kinds/jobs/scaled-claims.ts';
 import { artifactsFinalizer, names, storedReference } from '../../kinds/names.ts';
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  VolumeBackup,
-  VolumeBackupSchedule,
-} from '../../kinds/resources.ts';
+import type { PersistentVolume, PersistentVolumeClaim } from '../../kinds/resources.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import { valueAt } from '../../meta/field-path.ts';
 import { type AnyObject, type KubeObject, keyOf, type ObjectMeta } from '../../meta/object-meta.ts';
@@ -29,7 +13,7 @@ import { kindId, storeKey } from '../objects/keys.ts';
 import { isDoneDeleting } from '../objects/object-lifecycle.ts';
 import type { KeptObjects } from './kept-objects.ts';
 import { type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
-import type { Placed, PlannedWrite, RestorePlan } from './restore-plan.ts';
+import type { PlannedWrite, RestorePlan } from './restore-plan.ts';
 
 const claims = kindId(names.PersistentVolumeClaim);
 const backups = kindId(names.VolumeBackup);
@@ -42,9 +26,7 @@ export function protectData(
   { saved, kept }: { saved: RegistryState; kept: KeptObjects },
 ): void {
   for (const item of plan.now.objects.values()) if (kept.has(item)) detachFromEndingOwners(item, plan);
-  retainScaledClaims(plan);
   for (const claim of plan.now.ofKind(claims)) retainVolumeOfOwnedClaim(claim, plan);
-  exemptBackupsFromRetention(plan);
   keepArtifacts(plan);
   for (const item of [...plan.now.ofKind(claims), ...plan.now.ofKind(backups)])
     if (isDeletionUndone(item, saved, plan)) cancelDeletion(item, plan);
@@ -54,15 +36,6 @@ const nameOf = ({ kind, metadata }: KubeObject): string => `${kind} ${metadata.n
 
 function withMetadata<T extends KubeObject>(object: T, changes: Partial<ObjectMeta>): T {
   return { ...object, metadata: { ...object.metadata, ...changes } };
-}
-
-function inNamespace<T extends KubeObject>(all: readonly Placed<T>[]): (of: KubeObject) => T[] {
-  const groups = new Map<string | undefined, T[]>();
-  for (const { object } of all) {
-    const { namespace } = object.metadata;
-    addToGroup(groups, namespace, object);
-  }
-  return ({ metadata }) => groups.get(metadata.namespace) ?? [];
 }
 
 /**
@@ -84,43 +57,8 @@ function detachFromEndingOwners(item: Item, plan: RestorePlan): void {
   );
 }
 
-function retainScaledClaims(plan: RestorePlan): void {
-  const claimsBeside = inNamespace(plan.now.ofKind(claims));
-  const retained = new Set<KubeObject>();
-  const retain = (workload: AnyObject, replicas: number | undefined): void => {
-    for (const claim of claimsScaledAway(workload, claimsBeside(workload), replicas)) {
-      if (retained.has(claim)) continue;
-      retained.add(claim);
-      const claimKey = storeKey(names.PersistentVolumeClaim, keyOf(claim));
-      const latest = plan.after(claimKey)!;
-      const annotations = { ...latest.metadata.annotations, [retainWhenScaledAnnotation]: 'true' };
-      plan.protect(
-        { key: claimKey, kindId: claims, object: latest },
-        withMetadata(latest, { annotations }),
-        `kept with its data, although ${nameOf(workload)} has whenScaled: Delete and may be scaled down; it gets the annotation ${retainWhenScaledAnnotation}`,
-      );
-    }
-  };
-  for (const { key, object, isRemoval } of [...plan.writes.values()]) {
-    const present = plan.now.objects.get(key);
-    if (isRemoval || object.metadata.deletionTimestamp || (present && !plan.changesSpec(present))) continue;
-    const target = autoscalerTargetOf(object);
-    const workloadKey = target ? storeKey(target.kind, `${object.metadata.namespace}/${target.name}`) : key;
-    const workload = plan.now.objects.has(workloadKey) ? plan.after(workloadKey) : undefined;
-    if (workload) retain(workload, target?.minReplicas);
-  }
-  // An operator may derive any number of replicas from the earlier spec of its custom resource.
-  for (const item of plan.now.objects.values())
-    if (
-      deletesClaimsWhenScaled(item.object) &&
-      !plan.ends(item) &&
-      changedCustomResource(ownersOf(item, plan.now), plan)
-    )
-      retain(item.object, 0);
-}
-
 /** Returns the chain of an object's controlling owners, nearest first. */
-function ownersOf(item: Item, now: RegistryState): Item[] {
+export function ownersOf(item: Item, now: RegistryState): Item[] {
   return [...walkOwnership(item, (one) => [now.withUid(ownerUidOf(one) ?? '')])].slice(1);
 }
 
@@ -174,50 +112,6 @@ function retainVolumeOfOwnedClaim(claim: Item, plan: RestorePlan): void {
   if (volume.spec.persistentVolumeReclaimPolicy !== 'Delete') return;
   const retained = { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: 'Retain' } };
   plan.protect(item, retained, `its reclaim policy becomes Retain, because ${threat}`);
-}
-
-function exemptBackupsFromRetention(plan: RestorePlan): void {
-  const backupsBeside = inNamespace(plan.allAfter<VolumeBackup>(backups));
-  for (const { key, object: next } of plan.allAfter<VolumeBackupSchedule>(
-    kindId(names.VolumeBackupSchedule),
-  )) {
-    if (!plan.writes.has(key) || next.metadata.deletionTimestamp) continue;
-    const own = backupsBeside(next).filter(
-      ({ metadata }) => metadata.labels?.[scheduleLabel] === next.metadata.name,
-    );
-    // If all of the schedule's volume backups come from the restored file, they already satisfy the restored retention.
-    if (!own.some(({ metadata }) => plan.now.withUid(metadata.uid ?? ''))) continue;
-    const present = plan.now.objects.get(key)?.object as VolumeBackupSchedule | undefined;
-    for (const backup of backupsAtRisk({ present, next }, own)) {
-      const { [scheduleLabel]: _schedule, ...labels } = backup.metadata.labels ?? {};
-      plan.protect(
-        { key: storeKey(names.VolumeBackup, keyOf(backup)), kindId: backups, object: backup },
-        withMetadata(backup, { labels }),
-        `kept until you delete it, because the restored retention of ${nameOf(next)} could expire it`,
-      );
-    }
-  }
-}
-
-/**
- * Gives the backup's objects their present TTL and history limits where the earlier ones would expire a workflow with
- * its artifacts. Changes `saved`, and so must run before the state is reset.
- */
-export function keepRunLimits(saved: RegistryState, plan: RestorePlan): void {
-  const workflows = plan.now.ofKind(kindId(names.Workflow));
-  for (const uid of new Set(workflows.flatMap(({ object }) => artifactOwnerUids(object)))) {
-    const present = plan.now.withUid(uid ?? '')?.object;
-    const old = saved.withUid(uid ?? '');
-    if (!present || !old) continue;
-    let { object } = old;
-    for (let field = loweredRunLimit(present, object); field; field = loweredRunLimit(present, object)) {
-      const { [field]: _earlier, ...spec } = object.spec ?? {};
-      const limit = present.spec?.[field];
-      object = { ...object, spec: limit === undefined ? spec : { ...spec, [field]: limit } };
-      plan.except('keep', present, `its spec.${field} stays, because the earlier one could delete artifacts`);
-    }
-    if (object !== old.object) saved.replace(old, object);
-  }
 }
 
 /** Removes the artifacts finalizer from workflows that the restore deletes, so that their files stay in their store. */

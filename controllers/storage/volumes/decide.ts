@@ -68,7 +68,7 @@ export function decideClaim(
     !(volume && isUnpopulated(volume))
       ? volume
       : undefined;
-  const loss = own && lossOf(own, isNodeGone);
+  const loss = own ? lossOf(own, isNodeGone) : brokenBinding(claim, volume);
   const wanted = claimStatus(claim, { volume: own, isLost: loss !== undefined });
   if (!isDeepStrictEqual(wanted, claim.status)) {
     const isNew = wanted.phase !== claim.status.phase;
@@ -107,6 +107,19 @@ function bestMatch(
   if (!selectedNode) return undefined;
   const node = { ...selectedNode.metadata, volumeTypes: selectedNode.status.volumeTypes };
   return matches.find((volume) => !unmetCondition(reachOf(volume), node));
+}
+
+/** As in Kubernetes, a claim that is recreated with the annotation of its binding does not wait for its former volume. */
+function brokenBinding(
+  { metadata, spec }: PersistentVolumeClaim,
+  volume: PersistentVolume | undefined,
+): string | undefined {
+  if (!spec.volumeName || metadata.annotations?.[bindCompletedAnnotation] === undefined) return undefined;
+  if (!volume) return `PersistentVolume ${spec.volumeName} no longer exists`;
+  const { uid = metadata.uid } = volume.spec.claimRef ?? {};
+  return uid === metadata.uid
+    ? undefined
+    : `spec.claimRef of PersistentVolume ${spec.volumeName} has the UID of another claim`;
 }
 
 /** Returns why an existing volume's data is inaccessible, or undefined if the data is accessible. */
@@ -154,7 +167,7 @@ function claimStatus(
     return { ...rest, phase: isLost ? 'Lost' : 'Bound', accessModes, capacity };
   }
   const hadOne = status.phase === 'Bound' || status.phase === 'Lost';
-  return { ...rest, phase: hadOne ? 'Lost' : 'Pending' };
+  return { ...rest, phase: hadOne || isLost ? 'Lost' : 'Pending' };
 }
 
 /** Gives the claim the condition Confirmed=Unknown until a node has found or mounted its restored volume. */

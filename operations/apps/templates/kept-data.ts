@@ -36,19 +36,21 @@ export async function requireNoOtherData(access: AppAccess, template: string): P
     );
 }
 
-const minimumsName = (application: string): string => `${application}-minimums`;
+const valuesName = (application: string): string => `${application}-template-values`;
 
-/** Records the parameters that only grow. With a lower value, a later application would use only part of the data. */
-export function minimumsConfigMap(application: string, data: Values): AnyObject {
-  const metadata = { name: minimumsName(application), annotations: { [resourcePolicyAnnotation]: 'keep' } };
+/** Records the values with the data, for an application that inherits it. */
+export function valuesConfigMap(application: string, data: Values): AnyObject {
+  const metadata = { name: valuesName(application), annotations: { [resourcePolicyAnnotation]: 'keep' } };
   return { apiVersion: 'v1', kind: ConfigMap.kind, metadata, data };
 }
 
-export async function readMinimums({ client, namespace, name }: AppAccess): Promise<Values> {
-  const found = await client
-    .get(ConfigMap, { namespace, name: minimumsName(name) })
-    .catch(undefinedIfNotFound);
-  return found?.metadata.labels?.[dataOfLabel] === name ? (found.data ?? {}) : {};
+export async function readKeptValues({ client, namespace, name: application }: AppAccess): Promise<Values> {
+  // Earlier versions recorded only the parameters that grow, under another name.
+  for (const name of [valuesName(application), `${application}-minimums`]) {
+    const found = await client.get(ConfigMap, { namespace, name }).catch(undefinedIfNotFound);
+    if (found?.metadata.labels?.[dataOfLabel] === application) return found.data ?? {};
+  }
+  return {};
 }
 
 /** Lists the claims first, so that an interrupted deletion leaves no data without its password. */

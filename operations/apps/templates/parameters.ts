@@ -86,7 +86,7 @@ export async function resolveValues(
   const warnings = unknownIn(earlier).map((name) => `the template no longer has the parameter ${name}`);
   const [all, recorded]: [Values, Values] = [{}, {}];
   for (const parameter of template.parameters) {
-    const { name, immutable, growsOnly, references } = parameter;
+    const { name, immutable, growsOnly, keepsData, references } = parameter;
     const chosen = given.get(name) ?? earlier.get(name);
     let value = chosen ?? parameter.default;
     let problem =
@@ -105,7 +105,7 @@ export async function resolveValues(
     }
     if (problem) problems.push(`parameter ${name} ${problem}`);
     all[name] = value ?? '';
-    if (chosen !== undefined || immutable || growsOnly) recorded[name] = all[name];
+    if (chosen !== undefined || immutable || growsOnly || keepsData) recorded[name] = all[name];
   }
   if (problems.length > 0)
     throw new ApiError(

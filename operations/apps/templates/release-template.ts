@@ -8,16 +8,19 @@ import { type AppAccess, readApplication } from '../app-access.ts';
 import { releaseDirectly, requireNewApplication } from '../direct-release.ts';
 import type { Wait } from '../requests.ts';
 import { defaultsOf, findTemplate, readClusterDefaults } from './catalog.ts';
-import { readMinimums, requireNoOtherData } from './kept-data.ts';
+import { readKeptValues, requireNoOtherData } from './kept-data.ts';
 import { isLess, resolveValues, type Values } from './parameters.ts';
 import { choosePasswords } from './passwords.ts';
 import { renderTemplate } from './render-template.ts';
+import type { Template } from './template.ts';
 
 export interface TemplateRequest {
   template: string;
   values: Values;
   /** If unset, the release ends once its objects are written. */
   wait?: Wait | undefined;
+  /** For a rollback, the release whose values replace those of the last one. */
+  restores?: Release;
 }
 
 /** Leaves room for the suffixes of the objects' names. A Service's name must start with a letter. */
@@ -33,21 +36,56 @@ export async function createFromTemplate(access: AppAccess, request: TemplateReq
   await requireNewApplication(access, request.template);
   await requireNoOtherData(access, request.template);
   const defaults = defaultsOf(request.template, await readClusterDefaults(access.client));
-  const values = { ...Object.fromEntries(defaults), ...(await withMinimums(access, request.values)) };
+  const values = {
+    ...Object.fromEntries(defaults),
+    ...(await inheritedValues(access, request)),
+    ...request.values,
+  };
   return releaseTemplate(access, undefined, { ...request, values });
 }
 
-/** Adds the values that the data of a deleted application needs. Throws ApiError Invalid if a given one is lower. */
-async function withMinimums(access: AppAccess, given: Values): Promise<Values> {
-  const minimums = await readMinimums(access);
-  const lowered = Object.keys(minimums).find((key) => isLess(given[key], minimums[key]));
-  // If the application exists, its first release has failed, perhaps because the value was too high.
-  if (lowered && !(await readApplication(access).catch(undefinedIfNotFound)))
-    throw new ApiError(
-      'Invalid',
-      `parameter ${lowered} cannot be lowered from ${minimums[lowered]}, because the data of the deleted application "${access.name}" remains`,
-    );
-  return { ...minimums, ...given };
+const assignments = (values: Values): string =>
+  Object.entries(values)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(', ');
+
+/** Returns the values that a deleted application left with its data. Throws ApiError Invalid if a given one conflicts. */
+async function inheritedValues(
+  access: AppAccess,
+  { template, values: given }: TemplateRequest,
+): Promise<Values> {
+  const kept = await readKeptValues(access);
+  // If the application exists, its first release has failed, perhaps because of one of these values.
+  const isRetry = await readApplication(access).catch(undefinedIfNotFound);
+  const { parameters } = await findTemplate(access.client, template);
+  const inherited: Values = {};
+  for (const { name, immutable, growsOnly, references } of parameters) {
+    if (!Object.hasOwn(kept, name)) continue;
+    const value = kept[name]!;
+    // A reference may change, because volumes can be moved to another class.
+    const isChanged = immutable && !references && given[name] !== value;
+    if (given[name] === undefined) inherited[name] = value;
+    else if (!isRetry && (isChanged || (growsOnly && isLess(given[name], value))))
+      throw new ApiError(
+        'Invalid',
+        `parameter ${name} cannot ${isChanged ? 'change' : 'be lowered'} from ${value}, because the data of the deleted application "${access.name}" remains; choose another name, or run 'gantry app delete ${access.name} -n ${access.namespace} --delete-volumes'`,
+      );
+  }
+  const shown = assignments(inherited);
+  if (shown) access.onProgress(`using the values that were kept with the data: ${shown}`);
+  return inherited;
+}
+
+/** Returns the `present` values that keep more data than the `earlier` ones. */
+function higherValues({ parameters }: Template, present: Values, earlier: Values = {}): Values {
+  return Object.fromEntries(
+    parameters
+      .filter(
+        (one) =>
+          (one.keepsData || one.growsOnly) && isLess(earlier[one.name] ?? one.default, present[one.name]),
+      )
+      .map(({ name }) => [name, present[name]!]),
+  );
 }
 
 /** The values of the application's last release stay, unless the request replaces them. */
@@ -59,7 +97,9 @@ export async function releaseTemplate(
   const { client, namespace, name } = access;
   const template = await findTemplate(client, request.template);
   const isFirstRelease = application?.status.release === undefined;
-  const earlier = (application && appliedRelease(application.status)?.values) ?? {};
+  const last = (request.restores ?? (application && appliedRelease(application.status)))?.values;
+  // A restore can bring back an application whose last release is older than its data.
+  const earlier = { ...last, ...(last && higherValues(template, await readKeptValues(access), last)) };
   const { all, recorded, warnings } = await resolveValues(access, template, {
     given: request.values,
     earlier,
@@ -71,31 +111,44 @@ export async function releaseTemplate(
     namespace,
     isFirstRelease,
     values: all,
+    recorded,
     passwords,
   });
   const origin = {
     template: template.name,
     values: recorded,
+    ...(request.restores && { restores: request.restores.number }),
     ...(notes && { notes }),
     ...(warnings.length > 0 && { warnings }),
   };
   return releaseDirectly(access, { manifests, origin, wait: request.wait });
 }
 
-/** Throws ApiError Conflict if a rollback would lower a parameter that only grows. A rollback needs no template. */
-export async function requireNotLowered(
-  { client }: AppAccess,
-  { status }: Application,
-  target: Release,
-): Promise<void> {
-  const template = await findTemplate(client, target.template!).catch(
+/**
+ * Rolls back by rendering the template again, if the stored objects of `target` would keep less data. Otherwise, or
+ * without the template, returns false. Throws ApiError Conflict if the rollback would lower a parameter that only grows.
+ */
+export async function rollBackKeepingData(
+  access: AppAccess,
+  application: Application,
+  { target, wait }: { target: Release; wait?: Wait | undefined },
+): Promise<boolean> {
+  const template = await findTemplate(access.client, target.template!).catch(
     undefinedIf('NotFound', 'Forbidden', 'BadRequest'),
   );
-  const values = appliedRelease(status)?.values ?? {};
-  for (const { name, growsOnly } of template?.parameters ?? [])
-    if (growsOnly && isLess(target.values?.[name], values[name]))
+  if (!template) return false;
+  const present = { ...appliedRelease(application.status)?.values, ...(await readKeptValues(access)) };
+  const values = higherValues(template, present, target.values);
+  if (Object.keys(values).length === 0) return false;
+  for (const { name, growsOnly } of template.parameters)
+    if (growsOnly && Object.hasOwn(values, name))
       throw new ApiError(
         'Conflict',
         `parameter ${name} cannot be lowered from ${values[name]}; change the others with 'gantry app sync --set'`,
       );
+  access.onProgress(
+    `keeping ${assignments(values)} for the stored data; rendering the template with the other values of release ${target.number}`,
+  );
+  await releaseTemplate(access, application, { template: template.name, values, wait, restores: target });
+  return true;
 }

@@ -8,7 +8,7 @@ import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { generatedManifest, type Manifest } from '../../apply/manifest.ts';
 import { errorAt } from '../../apply/source-text.ts';
 import { expand, type Scope } from './expressions.ts';
-import { dataLabels, minimumsConfigMap } from './kept-data.ts';
+import { dataLabels, valuesConfigMap } from './kept-data.ts';
 import type { Values } from './parameters.ts';
 import { passwordSecret } from './passwords.ts';
 import type { Template } from './template.ts';
@@ -18,13 +18,15 @@ export interface TemplateInput {
   namespace: string;
   isFirstRelease: boolean;
   values: Values;
+  /** The values that do not follow the defaults of the template. */
+  recorded?: Values;
   passwords: Values;
 }
 
 /** Throws ApiError Invalid if the values fail a check of the template. */
 export function renderTemplate(
   template: Template,
-  { name, namespace, isFirstRelease, values, passwords }: TemplateInput,
+  { name, namespace, isFirstRelease, values, recorded = {}, passwords }: TemplateInput,
 ): { manifests: Manifest[]; notes: string } {
   const { files, place } = template;
   const parameters = Object.fromEntries(
@@ -54,13 +56,11 @@ export function renderTemplate(
       return object ? { ...manifest, object } : [];
     }),
   ];
-  const minimums = template.parameters
-    .filter(({ growsOnly }) => growsOnly)
-    .map((each) => [each.name, values[each.name]]);
-  if (minimums.length > 0)
-    manifests.unshift(
-      generatedManifest(minimumsConfigMap(name, Object.fromEntries(minimums)), place('parameters')),
-    );
+  const kept = template.parameters.filter((each) => Object.hasOwn(recorded, each.name) && !each.initial);
+  if (kept.some((each) => each.immutable || each.growsOnly || each.keepsData)) {
+    const data = Object.fromEntries(kept.map((each) => [each.name, recorded[each.name]!]));
+    manifests.unshift(generatedManifest(valuesConfigMap(name, data), place('parameters')));
+  }
   for (const { object } of manifests) labelData(object, dataLabels(name, template.name));
   return { manifests, notes: String(notes).trim() };
 }

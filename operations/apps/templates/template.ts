@@ -47,6 +47,8 @@ const parameterSchema = objectOf(
     minimum: text,
     immutable: { type: 'boolean' },
     growsOnly: { type: 'boolean' },
+    keepsData: { type: 'boolean' },
+    initial: { type: 'boolean' },
     references: { enum: [...new Set(builtinResources.map(({ kind }) => kind))] },
   },
   ['name', 'description'],
@@ -102,8 +104,9 @@ function parseDefinition(source: string, file: string): TemplateDefinition & Pic
       (!['integer', 'quantity'].includes(type) || valueProblem({ name, description, type }, minimum))
     )
       throw refuse(`${path}.minimum`, "must be of the parameter's type, which must be integer or quantity");
-    if (parameter.growsOnly && !['integer', 'quantity'].includes(type))
-      throw refuse(`${path}.growsOnly`, 'needs the type integer or quantity');
+    for (const flag of ['growsOnly', 'keepsData'] as const)
+      if (parameter[flag] && !['integer', 'quantity'].includes(type))
+        throw refuse(`${path}.${flag}`, 'needs the type integer or quantity');
     const problem = parameter.default && valueProblem(parameter, parameter.default);
     if (problem) throw refuse(`${path}.default`, problem);
   }

@@ -1,6 +1,10 @@
 // @module-tag ci
 /** Tests `gantry app` with templates, on an in-process API server. test/e2e/catalog runs the programs. */
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { catalogNamespace } from '../../../api/kinds/applications/application-names.ts';
 import {
   Application,
@@ -142,6 +146,24 @@ test('a parameter that only grows cannot be lowered', async () => {
   expect(await app('rollback store')).toMatchObject(fails('cannot be lowered from 5'));
 });
 
+const archiveDays = async () =>
+  (await client.get(Job, key('db-archive'))).spec.template.spec.containers[0]!.env![0]!.value;
+
+test('only --set shortens a retention, and a rollback returns to the other values', async () => {
+  await app('create db --template postgresql --set image=pg:1');
+  await app('sync db --set archiveDays=30 --set size=11Gi --set image=pg:2');
+  expect(await line.gantry('undo job/db-archive')).toMatchObject(fails('gantry.dev/retention: 30'));
+  expect(await app('rollback db')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('keeping size=11Gi, archiveDays=30'),
+  });
+  expect([await imageOf(client, 'db-archive'), await archiveDays()]).toEqual(['pg:1', '30']);
+  await app('sync db --set archiveDays=2');
+  expect(await archiveDays()).toBe('2');
+  await app('rollback db');
+  expect(await archiveDays()).toBe('30');
+});
+
 test('a template and other workloads never take over each other', async () => {
   const stdin = JSON.stringify(service('web', 'web:1'));
   await line.gantry('apply -f -', { stdin });
@@ -241,6 +263,22 @@ test('data is deleted only on request, and never by a user of another namespace'
     expect((await client.get(Job, key('store'))).spec.replicas).toBe(5);
     await line.gantry('app delete store --delete-volumes');
     expect(await everything()).toBe(before);
+
+    const file = join(mkdtempSync(join(tmpdir(), 'gantry-templates-')), 'a.backup');
+    onTestFinished(() => rmSync(dirname(file), { recursive: true }));
+    await app('create db --template postgresql --set version=15');
+    await line.gantry(`backup ${file}`);
+    await app('sync db --set archiveDays=30');
+    await line.gantry('app delete db');
+    expect(await app('create db --template postgresql --set version=17')).toMatchObject(
+      fails('cannot change from 15'),
+    );
+    expect((await app('create db --template postgresql')).out).toContain('version=15');
+    expect(await archiveDays()).toBe('30');
+    await line.gantry('app delete db');
+    expect((await line.gantry(`restore ${file} --yes`)).out).toMatch(/skip +Job +default\/db-archive/);
+    await app('sync db');
+    expect(await archiveDays()).toBe('30');
   } finally {
     await runtime.stop({ graceMs: 0 });
   }

@@ -43,7 +43,7 @@ describe('Patroni', needs(program('patroni'), program('pg_lsclusters')), () => {
     expect(await leader()).toBe('db-0');
   });
 
-  it('promotes a replica when the Pod of the primary is deleted, and loses no acknowledged row', async () => {
+  it('promotes a replica when the Pod of the primary is deleted, and loses no acknowledged row in a restore', async () => {
     const sql = await connect('db');
     await sql('create table ledger (id int primary key)');
     const acknowledged: number[] = [];
@@ -59,6 +59,8 @@ describe('Patroni', needs(program('patroni'), program('pg_lsclusters')), () => {
     };
     const untilRowsCommit = (count = acknowledged.length + 10) =>
       eventually('rows commit', () => acknowledged.length >= count);
+    const file = join(cluster.home, 'patroni.backup');
+    await cluster.gantry('backup', file);
     const writer = write();
     try {
       await untilRowsCommit();
@@ -66,6 +68,11 @@ describe('Patroni', needs(program('patroni'), program('pg_lsclusters')), () => {
       await eventually('another member leads', async () => (await leader()) !== 'db-0');
       await untilRowsCommit();
       await untilBothReplicasStream();
+      expect(await cluster.gantry('restore', file, '--yes')).toMatch(
+        /keep +Endpoints +default\/db-sync +Patroni/,
+      );
+      await untilRowsCommit();
+      expect(await leader()).not.toBe('db-0');
     } finally {
       isWriting = false;
       await writer;

@@ -556,8 +556,8 @@ it('a restore keeps the present TTL and history limit where the earlier ones wou
 
   const { exceptions, changes } = (await server.post('/restore', backup)).body;
   expect(exceptions).toMatchObject([
-    { name: 'files', detail: expect.stringContaining('spec.ttlSecondsAfterFinished stays') },
     { name: 'nightly', detail: expect.stringContaining('spec.failedJobsHistoryLimit stays') },
+    { name: 'files', detail: expect.stringContaining('spec.ttlSecondsAfterFinished stays') },
   ]);
   expect(changes).toMatchObject([
     { name: 'nightly' },

@@ -1,0 +1,88 @@
+/** The guards of objects that look like settings, but must match the data that is stored now. */
+import { sameJson } from '../../../lib/json.ts';
+import { valueAt } from '../../meta/field-path.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { dataOfLabel } from '../applications/application-names.ts';
+import { hasWorkingPassword, targetSecretKeys } from '../backups/backup-names.ts';
+import { systemNamespace } from '../names.ts';
+import { BackupTarget, ConfigMap, Endpoints, PersistentVolumeClaim, Secret } from '../resources.ts';
+import { sharedStorage } from '../storage/shared-storage.ts';
+import { type DataGuard, isOf } from './guard.ts';
+
+/**
+ * Annotation on any object, set by users. With "true", a running program records the state of its data in the object, so
+ * no undo, rollback, pruning or restore changes it.
+ */
+const programStateAnnotation = 'gantry.dev/program-state';
+
+/** The annotations in which Patroni says which members may become the primary. */
+const patroniRoles = ['leader', 'member', 'sync_standby', 'quorum', 'scheduled_at'];
+
+/** Returns the program that keeps its state in the object. Patroni's labels are configurable, but its annotations are not. */
+function programOf(object: KubeObject | undefined): string | undefined {
+  const { name = '', labels = {}, annotations = {} } = object?.metadata ?? {};
+  if (annotations[programStateAnnotation] === 'true') return 'a running program';
+  if (!isOf(object, ConfigMap, Endpoints)) return undefined;
+  const has = (key: string): boolean => key in annotations;
+  if (
+    ['acquireTime', 'renewTime'].every(has) ||
+    (name.endsWith('-config') && has('initialize')) ||
+    (/-(leader|sync|failover)$/.test(name) && patroniRoles.some(has))
+  )
+    return 'Patroni';
+  const isFlink = labels['type'] === 'flink-native-kubernetes' && /-(config-map|leader)$/.test(name);
+  return isFlink ? 'Flink' : undefined;
+}
+
+export const programState: DataGuard = {
+  refuse({ now, wanted }, { list }) {
+    // Patroni empties some of its objects, so only the earlier version may show whose they are.
+    const program = now && (programOf(now) ?? programOf(wanted));
+    // Members that have no volumes start empty, and would wait forever for the database that the state describes.
+    if (program === 'Patroni' && !wanted && !list(PersistentVolumeClaim)?.length) return undefined;
+    return program && `${program} records the state of its present data in it`;
+  },
+  // A replica that finds its name in an old lock promotes itself, and the other members then discard newer commits.
+  amend({ now, wanted }) {
+    if (now || !wanted || programOf(wanted) !== 'Patroni') return undefined;
+    const annotations = { ...wanted.metadata.annotations };
+    if (!patroniRoles.some((key) => key in annotations)) return undefined;
+    for (const key of patroniRoles) delete annotations[key];
+    return {
+      object: { ...wanted, metadata: { ...wanted.metadata, annotations } },
+      note: 'it comes back without the names of members, so that Patroni elects a primary by their present data',
+    };
+  },
+};
+
+/** A template's passwords and values last as long as its volumes. Its own rollback may change the values. */
+export const templateData: DataGuard = {
+  refuse({ now, wanted }, { restore }) {
+    const application = isOf(now, ConfigMap, Secret) ? now?.metadata.labels?.[dataOfLabel] : undefined;
+    const isLost = !wanted || restore || (isOf(now, Secret) && !sameJson(now?.['data'], wanted['data']));
+    return application && isLost ? `the data of application ${application} needs it` : undefined;
+  },
+};
+
+export const backupPassword: DataGuard = {
+  refuse({ now, wanted }, { list }) {
+    if (now?.metadata.namespace !== systemNamespace || !isOf(now, Secret)) return undefined;
+    const [present, next] = [now, wanted ?? {}].map((one) =>
+      valueAt(one, `data.${targetSecretKeys.password}`),
+    );
+    if (!present || present === next) return undefined;
+    const target = list(BackupTarget, 'whether backups need the replaced password')?.find(
+      (one) => one.spec.secretName === now.metadata.name && hasWorkingPassword(one),
+    );
+    return target && `its present password opens the backups in backuptarget/${target.metadata.name}`;
+  },
+};
+
+export const sharedStorageSettings: DataGuard = {
+  refuse: ({ now }) =>
+    isOf(now, ConfigMap) &&
+    now?.metadata.namespace === systemNamespace &&
+    now.metadata.name === sharedStorage.name
+      ? "it lists the present monitors of shared storage; use 'gantry storage' to change it"
+      : undefined,
+};
