@@ -1,5 +1,5 @@
 /** Validates label selectors in specs, and label key lists such as `matchLabelKeys`. */
-import type { Cause } from '../meta/api-error.ts';
+import { type Cause, causeIf } from '../meta/api-error.ts';
 import type { LabelSelector } from '../meta/label-selector.ts';
 import { labelValueError, qualifiedNameError } from '../meta/names.ts';
 
@@ -7,22 +7,20 @@ export function validateSelector(selector: LabelSelector | undefined, path: stri
   const { matchLabels = {}, matchExpressions = [] } = selector ?? {};
   return [
     ...Object.entries(matchLabels).flatMap(([key, value]) =>
-      problemAt(`${path}.matchLabels[${key}]`, qualifiedNameError(key) ?? labelValueError(value)),
+      causeIf(`${path}.matchLabels[${key}]`, qualifiedNameError(key) ?? labelValueError(value)),
     ),
     ...matchExpressions.flatMap(({ key, operator, values = [] }, index) => {
       const field = `${path}.matchExpressions[${index}]`;
       const isList = operator === 'In' || operator === 'NotIn';
       return [
-        ...problemAt(`${field}.key`, qualifiedNameError(key)),
-        ...problemAt(
+        ...causeIf(`${field}.key`, qualifiedNameError(key)),
+        ...causeIf(
           `${field}.values`,
-          isList && values.length === 0 ? 'must be specified when operator is In or NotIn' : undefined,
+          isList && values.length === 0 && 'must be specified when operator is In or NotIn',
         ),
-        ...problemAt(
+        ...causeIf(
           `${field}.values`,
-          !isList && values.length > 0
-            ? 'may not be specified when operator is Exists or DoesNotExist'
-            : undefined,
+          !isList && values.length > 0 && 'may not be specified when operator is Exists or DoesNotExist',
         ),
       ];
     }),
@@ -46,7 +44,7 @@ export function labelKeyClashes(
     ...(selector.matchExpressions ?? []).flatMap(({ key, values }) => (values?.length === 1 ? [] : key)),
   ]);
   return keys.flatMap((key, index) =>
-    problemAt(
+    causeIf(
       `${path}[${index}]`,
       qualifiedNameError(key) ??
         (taken.has(key)
@@ -54,8 +52,4 @@ export function labelKeyClashes(
           : undefined),
     ),
   );
-}
-
-function problemAt(field: string, message: string | undefined): Cause[] {
-  return message === undefined ? [] : [{ field, message }];
 }

@@ -2,6 +2,8 @@
 
 import { familyOf, isNetwork } from '../../lib/ip-address.ts';
 import { sortedJson } from '../../lib/json.ts';
+import type { Condition } from '../meta/conditions.ts';
+import type { LabelSelector } from '../meta/label-selector.ts';
 import {
   csiDriverNameError,
   dnsLabelError,
@@ -87,12 +89,6 @@ export function unlessEmpty(rule: Rule): Rule {
   return (text: string, field: string) => text !== '' && validate(text, field);
 }
 
-/** Applies a rule to each item of a list. */
-export function each(rule: Rule): Rule {
-  const validate = rules(rule);
-  return (items: unknown[], field: string) => items.flatMap((item, at) => validate(item, `${field}[${at}]`));
-}
-
 /** Applies a rule to each key of a map. */
 export function keys(rule: Rule): Rule {
   const validate = rules(rule);
@@ -137,29 +133,35 @@ export const wildcardAlone = (items: readonly string[]) =>
   items.length > 1 && items.includes('*') && "if '*' is present, must not specify other values";
 
 /** A reference to an object of any kind. */
-export const typedReference: Rule = { apiGroup: dnsSubdomain, 'kind!': anyName, 'name!': anyName };
+export const typedReference: Rule<Record<'apiGroup' | 'kind' | 'name', string>> = {
+  apiGroup: dnsSubdomain,
+  'kind!': anyName,
+  'name!': anyName,
+};
 
 /** The rules for the conditions of Kubernetes' newer kinds. Its older kinds accept any condition. */
-export const standardConditions: Rule = [
+export const standardConditions: Rule<Condition[]> = [
   unique('type'),
-  each({
-    'type!': qualifiedName,
-    'status!': among('True', 'False', 'Unknown'),
-    observedGeneration: atLeast(0),
-    'lastTransitionTime!': anyValue,
-    'reason!': [maxLength(1024), matching(/^[A-Za-z](?:[\w,:]*\w)?$/, 'a CamelCase word')],
-    message: maxLength(32_768),
-  }),
+  {
+    '[]': {
+      'type!': qualifiedName,
+      'status!': among('True', 'False', 'Unknown'),
+      observedGeneration: atLeast(0),
+      'lastTransitionTime!': anyValue,
+      'reason!': [maxLength(1024), matching(/^[A-Za-z](?:[\w,:]*\w)?$/, 'a CamelCase word')],
+      message: maxLength(32_768),
+    },
+  },
 ];
 
 export const setOperators = ['In', 'NotIn', 'Exists', 'DoesNotExist'];
 
 /** A label selector whose values must be valid label values. */
-export const labelSelector: Rule = [
+export const labelSelector: Rule<LabelSelector> = [
   validateSelector,
   { 'matchExpressions[]': { operator: among(...setOperators), 'values[]': labelValue } },
 ];
-export const labelSelectorCauses = rules(labelSelector);
+export const labelSelectorCauses = rules<LabelSelector>(labelSelector);
 
 export const onePerFamily = (ranges: readonly string[]) =>
   new Set(ranges.map((range) => range.includes(':'))).size < ranges.length &&

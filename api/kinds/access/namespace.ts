@@ -42,7 +42,7 @@ export { namespaceFinalizer };
 /** Annotation on Namespace, set by administrators. Limits the stored size of its objects, such as `2Gi`. */
 export const storageLimitAnnotation = 'gantry.dev/storage-limit';
 
-const specCauses = rules({
+const specCauses = rules<Namespace['spec']>({
   'finalizers[]': (name: string) =>
     qualifiedName(name) ||
     (!name.includes('/') &&

@@ -136,7 +136,7 @@ function accountCauses({ subjects }: Binding): Cause[] {
   );
 }
 
-const memberCauses = rules({
+const memberCauses = rules<Binding>({
   roleRef: { name: anyName },
   'subjects[]': ({ kind, apiGroup = '', name }: Subject) =>
     kind === 'ServiceAccount'

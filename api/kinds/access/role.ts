@@ -56,7 +56,7 @@ export const roleKind = defineKind<Role>({
   },
 });
 
-const aggregationCauses = rules({ 'clusterRoleSelectors[]!': labelSelector });
+const aggregationCauses = rules<ClusterRole['aggregationRule']>({ 'clusterRoleSelectors[]!': labelSelector });
 
 export const clusterRoleKind = defineKind<ClusterRole>({
   ...names.ClusterRole,

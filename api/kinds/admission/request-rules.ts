@@ -11,7 +11,7 @@ import { type CelCompileOptions, compileCel } from '../custom/cel-program.ts';
 import { rules } from '../field-rules.ts';
 import { exactlyOneOf } from '../kubernetes-shapes.ts';
 import { closedObject, labelSelectorShape, list, oneOf, optional, text, withDefault } from '../shapes.ts';
-import { anyName, each, unique } from '../value-rules.ts';
+import { anyName, unique } from '../value-rules.ts';
 
 export const operations = ['*', 'CONNECT', 'CREATE', 'DELETE', 'UPDATE'] as const;
 export type Operation = Exclude<(typeof operations)[number], '*'>;
@@ -91,7 +91,7 @@ const wildcardCauses = (path: string, given: readonly string[] = [], what: strin
       `Invalid value: ${JSON.stringify(given)}: if '*' is present, must not specify other ${what}`,
   );
 
-const resourceNameCauses = rules([unique(), each(anyName)]);
+const resourceNameCauses = rules<string[]>([unique(), { '[]': anyName }]);
 
 export function ruleCauses(all: readonly RequestRule[], path: string): Cause[] {
   return all.flatMap((rule, index) => {

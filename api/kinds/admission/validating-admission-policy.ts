@@ -25,7 +25,6 @@ import {
 import {
   among,
   dnsSubdomain,
-  each,
   letterFirstLabel,
   matching,
   maxItems,
@@ -191,16 +190,16 @@ function apiVersionProblem(apiVersion: string) {
   return letterFirstLabel(version) || (group !== '' && dnsSubdomain(group));
 }
 
-const fieldCauses = rules({
+const fieldCauses = rules<PolicySpec>({
   paramKind: {
     'apiVersion!': apiVersionProblem,
     'kind!': (kind: string) => letterFirstLabel(kind.toLowerCase()),
   },
   'validations[]': { reason: among('Forbidden', 'Invalid', 'RequestEntityTooLarge') },
-  auditAnnotations: [maxItems(20), unique('key'), each({ valueExpression: maxLength(5 * 1024) })],
+  auditAnnotations: [maxItems(20), unique('key'), { '[]': { valueExpression: maxLength(5 * 1024) } }],
 });
 
-const statusCauses = rules({
+const statusCauses = rules<ValidatingAdmissionPolicy['status']>({
   conditions: standardConditions,
   typeChecking: {
     'expressionWarnings[]': {

@@ -11,6 +11,7 @@ import { forbidden, requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { anyValue, type Rule, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
 import { containerResourceName } from '../resource-rules.ts';
 import { anyName, atLeast, dnsLabel, matching, positive } from '../value-rules.ts';
@@ -85,7 +86,9 @@ export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
   },
 });
 
-export const countCauses = rules({ status: { currentReplicas: atLeast(0), desiredReplicas: atLeast(0) } });
+export const countCauses = rules<MessageFields<'HorizontalPodAutoscaler'>>({
+  status: { currentReplicas: atLeast(0), desiredReplicas: atLeast(0) },
+});
 
 const defaultMetric = (): MetricSpec => ({
   type: 'Resource',
@@ -116,12 +119,12 @@ function metricCauses(metric: MetricSpec, path: string): Cause[] {
   ];
 }
 
-const referenceRules: Rule = {
+const referenceRules: Rule<TargetReference> = {
   'kind!': anyName,
   'name!': anyName,
   apiVersion: matching(/^[^/]*(?:\/[^/]*)?$/, 'a group and a version, such as apps/v1'),
 };
-const referenceCauses = rules([
+const referenceCauses = rules<TargetReference>([
   referenceRules,
   ({ apiVersion = '', kind }: TargetReference) => ({
     apiVersion:
@@ -132,7 +135,7 @@ const referenceCauses = rules([
 ]);
 
 /** Requires one of the values that a source can be compared with. Unless `isExclusive`, it may have them all. */
-function targetRules(fields: (keyof MetricTarget)[], { isExclusive = false } = {}): Rule {
+function targetRules(fields: (keyof MetricTarget)[], { isExclusive = false } = {}): Rule<MetricTarget> {
   return [
     { value: positive, averageValue: positive, averageUtilization: atLeast(1) },
     (target: MetricTarget) => {
@@ -143,10 +146,10 @@ function targetRules(fields: (keyof MetricTarget)[], { isExclusive = false } = {
   ];
 }
 
-const metric: Rule = { 'name!': anyName };
+const metric: Rule<MessageFields<'MetricIdentifier'>> = { 'name!': anyName };
 const resourceTarget = targetRules(['averageUtilization', 'averageValue'], { isExclusive: true });
 
-const sourceCauses = rules({
+const sourceCauses = rules<MessageFields<'MetricSpec'>>({
   resource: { 'name!': anyValue, target: resourceTarget },
   containerResource: { 'name!': containerResourceName, 'container!': dnsLabel, target: resourceTarget },
   pods: { metric, target: targetRules(['averageValue']) },

@@ -10,8 +10,9 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden } from '../causes.ts';
 import { anyValue, changedFields, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { cellOrNone, messageKind } from '../stored-only/message-kind.ts';
-import { among, dnsSubdomain, domainWithParts, each, maxLength, unique } from '../value-rules.ts';
+import { among, dnsSubdomain, domainWithParts, maxLength, unique } from '../value-rules.ts';
 
 export type SigningRequest = KubeObject & {
   spec: {
@@ -75,10 +76,10 @@ const pem = (label: string) => (encoded: string) =>
   !Buffer.from(encoded, 'base64').includes(`-----BEGIN ${label}-----`) &&
   `must be a PEM-encoded ${label.toLowerCase()}`;
 
-const specCauses = rules({
+const specCauses = rules<MessageFields<'CertificateSigningRequestSpec'>>({
   'request!': pem('CERTIFICATE REQUEST'),
   'signerName!': [signerNameProblem, maxLength(571)],
-  'usages!': [unique(), each(among(...usages))],
+  'usages!': [unique(), { '[]': among(...usages) }],
   expirationSeconds: (seconds: number) =>
     seconds < minExpirationSeconds && `may not specify a duration less than ${minExpirationSeconds} seconds`,
 });
@@ -86,14 +87,16 @@ const specCauses = rules({
 /** A request keeps these conditions for good, and they are always true. */
 const finalTypes = [...approvalConditionTypes, 'Failed'];
 
-const statusCauses = rules({
+const statusCauses = rules<MessageFields<'CertificateSigningRequestStatus'>>({
   certificate: pem('CERTIFICATE'),
   conditions: [
     unique('type'),
-    each([
-      { 'type!': anyValue },
-      ({ type, status }: Condition) => ({ status: finalTypes.includes(type) && among('True')(status) }),
-    ]),
+    {
+      '[]': [
+        { 'type!': anyValue },
+        ({ type, status }: Condition) => ({ status: finalTypes.includes(type) && among('True')(status) }),
+      ],
+    },
     (conditions: Condition[]) =>
       approvalConditionTypes.every((verdict) => conditions.some(({ type }) => type === verdict)) &&
       'Approved and Denied conditions are mutually exclusive',

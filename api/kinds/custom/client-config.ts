@@ -9,7 +9,7 @@ import { caBundleCauses } from '../causes.ts';
 import { rules } from '../field-rules.ts';
 import { exactText } from '../kubernetes-shapes.ts';
 import { closedObject, optional, text, withDefault } from '../shapes.ts';
-import { dnsSubdomain, each, letterFirstLabel, unique } from '../value-rules.ts';
+import { dnsSubdomain, letterFirstLabel, unique } from '../value-rules.ts';
 
 /** The default port of a webhook's Service. */
 export const servicePort = 443;
@@ -99,4 +99,4 @@ function servicePathError(path = ''): string | undefined {
 }
 
 /** Validates the form of the versions of a review that a webhook accepts. */
-export const reviewVersionCauses = rules([unique(), each(letterFirstLabel)]);
+export const reviewVersionCauses = rules<string[]>([unique(), { '[]': letterFirstLabel }]);

@@ -75,8 +75,12 @@ export type PodDisruptionBudget = Static<typeof podDisruptionBudgetShape>;
 const atMostAll = (amount: number | string) =>
   typeof amount === 'string' && Number.parseInt(amount, 10) > 100 && 'must not be greater than 100%';
 
-const specCauses = rules({ selector: labelSelector, minAvailable: atMostAll, maxUnavailable: atMostAll });
-const statusCauses = rules({ conditions: standardConditions });
+const specCauses = rules<PodDisruptionBudget['spec']>({
+  selector: labelSelector,
+  minAvailable: atMostAll,
+  maxUnavailable: atMostAll,
+});
+const statusCauses = rules<PodDisruptionBudget['status']>({ conditions: standardConditions });
 
 export const podDisruptionBudgetKind = defineKind<PodDisruptionBudget>({
   ...names.PodDisruptionBudget,

@@ -1,6 +1,6 @@
 /** Validates Events. Both API groups check the core/v1 form, and name its fields in errors as Kubernetes does. */
 import type { Cause } from '../../meta/api-error.ts';
-import { anyValue, changedFields, rules } from '../field-rules.ts';
+import { anyValue, changedFields, type Rule, rules } from '../field-rules.ts';
 import { defaultNamespace, systemNamespace } from '../names.ts';
 import { among, atLeast, maxLength, qualifiedName } from '../value-rules.ts';
 
@@ -8,15 +8,17 @@ interface EventFacts {
   metadata: { namespace?: string };
   involvedObject: { namespace?: string };
   eventTime?: string;
-  series?: object;
+  series?: { count?: number; lastObservedTime?: string };
 }
 
+type Report = Record<'reportingInstance' | 'action' | 'reason' | 'message' | 'eventTime' | 'type', string>;
+
 const shortText = maxLength(128);
-const seriesRules = { 'count!': atLeast(2), 'lastObservedTime!': anyValue };
+const seriesRules: Rule<EventFacts['series']> = { 'count!': atLeast(2), 'lastObservedTime!': anyValue };
 
 /** An event with an `eventTime` comes from a client of the newer kind, and must say who reported what. */
 const reportCauses = (reporterField: string) =>
-  rules([
+  rules<Report>([
     { 'reportingInstance!': shortText, 'action!': shortText, 'reason!': shortText, message: maxLength(1024) },
     ({ reportingComponent: name }: { reportingComponent?: string }) => ({
       [reporterField]: name ? qualifiedName(name) : 'Required value',
@@ -38,12 +40,12 @@ export function coreEventCauses(event: EventFacts): Cause[] {
 const deprecated = (value: unknown) =>
   (typeof value === 'object' ? Object.keys(value ?? {}).length > 0 : Boolean(value)) && 'needs to be unset';
 
-const newEventCauses = rules({
+const newEventCauses = rules<Report>({
   'eventTime!': anyValue,
   'type!': among('Normal', 'Warning'),
   ...{ firstTimestamp: deprecated, lastTimestamp: deprecated, count: deprecated, source: deprecated },
 });
-const seriesCauses = rules({ series: seriesRules });
+const seriesCauses = rules<EventFacts>({ series: seriesRules });
 
 const fixedFields =
   `involvedObject related reason message source firstTimestamp lastTimestamp count type eventTime

@@ -158,5 +158,5 @@ function leaderCauses({ leader }: Distributed, { containers: [first] }: Template
   const names = env.map(({ name }) => name);
   // An empty command is valid only with an image.
   const causes = validateContainer(first.image ? { ...own, image: 'any' } : own, path);
-  return [...causes, ...duplicates(names, `${path}.env`, 'name')];
+  return [...causes, ...duplicates(names, (at) => `${path}.env[${at}].name`)];
 }

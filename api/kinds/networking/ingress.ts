@@ -9,6 +9,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { changedFields, type Rule, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { backendsCell, certificateCell, problemsCell } from '../services/ingress-columns.ts';
 import { cellOrNone, messageKind } from '../stored-only/message-kind.ts';
 import {
@@ -104,7 +105,7 @@ function portProblem({ port: { name, number } = {} }: NonNullable<IngressBackend
   return { port: Boolean(name && number) && 'cannot set both port name & port number' };
 }
 
-const backendRules: Rule = [
+const backendRules: Rule<MessageFields<'IngressBackend'>> = [
   backendProblem,
   {
     resource: typedReference,
@@ -112,7 +113,7 @@ const backendRules: Rule = [
   },
 ];
 
-const ingressCauses = rules({
+const ingressCauses = rules<MessageFields<'Ingress'>>({
   'spec!': [
     (spec: NonNullable<Ingress['spec']>) =>
       !spec.defaultBackend && !spec.rules?.length && 'either `defaultBackend` or `rules` must be specified',
@@ -144,11 +145,11 @@ function classAnnotationCauses({ metadata, spec }: Ingress): Cause[] {
   );
 }
 
-const ingressStatusCauses = rules({
+const ingressStatusCauses = rules<MessageFields<'Ingress'>>({
   status: { loadBalancer: { 'ingress[]': { ip: ipAddress, hostname: hostName } } },
 });
 
-const ingressClassCauses = rules({
+const ingressClassCauses = rules<MessageFields<'IngressClass'>>({
   'spec!': {
     'controller!': [maxLength(250), domainPrefixedPath],
     parameters: [

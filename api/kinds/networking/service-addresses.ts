@@ -10,6 +10,7 @@ import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { changedFields, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { messageKind } from '../stored-only/message-kind.ts';
 import { anyName, cidr, dnsSubdomain, onePerFamily } from '../value-rules.ts';
 
@@ -49,7 +50,7 @@ export const serviceRangeKind = messageKind<ServiceRange>(names.ServiceCIDR, {
         ],
 });
 
-const rangeCauses = rules({
+const rangeCauses = rules<MessageFields<'ServiceCIDRSpec'>>({
   'cidrs!': onePerFamily,
   'cidrs[]': (text: string) => {
     const range = networkOf(text);
@@ -57,7 +58,7 @@ const rangeCauses = rules({
   },
 });
 
-const ownerCauses = rules({
+const ownerCauses = rules<MessageFields<'IPAddress'>>({
   'spec!': {
     'parentRef!': { group: dnsSubdomain, 'resource!': anyName, namespace: anyName, 'name!': anyName },
   },

@@ -3,11 +3,23 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import type { ResourceList } from '../../meta/quantity.ts';
 import { changedFields, rules } from '../field-rules.ts';
 import { resourceAmountRules, roundUpToMilli } from '../resource-rules.ts';
-import { atLeast, cidr, each, labelValue, onePerFamily, qualifiedName, unique } from '../value-rules.ts';
+import { atLeast, cidr, labelValue, onePerFamily, qualifiedName, unique } from '../value-rules.ts';
 
 interface NodeFacts {
-  spec: { podCIDR?: string; podCIDRs?: string[]; providerID?: string; configSource?: object };
-  status: { capacity?: ResourceList; allocatable?: ResourceList; config?: object };
+  spec: {
+    podCIDR?: string;
+    podCIDRs?: string[];
+    providerID?: string;
+    configSource?: object;
+    taints?: { key: string; value?: string }[];
+  };
+  status: {
+    capacity?: ResourceList;
+    allocatable?: ResourceList;
+    config?: object;
+    addresses?: object[];
+    nodeInfo?: { swap?: { capacity?: number } };
+  };
 }
 
 export function defaultNode(node: NodeFacts, old?: NodeFacts): void {
@@ -26,12 +38,12 @@ export function defaultNodeStatus({ status }: NodeFacts): void {
   if (status.capacity) status.allocatable ??= { ...status.capacity };
 }
 
-const specCauses = rules({
-  taints: [unique('key', 'effect'), each({ key: qualifiedName, value: labelValue })],
-  podCIDRs: [each(cidr), onePerFamily],
+const specCauses = rules<NodeFacts['spec']>({
+  taints: [unique('key', 'effect'), { '[]': { key: qualifiedName, value: labelValue } }],
+  podCIDRs: [{ '[]': cidr }, onePerFamily],
 });
 
-const swapCauses = rules({ status: { nodeInfo: { swap: { capacity: atLeast(1) } } } });
+const swapCauses = rules<NodeFacts>({ status: { nodeInfo: { swap: { capacity: atLeast(1) } } } });
 
 export function validateNode(node: NodeFacts, old?: NodeFacts): Cause[] {
   const { podCIDR, podCIDRs = podCIDR ? [podCIDR] : [], providerID } = old?.spec ?? {};
@@ -49,7 +61,7 @@ export function validateNode(node: NodeFacts, old?: NodeFacts): Cause[] {
   ];
 }
 
-export const nodeStatusCauses = rules({
+export const nodeStatusCauses = rules<NodeFacts>({
   status: {
     capacity: resourceAmountRules,
     allocatable: resourceAmountRules,

@@ -30,12 +30,13 @@ export type PodContainer = InitContainer & {
 };
 
 /** The spec of a Pod or of a pod template, with the types of the fields that only pods have. */
-export type PodSpec = Omit<TaskSpec, 'containers' | 'initContainers' | 'ephemeralContainers'> & {
+export type PodFields = Omit<TaskSpec, 'containers' | 'initContainers' | 'ephemeralContainers'> & {
   containers: PodContainer[];
   initContainers?: PodContainer[];
   ephemeralContainers?: PodContainer[];
   os?: { name?: string };
   resources?: PodResources;
-  resourceClaims?: { name?: string }[];
-  [field: string]: unknown;
+  resourceClaims?: { name?: string; resourceClaimName?: string; resourceClaimTemplateName?: string }[];
 };
+
+export type PodSpec = PodFields & { [field: string]: unknown };

@@ -3,6 +3,7 @@
  * PersistentVolumes of `cephfs`.
  */
 import type { KubernetesVolumeType } from '../tasks/unsupported-volumes.ts';
+import type { FieldsOf } from './message-fields.ts';
 
 interface LegacyType {
   /** The field number in a Pod's volume. */
@@ -19,7 +20,7 @@ interface LegacyType {
 
 const disk = '2 fsType, 3 partition number?, 4 readOnly flag?';
 
-const legacyTypes: Readonly<Record<KubernetesVolumeType | 'gitRepo', LegacyType>> = {
+const legacyTypes = {
   awsElasticBlockStore: { inline: 4, persistent: 2, fields: `1 volumeID+, ${disk}` },
   azureDisk: {
     inline: 22,
@@ -97,7 +98,11 @@ const legacyTypes: Readonly<Record<KubernetesVolumeType | 'gitRepo', LegacyType>
     persistent: 14,
     fields: '1 volumePath+, 2 fsType, 3 storagePolicyName, 4 storagePolicyID',
   },
-};
+} as const satisfies Record<KubernetesVolumeType | 'gitRepo', LegacyType>;
+
+/** The fields of each source, in a Pod's volume or a PersistentVolume. */
+export type LegacySources = { [Name in keyof typeof legacyTypes]: SourceFields<(typeof legacyTypes)[Name]> };
+type SourceFields<T extends LegacyType> = FieldsOf<T['fields']> & FieldsOf<T['persistentFields']>;
 
 export interface EncodedSource {
   name: string;
@@ -106,13 +111,15 @@ export interface EncodedSource {
   messages: readonly [string, ...string[]];
 }
 
-export const legacyInlineSources: EncodedSource[] = Object.entries(legacyTypes).map(([name, type]) => ({
-  name,
-  field: type.inline,
-  messages: [`${name}VolumeSource: ${type.fields.replace('SECRET', 'LocalObjectReference')}`],
-}));
+export const legacyInlineSources: EncodedSource[] = Object.entries<LegacyType>(legacyTypes).map(
+  ([name, type]) => ({
+    name,
+    field: type.inline,
+    messages: [`${name}VolumeSource: ${type.fields.replace('SECRET', 'LocalObjectReference')}`],
+  }),
+);
 
-export const legacyPersistentSources: EncodedSource[] = Object.entries(legacyTypes).flatMap(
+export const legacyPersistentSources: EncodedSource[] = Object.entries<LegacyType>(legacyTypes).flatMap(
   ([name, type]) => {
     const { persistent: field, fields, persistentFields = '', persistentSecret = 'SecretReference' } = type;
     const message = `${name}PersistentVolumeSource: ${fields.replace('SECRET', persistentSecret)}, ${persistentFields}`;

@@ -26,14 +26,8 @@ import { networkingMessages } from './networking-messages.ts';
 import { type FieldRule, type MessageTable, readMessages, type ScalarType } from './notation.ts';
 import { storageMessages } from './storage-messages.ts';
 
-export const kindMessages = [
-  networkingMessages,
-  storageMessages,
-  devicesMessages,
-  flowControlMessages,
-  certificatesMessages,
-  limitsMessages,
-].join('\n');
+export const kindMessages =
+  `${networkingMessages}${storageMessages}${devicesMessages}${flowControlMessages}${certificatesMessages}${limitsMessages}` as const;
 
 const table = readMessages(kindMessages);
 

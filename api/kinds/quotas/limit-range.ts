@@ -125,6 +125,6 @@ function typeProblems({ type, min, max, ...item }: LimitRangeItem) {
   };
 }
 
-const rangeCauses = rules({
+const rangeCauses = rules<LimitRange>({
   spec: { limits: unique('type'), 'limits[]': [typeProblems, resourceProblems, orderCauses] },
 });

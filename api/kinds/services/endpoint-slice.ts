@@ -30,7 +30,6 @@ import {
   dnsLabel,
   dnsSubdomain,
   domainWithParts,
-  each,
   labelValue,
   maxItems,
   qualifiedName,
@@ -146,10 +145,10 @@ function shownAddresses(endpoints: readonly Endpoint[]): string {
   return addresses.slice(0, 3).join(',') + more || '<unset>';
 }
 
-const hintRules = (name: Rule): Rule => [maxItems(8), unique('name'), each({ name })];
+const hintRules = (name: Rule): Rule<{ name: string }[]> => [maxItems(8), unique('name'), { '[]': { name } }];
 
 const sliceCauses = (address: Rule) =>
-  rules({
+  rules<EndpointSlice>({
     'endpoints[]': {
       'addresses[]': address,
       hostname: dnsLabel,

@@ -8,6 +8,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn, textColumn } from '../define-kind.ts';
 import { type Rule, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { kindShape } from '../protobuf/message-schema.ts';
 import { dnsLabel, dnsSubdomain, ipAddress, portNumber, qualifiedName } from '../value-rules.ts';
 import { namedPorts } from './service-rules.ts';
@@ -31,9 +32,13 @@ export type Endpoints = KubeObject & {
   subsets?: EndpointSubset[];
 };
 
-const addressRules: Rule = { 'ip!': ipAddress, hostname: dnsLabel, nodeName: dnsSubdomain };
+const addressRules: Rule<MessageFields<'EndpointAddress'>> = {
+  'ip!': ipAddress,
+  hostname: dnsLabel,
+  nodeName: dnsSubdomain,
+};
 
-const endpointsCauses = rules({
+const endpointsCauses = rules<MessageFields<'Endpoints'>>({
   'subsets[]': [
     ({ addresses, notReadyAddresses }: EndpointSubset) =>
       !addresses?.length &&

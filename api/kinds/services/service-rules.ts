@@ -30,7 +30,7 @@ export const namedPorts = (ports: readonly { name?: string }[]) =>
     ports.map(({ name }, index) => [`[${index}].name`, ports.length > 1 && !name && 'Required value']),
   );
 
-const specCauses = rules([
+const specCauses = rules<Spec>([
   {
     ports: [namedPorts, unique('name'), unique('port', 'protocol')],
     'ports[]': { name: dnsLabel, targetPort: portNumberOrName, appProtocol: qualifiedName },
@@ -123,7 +123,7 @@ function addressCauses({ clusterIP, clusterIPs }: Spec, old?: Service): Cause[] 
   ];
 }
 
-const ingressCauses = rules({
+const ingressCauses = rules<Service['status']['loadBalancer']>({
   'ingress[]': [
     { ip: ipAddress, hostname: hostName, ipMode: among('VIP', 'Proxy') },
     ({ ip, ipMode }: { ip?: string; ipMode?: string }) => ({

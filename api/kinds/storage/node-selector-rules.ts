@@ -1,6 +1,7 @@
 /** Validates the node selector of a PersistentVolume or of a device, which says from which nodes it is accessible. */
 
 import type { Rule } from '../field-rules.ts';
+import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
 import { among, dnsSubdomain, labelValue, qualifiedName, setOperators } from '../value-rules.ts';
 
 function valuesProblem({ operator, values = [] }: { operator: string; values?: string[] }): string | false {
@@ -10,7 +11,7 @@ function valuesProblem({ operator, values = [] }: { operator: string; values?: s
   return values.length !== 1 && `Required value: the operator ${operator} takes exactly one value`;
 }
 
-export const nodeSelectorRules: Rule = {
+export const nodeSelectorRules: Rule<{ nodeSelectorTerms: NodeSelectorTerm[] }> = {
   'nodeSelectorTerms[]!': {
     'matchExpressions[]': [
       { key: qualifiedName, operator: among(...setOperators, 'Gt', 'Lt'), 'values[]': labelValue },

@@ -176,7 +176,7 @@ export const accessModesRule = (modes: readonly AccessMode[]) =>
   modes.some((mode) => mode !== 'ReadWriteOncePod') &&
   'Forbidden: may not use ReadWriteOncePod with other access modes';
 
-const specCauses = rules({
+const specCauses = rules<PersistentVolumeClaim['spec']>({
   accessModes: accessModesRule,
   selector: labelSelector,
   storageClassName: unlessEmpty(dnsSubdomain),
@@ -185,7 +185,7 @@ const specCauses = rules({
 
 const resizedName = (name: string) => (name.includes('/') ? qualifiedName(name) : among('storage')(name));
 
-const statusCauses = rules({
+const statusCauses = rules<PersistentVolumeClaim['status']>({
   'capacity{}': notNegative,
   allocatedResources: keys(resizedName),
   'allocatedResources{}': notNegative,

@@ -11,6 +11,7 @@ import { ageColumn, defineKind, nameColumn, textColumn, wideOnly } from '../defi
 import { rules } from '../field-rules.ts';
 import { exactText, usuallyOneOf } from '../kubernetes-shapes.ts';
 import { names } from '../names.ts';
+import { defaultLegacySource, legacySourceCauses } from '../protobuf/legacy-volume-rules.ts';
 import { legacySourceShape } from '../protobuf/legacy-volume-shapes.ts';
 import { roundUpToMilli } from '../resource-rules.ts';
 import {
@@ -28,7 +29,6 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { accessModesShape, storageCauses, volumeModeShape } from '../tasks/claim-spec.ts';
-import { defaultLegacySource, legacySourceRules } from '../tasks/legacy-volume-rules.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { type KubernetesVolumeType, unsupportedPersistentTypes } from '../tasks/unsupported-volumes.ts';
 import { schemaParts } from '../tasks/volume-types/schema-parts.ts';
@@ -192,8 +192,8 @@ function claimCell({ spec: { claimRef } }: PersistentVolume): string {
 
 type Spec = PersistentVolume['spec'];
 
-const specCauses = rules([
-  legacySourceRules('persistent'),
+const specCauses = rules<Spec>([
+  legacySourceCauses('persistent'),
   {
     accessModes: accessModesRule,
     capacity: keys(among('storage')),

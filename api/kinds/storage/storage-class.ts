@@ -18,7 +18,7 @@ import {
   unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
-import { among, each, keys, maxItems, maxLength, qualifiedName, unique } from '../value-rules.ts';
+import { among, keys, maxItems, maxLength, qualifiedName, unique } from '../value-rules.ts';
 import { directoryClassCauses, directoryProvisioner } from './directory-volume.ts';
 import { reclaimPolicyShape } from './persistent-volume.ts';
 import { defaultClassAnnotation, localProvisioner } from './volume-names.ts';
@@ -83,13 +83,15 @@ export const parameterRules: Rule = [
   (parameters: object) => maxLength(256 * 1024)(Object.entries(parameters).flat().join('')),
 ];
 
-const classCauses = rules({
+const classCauses = rules<StorageClass>({
   provisioner: provisionerName,
   parameters: parameterRules,
   reclaimPolicy: among('Delete', 'Retain'),
   allowedTopologies: [
     unique(),
-    each({ 'matchLabelExpressions!': [unique('key'), each({ key: qualifiedName, values: unique() })] }),
+    {
+      '[]': { 'matchLabelExpressions!': [unique('key'), { '[]': { key: qualifiedName, values: unique() } }] },
+    },
   ],
 });
 

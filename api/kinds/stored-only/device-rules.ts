@@ -4,6 +4,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { isJsonObject } from '../../../lib/json.ts';
 import { compileCel } from '../custom/cel-program.ts';
 import { anyValue, type Rule, rules } from '../field-rules.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { nodeSelectorRules } from '../storage/node-selector-rules.ts';
 import {
   among,
@@ -12,7 +13,6 @@ import {
   csiDriverName,
   dnsLabel,
   dnsSubdomain,
-  each,
   exactlyOne,
   keys,
   labels,
@@ -80,11 +80,13 @@ function expressionProblem(expression: string): string | undefined {
 const maxEntries = maxItems(32);
 const maxDataBytes = 10 * 1024;
 const data = (value: object) => maxLength(maxDataBytes)(JSON.stringify(value));
-const selectors: Rule = [
+const selectors: Rule<MessageFields<'DeviceSelector'>[]> = [
   maxEntries,
-  each({
-    'cel!': { 'expression!': (text: string) => maxLength(maxDataBytes)(text) || expressionProblem(text) },
-  }),
+  {
+    '[]': {
+      'cel!': { 'expression!': (text: string) => maxLength(maxDataBytes)(text) || expressionProblem(text) },
+    },
+  },
 ];
 const configuration = { 'opaque!': { 'driver!': csiDriverName, 'parameters!': data } };
 const poolName: Rule = [maxLength(253), (name: string) => name.split('/').map(dnsSubdomain).find(Boolean)];
@@ -104,15 +106,17 @@ function fullAttributeName(name = '') {
   return name.includes('/') ? attributeName(name) : 'must include a domain';
 }
 
-const tolerations: Rule = each([
-  { key: qualifiedName, operator: among('Equal', 'Exists'), effect: among('NoExecute', 'NoSchedule') },
-  ({ operator, value = '' }: { operator: string; value?: string }) => ({
-    value:
-      operator === 'Exists' ? value !== '' && 'must be empty for the operator Exists' : labelValue(value),
-  }),
-]);
+const tolerations: Rule<MessageFields<'DeviceToleration'>[]> = {
+  '[]': [
+    { key: qualifiedName, operator: among('Equal', 'Exists'), effect: among('NoExecute', 'NoSchedule') },
+    ({ operator, value = '' }: { operator: string; value?: string }) => ({
+      value:
+        operator === 'Exists' ? value !== '' && 'must be empty for the operator Exists' : labelValue(value),
+    }),
+  ],
+};
 
-const requestRules: Rule = [
+const requestRules: Rule<MessageFields<'ExactDeviceRequest'>> = [
   { 'deviceClassName!': dnsSubdomain, selectors, tolerations },
   ({ allocationMode, count = 0 }: Request) => ({
     count:
@@ -149,7 +153,7 @@ function unknownRequests(spec: ClaimSpec) {
 
 const requestNames: Rule = [maxEntries, unique()];
 
-const claimSpecRules: Rule = [
+const claimSpecRules: Rule<MessageFields<'ResourceClaimSpec'>> = [
   {
     devices: {
       requests: [maxEntries, unique('name')],
@@ -159,7 +163,7 @@ const claimSpecRules: Rule = [
         {
           'name!': dnsLabel,
           exactly: requestRules,
-          firstAvailable: [maxItems(8), unique('name'), each([{ 'name!': dnsLabel }, requestRules])],
+          firstAvailable: [maxItems(8), unique('name'), { '[]': [{ 'name!': dnsLabel }, requestRules] }],
         },
       ],
       constraints: maxEntries,
@@ -170,13 +174,13 @@ const claimSpecRules: Rule = [
             ? { distinctAttribute: fullAttributeName(distinctAttribute) }
             : { matchAttribute: fullAttributeName(matchAttribute) },
       ],
-      config: [maxEntries, each({ requests: requestNames, ...configuration })],
+      config: [maxEntries, { '[]': { requests: requestNames, ...configuration } }],
     },
   },
   unknownRequests,
 ];
 
-export const resourceClaimCauses = rules({ spec: claimSpecRules });
+export const resourceClaimCauses = rules<MessageFields<'ResourceClaim'>>({ spec: claimSpecRules });
 
 const otherMetadata = ({ labels: _labels, annotations: _annotations, ...others }: Record<string, unknown>) =>
   Object.fromEntries(
@@ -186,7 +190,7 @@ const otherMetadata = ({ labels: _labels, annotations: _annotations, ...others }
     ]),
   );
 
-export const claimTemplateCauses = rules({
+export const claimTemplateCauses = rules<MessageFields<'ResourceClaimTemplate'>>({
   spec: {
     metadata: [
       { labels, annotations: keys((key: string) => qualifiedName(key.toLowerCase())) },
@@ -196,14 +200,16 @@ export const claimTemplateCauses = rules({
   },
 });
 
-export const deviceClassCauses = rules({ spec: { selectors, config: [maxEntries, each(configuration)] } });
+export const deviceClassCauses = rules<MessageFields<'DeviceClass'>>({
+  spec: { selectors, config: [maxEntries, { '[]': configuration }] },
+});
 
 const version = matching(
   /^(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)(?:-[\dA-Za-z.-]+)?(?:\+[\dA-Za-z.-]+)?$/,
   'a semantic version such as 1.2.3',
 );
 
-export const resourceSliceCauses = rules({
+export const resourceSliceCauses = rules<MessageFields<'ResourceSlice'>>({
   spec: [
     exactlyOne('nodeName', 'nodeSelector', 'allNodes'),
     {
@@ -266,7 +272,7 @@ function unknownAllocatedRequests({ spec, status }: { spec: ClaimSpec; status: C
   return Object.fromEntries(unknown.map(([field]) => [`status.allocation.devices.${field}`, unknownRequest]));
 }
 
-export const claimStatusCauses = rules([
+export const claimStatusCauses = rules<MessageFields<'ResourceClaim'>>([
   unknownAllocatedRequests,
   {
     status: [
@@ -275,14 +281,17 @@ export const claimStatusCauses = rules([
         allocation: {
           nodeSelector: nodeSelectorRules,
           devices: {
-            results: [maxEntries, each({ 'request!': anyValue, ...deviceIdentity })],
-            config: [maxItems(64), each({ 'source!': among('FromClaim', 'FromClass'), ...configuration })],
+            results: [maxEntries, { '[]': { 'request!': anyValue, ...deviceIdentity } }],
+            config: [
+              maxItems(64),
+              { '[]': { 'source!': among('FromClaim', 'FromClass'), ...configuration } },
+            ],
           },
         },
         reservedFor: [
           maxItems(256),
           unique('uid'),
-          each({ 'resource!': anyValue, 'name!': anyValue, 'uid!': anyValue }),
+          { '[]': { 'resource!': anyValue, 'name!': anyValue, 'uid!': anyValue } },
         ],
         devices: unique('driver', 'pool', 'device'),
         'devices[]': {
@@ -292,7 +301,7 @@ export const claimStatusCauses = rules([
           networkData: {
             interfaceName: maxLength(256),
             hardwareAddress: maxLength(128),
-            ips: [maxItems(16), unique(), each(cidr)],
+            ips: [maxItems(16), unique(), { '[]': cidr }],
           },
         },
       },

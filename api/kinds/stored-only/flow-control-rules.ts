@@ -1,12 +1,12 @@
 /** The defaults and validation of FlowSchemas and PriorityLevelConfigurations. */
 import { anyValue, type Rule, rules } from '../field-rules.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import {
   among,
   atLeast,
   between,
   dnsLabel,
   dnsSubdomain,
-  each,
   matching,
   unique,
   wildcardAlone,
@@ -37,11 +37,11 @@ const verbs = [
   'watch',
   'proxy',
 ];
-const verbRules: Rule = [wildcardAlone, each(among(...verbs))];
+const verbRules: Rule<string[]> = [wildcardAlone, { '[]': among(...verbs) }];
 const orWildcard = (check: (name: string) => string | undefined) => (name: string) =>
   name !== '*' && check(name);
 
-const subjectRules: Rule = [
+const subjectRules: Rule<MessageFields<'FlowSubject'>> = [
   {
     kind: among('Group', 'ServiceAccount', 'User'),
     user: { 'name!': anyValue },
@@ -51,12 +51,12 @@ const subjectRules: Rule = [
   union('kind', { Group: 'group', ServiceAccount: 'serviceAccount', User: 'user' }),
 ];
 
-const resourceRules: Rule = [
+const resourceRules: Rule<MessageFields<'ResourcePolicyRule'>> = [
   {
     'verbs!': verbRules,
     'apiGroups!': wildcardAlone,
     'resources!': wildcardAlone,
-    namespaces: [wildcardAlone, each(orWildcard(dnsLabel))],
+    namespaces: [wildcardAlone, { '[]': orWildcard(dnsLabel) }],
   },
   ({ namespaces, clusterScope }: { namespaces?: string[]; clusterScope?: boolean }) => ({
     namespaces: !namespaces?.length && !clusterScope && 'Required value: unless clusterScope is true',
@@ -65,7 +65,7 @@ const resourceRules: Rule = [
 
 const urlPattern = matching(/^(?!.*\/\/)(?:\*|\/[^ *]*|\/(?:[^ *]*\/)?\*)$/, 'a path, which may end with /*');
 
-export const flowSchemaCauses = rules([
+export const flowSchemaCauses = rules<MessageFields<'FlowSchema'>>([
   {
     spec: {
       matchingPrecedence: between(1, 10_000),
@@ -77,7 +77,7 @@ export const flowSchemaCauses = rules([
           'resourceRules[]': resourceRules,
           'nonResourceRules[]': {
             'verbs!': verbRules,
-            'nonResourceURLs!': [wildcardAlone, each(urlPattern)],
+            'nonResourceURLs!': [wildcardAlone, { '[]': urlPattern }],
           },
         },
         (rule: Record<string, unknown[] | undefined>) =>
@@ -104,7 +104,7 @@ export interface Queuing {
 /** A flow's queues are chosen with the bits of one hash. */
 const maxHashBits = 60;
 
-const queuingRules: Rule = [
+const queuingRules: Rule<MessageFields<'QueuingConfiguration'>> = [
   { queues: between(1, 10_000_000), handSize: atLeast(1), queueLengthLimit: atLeast(1) },
   ({ queues, handSize }: Queuing) => ({
     handSize:
@@ -114,9 +114,11 @@ const queuingRules: Rule = [
   }),
 ];
 
-const shareRules = { nominalConcurrencyShares: atLeast(0), lendablePercent: between(0, 100) };
+const shareRules = { nominalConcurrencyShares: atLeast(0), lendablePercent: between(0, 100) } satisfies Rule<
+  MessageFields<'ExemptPriorityLevelConfiguration'>
+>;
 
-export const priorityLevelCauses = rules([
+export const priorityLevelCauses = rules<MessageFields<'PriorityLevelConfiguration'>>([
   {
     spec: {
       exempt: shareRules,
@@ -142,6 +144,6 @@ export const priorityLevelCauses = rules([
   }),
 ]);
 
-export const flowStatusCauses = rules({
-  status: { conditions: [unique('type'), each({ 'type!': anyValue })] },
+export const flowStatusCauses = rules<MessageFields<'FlowSchema'>>({
+  status: { conditions: [unique('type'), { '[]': { 'type!': anyValue } }] },
 });

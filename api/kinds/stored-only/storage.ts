@@ -8,7 +8,9 @@ import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { anyValue, changedFields, type Rule, rules } from '../field-rules.ts';
 import { names } from '../names.ts';
+import type { MessageFields } from '../protobuf/message-fields.ts';
 import { driverSettings } from '../storage/csi-volumes.ts';
+import type { PersistentVolume } from '../storage/persistent-volume.ts';
 import { sharedProvisioner } from '../storage/shared-storage.ts';
 import { parameterRules, provisionerName } from '../storage/storage-class.ts';
 import {
@@ -17,7 +19,6 @@ import {
   between,
   csiDriverName,
   dnsSubdomain,
-  each,
   exactlyOne,
   labelSelector,
   maxLength,
@@ -39,13 +40,13 @@ export interface CsiNode extends KubeObject {
   spec: { drivers: CsiNodeDriver[] };
 }
 
-const csiNodeCauses = rules({
+const csiNodeCauses = rules<MessageFields<'CSINode'>>({
   spec: {
     drivers: unique('name'),
     'drivers[]': {
       'name!': csiDriverName,
       'nodeID!': maxLength(256),
-      topologyKeys: [unique(), each(qualifiedName)],
+      topologyKeys: [unique(), { '[]': qualifiedName }],
       allocatable: { count: atLeast(0) },
     },
   },
@@ -92,11 +93,11 @@ const unsupportedDriverFields = {
   nodeAllocatableUpdatePeriodSeconds: 'nodes read the volume limit only when the driver registers',
 };
 
-const csiDriverCauses = rules({
+const csiDriverCauses = rules<MessageFields<'CSIDriver'>>({
   spec: {
     'volumeLifecycleModes[]': among('Persistent', 'Ephemeral'),
     nodeAllocatableUpdatePeriodSeconds: atLeast(10),
-    tokenRequests: [unique('audience'), each({ expirationSeconds: between(600, 2 ** 32) })],
+    tokenRequests: [unique('audience'), { '[]': { expirationSeconds: between(600, 2 ** 32) } }],
   },
 });
 
@@ -158,15 +159,18 @@ export interface VolumeAttachment extends KubeObject {
 
 const notInline = () => 'Forbidden: may not be specified for an inline volume';
 
-const inlineVolumeRules: Rule = {
+const inlineVolumeRules: Rule<PersistentVolume['spec']> = {
   'accessModes!': anyValue,
   'csi!': { 'driver!': csiDriverName, 'volumeHandle!': anyValue },
   persistentVolumeReclaimPolicy: among('Retain'),
   volumeMode: among('Filesystem'),
-  ...{ capacity: notInline, claimRef: notInline, nodeAffinity: notInline, storageClassName: notInline },
+  capacity: notInline,
+  claimRef: notInline,
+  nodeAffinity: notInline,
+  storageClassName: notInline,
 };
 
-const attachmentCauses = rules({
+const attachmentCauses = rules<MessageFields<'VolumeAttachment'>>({
   spec: {
     // Gantry's shared storage attaches its volumes without a CSI driver.
     'attacher!': (name: unknown) => (name === sharedProvisioner ? undefined : csiDriverName(name)),
@@ -181,8 +185,10 @@ const attachmentCauses = rules({
   },
 });
 
-const errorRules: Rule = { message: maxLength(256 * 1024) };
-const attachmentStatusCauses = rules({ status: { attachError: errorRules, detachError: errorRules } });
+const errorRules: Rule<MessageFields<'VolumeError'>> = { message: maxLength(256 * 1024) };
+const attachmentStatusCauses = rules<MessageFields<'VolumeAttachment'>>({
+  status: { attachError: errorRules, detachError: errorRules },
+});
 
 export const volumeAttachmentKind = messageKind<VolumeAttachment>(names.VolumeAttachment, {
   description: 'A VolumeAttachment requests that a driver attach a volume to a node.',
@@ -207,7 +213,7 @@ export interface CsiStorageCapacity extends KubeObject {
   maximumVolumeSize?: string;
 }
 
-const capacityCauses = rules({
+const capacityCauses = rules<MessageFields<'CSIStorageCapacity'>>({
   nodeTopology: labelSelector,
   'storageClassName!': dnsSubdomain,
   capacity: notNegative,
@@ -221,7 +227,7 @@ export const csiStorageCapacityKind = messageKind<CsiStorageCapacity>(names.CSIS
   ],
 });
 
-const attributesCauses = rules({
+const attributesCauses = rules<MessageFields<'VolumeAttributesClass'>>({
   'driverName!': provisionerName,
   'parameters!': [
     parameterRules,

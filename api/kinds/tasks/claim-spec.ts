@@ -101,3 +101,5 @@ export function storageCauses(storage: string | undefined, field: string): Cause
   if (storage === undefined) return [requiredValue(field)];
   return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }
+
+export type ClaimSpec = Static<typeof claimSpecShape>;

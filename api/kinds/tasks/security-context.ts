@@ -3,7 +3,7 @@
  * in Kubernetes.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
+import type { Message, Messages, Rule } from '../field-rules.ts';
 import { choice, closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { allCapabilities, capabilityName, capabilityNames } from './capabilities-and-signals.ts';
 
@@ -121,40 +121,35 @@ export type TaskSecurity = Static<typeof taskSecurityShape>;
 export type ContainerSecurityContext = Static<typeof containerSecurityShape>;
 export type SeccompChoice = Static<typeof seccompShape>;
 
-export function validateTaskSecurity({ seccompProfile }: TaskSecurity, path: string): Cause[] {
-  return validateSeccomp(seccompProfile, `${path}.seccompProfile`);
-}
+export const localhostProfileRule = ({ type, localhostProfile: name }: SeccompChoice): Messages => ({
+  localhostProfile:
+    type === 'Localhost'
+      ? name === undefined && 'Required value: must be set when type is Localhost'
+      : name !== undefined && 'may only be set when type is Localhost',
+});
 
-export function validateContainerSecurity(security: ContainerSecurityContext, path: string): Cause[] {
-  const { capabilities = {}, privileged, allowPrivilegeEscalation } = security;
-  const causes = validateSeccomp(security.seccompProfile, `${path}.seccompProfile`);
-  const added = (capabilities.add ?? []).map(capabilityName);
-  for (const [index, name] of added.entries())
-    if (name !== allCapabilities && !capabilityNames.includes(name))
-      causes.push({
-        field: `${path}.capabilities.add[${index}]`,
-        message: `${JSON.stringify(capabilities.add?.[index])} is not a valid Linux capability; expected a name such as NET_ADMIN`,
-      });
-  const addsAdmin = added.some((name) => ['SYS_ADMIN', allCapabilities].includes(name));
-  if (allowPrivilegeEscalation === false && (privileged || addsAdmin))
-    causes.push({
-      field: `${path}.allowPrivilegeEscalation`,
-      message: 'cannot be false for a container that is privileged or has CAP_SYS_ADMIN',
-    });
-  return causes;
-}
+/** `grantsAdmin` tests an added capability. Kubernetes recognizes only one spelling of CAP_SYS_ADMIN. */
+export const escalationRule =
+  (grantsAdmin: (added: string) => boolean) =>
+  ({ privileged, allowPrivilegeEscalation, capabilities }: ContainerSecurityContext): Messages => ({
+    allowPrivilegeEscalation:
+      allowPrivilegeEscalation === false &&
+      (privileged || capabilities?.add?.some(grantsAdmin)) &&
+      'cannot be false for a container that is privileged or has CAP_SYS_ADMIN',
+  });
 
-function validateSeccomp(profile: SeccompChoice | undefined, path: string): Cause[] {
-  if (!profile) return [];
-  const { type, localhostProfile } = profile;
-  const field = `${path}.localhostProfile`;
-  if (type !== 'Localhost')
-    return localhostProfile === undefined
-      ? []
-      : [{ field, message: 'may only be set when type is Localhost' }];
-  if (localhostProfile === undefined)
-    return [{ field, message: 'must be set when type is Localhost', reason: 'FieldValueRequired' }];
-  return /^\/|(^|\/)\.\.(\/|$)|\0/.test(localhostProfile)
-    ? [{ field, message: "must be a relative path and must not contain '..'" }]
-    : [];
-}
+const profilePath = (path: string): Message =>
+  /^\/|(^|\/)\.\.(\/|$)|\0/.test(path) && "must be a relative path and must not contain '..'";
+
+const knownCapability = (name: string): Message =>
+  ![allCapabilities, ...capabilityNames].includes(capabilityName(name)) &&
+  `${JSON.stringify(name)} is not a valid Linux capability; expected a name such as NET_ADMIN`;
+
+export const seccompRules: Rule<TaskSecurity> = {
+  seccompProfile: [localhostProfileRule, { localhostProfile: profilePath }],
+};
+
+export const privilegeRules: Rule<ContainerSecurityContext> = [
+  { capabilities: { 'add[]': knownCapability } },
+  escalationRule((added) => ['SYS_ADMIN', allCapabilities].includes(capabilityName(added))),
+];

@@ -4,8 +4,7 @@
  * template.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
-import { dnsLabelError, qualifiedNameError } from '../../meta/names.ts';
+import type { Rule } from '../field-rules.ts';
 import { labelKeyClashes, validateSelector } from '../selector-rules.ts';
 import {
   atomicObject,
@@ -18,6 +17,7 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
+import { dnsLabel, qualifiedName } from '../value-rules.ts';
 
 const nodeSelectorTermShape = closedObject(
   {
@@ -164,45 +164,18 @@ export type Affinity = Static<typeof affinityShape>;
 export type AffinityTerm = Static<typeof affinityTermShape>;
 type TaskAffinity = Static<typeof taskAffinityShape>;
 
-export function validateAffinity(affinity: Affinity | undefined, path: string): Cause[] {
-  const { podAffinity, podAntiAffinity } = affinity ?? {};
-  return [
-    ...validateTaskAffinity(podAffinity, `${path}.podAffinity`),
-    ...validateTaskAffinity(podAntiAffinity, `${path}.podAntiAffinity`),
-  ];
-}
+/** Applies a rule to the required and the preferred terms. */
+export const affinityTermRules = (term: Rule<AffinityTerm>): Rule<TaskAffinity> => ({
+  'requiredDuringSchedulingIgnoredDuringExecution[]': term,
+  'preferredDuringSchedulingIgnoredDuringExecution[]': { podAffinityTerm: term },
+});
 
-function validateTaskAffinity(affinity: TaskAffinity | undefined, path: string): Cause[] {
-  const required = affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
-  const preferred = affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? [];
-  return [
-    ...required.flatMap((term, index) =>
-      validateTerm(term, `${path}.requiredDuringSchedulingIgnoredDuringExecution[${index}]`),
-    ),
-    ...preferred.flatMap(({ podAffinityTerm }, index) =>
-      validateTerm(
-        podAffinityTerm,
-        `${path}.preferredDuringSchedulingIgnoredDuringExecution[${index}].podAffinityTerm`,
-      ),
-    ),
-  ];
-}
-
-function validateTerm(term: AffinityTerm, path: string): Cause[] {
-  const { topologyKey, labelSelector, namespaceSelector, namespaces = [] } = term;
-  const { matchLabelKeys = [], mismatchLabelKeys = [] } = term;
-  const problem = qualifiedNameError(topologyKey);
-  const causes: Cause[] = problem ? [{ field: `${path}.topologyKey`, message: problem }] : [];
-  for (const [index, namespace] of namespaces.entries()) {
-    const wrong = dnsLabelError(namespace);
-    if (wrong) causes.push({ field: `${path}.namespaces[${index}]`, message: wrong });
-  }
-  return [
-    ...causes,
-    ...validateSelector(labelSelector, `${path}.labelSelector`),
-    ...validateSelector(namespaceSelector, `${path}.namespaceSelector`),
+export const taskAffinityRules: Rule<TaskAffinity> = affinityTermRules([
+  { topologyKey: qualifiedName, 'namespaces[]': dnsLabel },
+  { labelSelector: validateSelector, namespaceSelector: validateSelector },
+  ({ labelSelector, matchLabelKeys = [], mismatchLabelKeys = [] }: AffinityTerm, path: string) => [
     ...labelKeyClashes(matchLabelKeys, labelSelector, `${path}.matchLabelKeys`),
     // The selector may use these keys, for example to require that the other tasks have the label at all.
     ...labelKeyClashes(mismatchLabelKeys, labelSelector && {}, `${path}.mismatchLabelKeys`),
-  ];
-}
+  ],
+]);

@@ -1,11 +1,12 @@
 /**
  * Schema and validation for one container of a task. Used for both regular containers and init containers.
  */
+import { isIP } from 'node:net';
 import Type, { type Static } from 'typebox';
-import { isIpAddress } from '../../../lib/ip-address.ts';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { dnsLabelError, environmentNameError, isPlainPath, qualifiedNameError } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
+import { rules } from '../field-rules.ts';
 import {
   closedObject,
   count,
@@ -19,9 +20,10 @@ import {
   unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
-import { containerSecurityShape, validateContainerSecurity } from './security-context.ts';
-import { envFromShape, envShape } from './task-environment.ts';
-import { lifecycleField, probeFields, probeKinds, validateProbes } from './task-probes.ts';
+import { dnsLabel, matching, notNegative, wholeAmount } from '../value-rules.ts';
+import { containerSecurityShape, privilegeRules, seccompRules } from './security-context.ts';
+import { type EnvVariable, envFromShape, envShape } from './task-environment.ts';
+import { lifecycleField, probeFields, probeKinds, supervisionRules } from './task-probes.ts';
 import { volumeMountShape } from './task-volume-mounts.ts';
 
 const portShape = closedObject(
@@ -172,76 +174,47 @@ export type InitContainer = Static<typeof initContainerShape>;
 export type Container = Static<typeof containerShape>;
 export type ContainerPort = Static<typeof portShape>;
 
-export function validateContainer(container: Container, path: string): Cause[] {
-  return [
-    ...nameAndImageCauses(container, path),
-    ...commandCauses(container, path),
-    ...environmentCauses(container, `${path}.env`),
-    ...portCauses(container, `${path}.ports`),
-    ...validateContainerSecurity(container.securityContext ?? {}, `${path}.securityContext`),
-    ...validateResources(container, `${path}.resources`),
-    ...validateProbes(container, path),
-  ];
-}
+export const validateContainer = rules<Container>([
+  {
+    name: dnsLabel,
+    image: (image: string) =>
+      image === ''
+        ? 'must not be empty'
+        : image.trim() !== image && 'must not have leading or trailing whitespace',
+  },
+  commandCauses,
+  {
+    workingDir: matching(/^\//, 'an absolute path'),
+    terminationMessagePath: (path: string) =>
+      !isPlainPath(path) && "must be an absolute path and must not contain '..'",
+    'env[]': ({ name, value }: EnvVariable) => ({
+      name:
+        environmentNameError(name) ??
+        (value.includes('\0') && 'the value of this variable must not contain NUL characters'),
+    }),
+    'ports[]': {
+      name: (name: string) => dnsLabelError(name, 15),
+      hostIP: (ip: string) =>
+        ip !== '' &&
+        !isIP(ip) &&
+        `${JSON.stringify(ip)} is not a valid IP address; expected an address such as 10.0.0.7`,
+    },
+    securityContext: [seccompRules, privilegeRules],
+  },
+  (container: Container, path: string) => validateResources(container, `${path}.resources`),
+  supervisionRules,
+]);
 
-function nameAndImageCauses({ name, image }: Container, path: string): Cause[] {
-  const causes: Cause[] = [];
-  const nameProblem = dnsLabelError(name);
-  if (nameProblem) causes.push({ field: `${path}.name`, message: nameProblem });
-  if (image === '') causes.push({ field: `${path}.image`, message: 'must not be empty' });
-  else if (image?.trim() !== image)
-    causes.push({ field: `${path}.image`, message: 'must not have leading or trailing whitespace' });
-  return causes;
-}
-
-function commandCauses(container: Container, path: string): Cause[] {
-  const { image, command = [], args = [], workingDir, terminationMessagePath } = container;
-  const causes: Cause[] = [];
-  if (image === undefined && command.length === 0) {
-    causes.push({
-      field: `${path}.command`,
-      message: 'must be specified when the container has no image',
-      reason: 'FieldValueRequired',
-    });
-  }
-  for (const [index, word] of [...command, ...args].entries()) {
-    if (word.includes('\0'))
-      causes.push({
-        field: `${path}.command`,
-        message: `element ${index} of command and args must not contain NUL characters`,
-      });
-  }
-  if (workingDir !== undefined && !workingDir.startsWith('/'))
-    causes.push({ field: `${path}.workingDir`, message: 'must be an absolute path' });
-  if (terminationMessagePath !== undefined && !isPlainPath(terminationMessagePath))
-    causes.push({
-      field: `${path}.terminationMessagePath`,
-      message: "must be an absolute path and must not contain '..'",
-    });
-  return causes;
-}
-
-function environmentCauses({ env = [] }: Container, path: string): Cause[] {
-  return env.flatMap(({ name, value }, index): Cause[] => {
-    const problem =
-      environmentNameError(name) ??
-      (value.includes('\0') ? 'the value of this variable must not contain NUL characters' : undefined);
-    return problem ? [{ field: `${path}[${index}].name`, message: problem }] : [];
-  });
-}
-
-function portCauses({ ports = [] }: Container, path: string): Cause[] {
-  return ports.flatMap(({ name, hostIP }, index): Cause[] => {
-    const causes: Cause[] = [];
-    const problem = name === undefined ? undefined : dnsLabelError(name, 15);
-    if (problem) causes.push({ field: `${path}[${index}].name`, message: problem });
-    if (hostIP && !isIpAddress(hostIP, 4) && !isIpAddress(hostIP, 6))
-      causes.push({
-        field: `${path}[${index}].hostIP`,
-        message: `${JSON.stringify(hostIP)} is not a valid IP address; expected an address such as 10.0.0.7`,
-      });
-    return causes;
-  });
+function commandCauses({ image, command = [], args = [] }: Container, path: string): Cause[] {
+  const field = `${path}.command`;
+  if (image === undefined && command.length === 0)
+    return causeIf(field, 'must be specified when the container has no image', 'FieldValueRequired');
+  return [...command, ...args].flatMap((word, index) =>
+    causeIf(
+      field,
+      word.includes('\0') && `element ${index} of command and args must not contain NUL characters`,
+    ),
+  );
 }
 
 export function validateResources(
@@ -273,12 +246,9 @@ export function validateResources(
 
 function amountCauses(amounts: [string, string][], part: 'requests' | 'limits', path: string): Cause[] {
   return amounts.flatMap(([name, amount]): Cause[] => {
-    const { nano } = parseQuantity(amount);
     const message =
-      resourceNameError(name, part) ??
-      (nano < 0n ? 'must be greater than or equal to 0' : undefined) ??
-      (name.includes('/') && nano % 1_000_000_000n !== 0n ? 'must be an integer' : undefined);
-    return message === undefined ? [] : [{ field: `${path}.${part}[${name}]`, message }];
+      resourceNameError(name, part) || notNegative(amount) || (name.includes('/') && wholeAmount(amount));
+    return causeIf(`${path}.${part}[${name}]`, message);
   });
 }
 
@@ -314,11 +284,11 @@ export function validateInitContainer(container: InitContainer, path: string): C
 }
 
 /** Returns a "Duplicate value" cause for each value that already appeared earlier in the list. */
-export function duplicates(values: string[], path: string, field: string): Cause[] {
+export function duplicates(values: string[], fieldAt: (index: number) => string): Cause[] {
   const seen = new Set<string>();
   return values.flatMap((value, index): Cause[] => {
     if (seen.has(value))
-      return [{ field: `${path}[${index}].${field}`, message: `Duplicate value: ${JSON.stringify(value)}` }];
+      return [{ field: fieldAt(index), message: `Duplicate value: ${JSON.stringify(value)}` }];
     seen.add(value);
     return [];
   });

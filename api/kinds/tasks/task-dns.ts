@@ -2,13 +2,13 @@
  * Schemas and validation for a task's hostname and name resolution (hostname, subdomain, hostAliases,
  * dnsPolicy and dnsConfig), with the same fields as in Kubernetes.
  */
+import { isIP } from 'node:net';
 import type { Static } from 'typebox';
-import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
-import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
+import { dnsSubdomainError } from '../../meta/names.ts';
+import { type Rule, rules } from '../field-rules.ts';
 import { choice, closedObject, flag, list, oneOf, optional, text } from '../shapes.ts';
-
-const ip = (address: string): boolean => isIpAddress(address, 4) || isIpAddress(address, 6);
+import { dnsLabel, dnsSubdomain, unlessEmpty } from '../value-rules.ts';
 
 const maxOverrideLength = 64;
 const maxSearches = 32;
@@ -94,65 +94,12 @@ interface TaskNames {
   dnsConfig?: DnsConfig;
 }
 
-export function validateTaskNames(spec: TaskNames, path: string): Cause[] {
-  const { hostname, subdomain, hostAliases = [], dnsPolicy, dnsConfig = {} } = spec;
-  return [
-    ...problemAt(`${path}.hostname`, hostname && dnsLabelError(hostname)),
-    ...problemAt(`${path}.subdomain`, subdomain && dnsLabelError(subdomain)),
-    ...problemAt(`${path}.hostnameOverride`, overrideError(spec)),
-    ...hostAliases.flatMap((alias, index) => validateAlias(alias, `${path}.hostAliases[${index}]`)),
-    ...(dnsPolicy === 'None' && !dnsConfig.nameservers?.length
-      ? problemAt(
-          `${path}.dnsConfig.nameservers`,
-          'must provide at least one DNS nameserver when `dnsPolicy` is None',
-        )
-      : []),
-    ...validateDnsConfig(dnsConfig, `${path}.dnsConfig`),
-  ];
-}
-
 function overrideError({ hostnameOverride, setHostnameAsFQDN, hostNetwork }: TaskNames): string | undefined {
   if (hostnameOverride === undefined) return undefined;
   if (setHostnameAsFQDN) return 'may not be specified when setHostnameAsFQDN is true';
   if (hostNetwork) return 'may not be specified when hostNetwork is true';
   if (hostnameOverride.length > maxOverrideLength) return `must have at most ${maxOverrideLength} characters`;
   return dnsSubdomainError(hostnameOverride);
-}
-
-function validateAlias({ ip: address, hostnames = [] }: HostAlias, path: string): Cause[] {
-  return [
-    ...problemAt(`${path}.ip`, ip(address) ? undefined : 'must be a valid IP address'),
-    ...hostnames.flatMap((name, index) => problemAt(`${path}.hostnames[${index}]`, dnsSubdomainError(name))),
-  ];
-}
-
-function validateDnsConfig(
-  { nameservers = [], searches = [], options = [] }: DnsConfig,
-  path: string,
-): Cause[] {
-  const length = searches.join(' ').length;
-  return [
-    ...nameservers.flatMap((address, index) =>
-      problemAt(`${path}.nameservers[${index}]`, ip(address) ? undefined : 'must be a valid IP address'),
-    ),
-    ...problemAt(
-      `${path}.searches`,
-      searches.length > maxSearches || length > maxSearchLength
-        ? `must have at most ${maxSearches} search domains, with at most ${maxSearchLength} characters in total`
-        : undefined,
-    ),
-    ...searches.flatMap((domain, index) => problemAt(`${path}.searches[${index}]`, searchError(domain))),
-    ...options.flatMap(({ name, value = '' }, index) => [
-      ...problemAt(
-        `${path}.options[${index}].name`,
-        /^[\w-]+$/.test(name) ? undefined : "must consist of alphanumeric characters, '-' or '_'",
-      ),
-      ...problemAt(
-        `${path}.options[${index}].value`,
-        /^[\w.-]*$/.test(value) ? undefined : "must consist of alphanumeric characters, '-', '_' or '.'",
-      ),
-    ]),
-  ];
 }
 
 /**
@@ -169,6 +116,32 @@ function searchError(domain: string): string | undefined {
   );
 }
 
-function problemAt(field: string, message: string | undefined): Cause[] {
-  return message === undefined || message === '' ? [] : [{ field, message }];
-}
+/** Unlike in other kinds, an IPv6 address may have a zone. */
+const address = (text: string) => !isIP(text) && 'must be a valid IP address';
+
+const dnsConfigRules: Rule<DnsConfig> = {
+  'nameservers[]': address,
+  searches: (searches: string[]) =>
+    (searches.length > maxSearches || searches.join(' ').length > maxSearchLength) &&
+    `must have at most ${maxSearches} search domains, with at most ${maxSearchLength} characters in total`,
+  'searches[]': searchError,
+  'options[]': {
+    name: (name: string) => !/^[\w-]+$/.test(name) && "must consist of alphanumeric characters, '-' or '_'",
+    value: (value: string) =>
+      /[^\w.-]/.test(value) && "must consist of alphanumeric characters, '-', '_' or '.'",
+  },
+};
+
+/** Validates the values that the agent writes to a task's /etc/hostname, /etc/hosts and /etc/resolv.conf. */
+export const validateTaskNames: (spec: TaskNames, path: string) => Cause[] = rules<TaskNames>([
+  { hostname: unlessEmpty(dnsLabel), subdomain: unlessEmpty(dnsLabel) },
+  (spec: TaskNames) => ({ hostnameOverride: overrideError(spec) }),
+  { 'hostAliases[]': { ip: address, 'hostnames[]': dnsSubdomain } },
+  ({ dnsPolicy, dnsConfig }: TaskNames) => ({
+    'dnsConfig.nameservers':
+      dnsPolicy === 'None' &&
+      !dnsConfig?.nameservers?.length &&
+      'must provide at least one DNS nameserver when `dnsPolicy` is None',
+  }),
+  { dnsConfig: dnsConfigRules },
+]);

@@ -3,10 +3,10 @@
  * resources as environment variables or files.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
-import { parseQuantity } from '../../meta/quantity.ts';
+import { type Message, type Messages, type Rule, rules } from '../field-rules.ts';
 import { atomicObject, closedObject, list, optional, quantity, text } from '../shapes.ts';
+import { positive } from '../value-rules.ts';
 
 export const fieldRefShape = atomicObject(
   {
@@ -71,47 +71,37 @@ const resources = ['cpu', 'memory', 'ephemeral-storage'].flatMap((name) => [
   `limits.${name}`,
 ]);
 
-export function validateFieldRef(
-  { fieldPath }: FieldRef,
-  path: string,
-  { inFile = false }: { inFile?: boolean } = {},
-): Cause[] {
-  const key = /^metadata\.(?:labels|annotations)\['([^']+)'\]$/.exec(fieldPath)?.[1];
-  const isKnown = key === undefined ? plainFields.includes(fieldPath) : qualifiedNameError(key) === undefined;
-  if (isKnown || (inFile && wholeMaps.includes(fieldPath))) return [];
-  const all = [...plainFields, ...(inFile ? wholeMaps : [])].join(', ');
-  const message = `${JSON.stringify(fieldPath)} is not a supported field; use one of ${all}, metadata.labels['…'], metadata.annotations['…']`;
-  return [{ field: `${path}.fieldPath`, message }];
-}
+const referenceRules = (fields: readonly string[]): Rule<DownwardItem> => ({
+  fieldRef: {
+    fieldPath: (path: string) => {
+      const key = /^metadata\.(?:labels|annotations)\['([^']+)'\]$/.exec(path)?.[1];
+      if (key === undefined ? fields.includes(path) : !qualifiedNameError(key)) return undefined;
+      return `${JSON.stringify(path)} is not a supported field; use one of ${fields.join(', ')}, metadata.labels['…'], metadata.annotations['…']`;
+    },
+  },
+  resourceFieldRef: {
+    resource: (name: string) => !resources.includes(name) && `must be one of ${resources.join(', ')}`,
+    divisor: positive,
+  },
+});
 
-export function validateResourceFieldRef(
-  { resource, divisor, containerName }: ResourceFieldRef,
-  path: string,
-  { inFile = false }: { inFile?: boolean } = {},
-): Cause[] {
-  const causes: Cause[] = [];
-  if (!resources.includes(resource))
-    causes.push({ field: `${path}.resource`, message: `must be one of ${resources.join(', ')}` });
-  if (divisor !== undefined && parseQuantity(divisor).nano <= 0n)
-    causes.push({ field: `${path}.divisor`, message: 'must be greater than 0' });
-  if (inFile && containerName === undefined)
-    causes.push({
-      field: `${path}.containerName`,
-      message:
-        'must be specified when resourceFieldRef is used in a volume, because a volume is not tied to one container',
-      reason: 'FieldValueRequired',
-    });
-  return causes;
-}
+/** The rules for `fieldRef` and `resourceFieldRef` in an environment variable. */
+export const variableReferenceRules: Rule<DownwardItem> = referenceRules(plainFields);
 
-/** Checks that each downward API file has exactly one valid source. The caller validates the file paths. */
-export function validateDownwardItems(items: readonly DownwardItem[], path: string): Cause[] {
-  return items.flatMap(({ fieldRef, resourceFieldRef }, index): Cause[] => {
-    const at = `${path}[${index}]`;
-    if ((fieldRef === undefined) === (resourceFieldRef === undefined))
-      return [{ field: at, message: 'must specify exactly one of fieldRef and resourceFieldRef' }];
-    return fieldRef
-      ? validateFieldRef(fieldRef, `${at}.fieldRef`, { inFile: true })
-      : validateResourceFieldRef(resourceFieldRef!, `${at}.resourceFieldRef`, { inFile: true });
-  });
-}
+export const singleReference = ({ fieldRef, resourceFieldRef }: DownwardItem): Message =>
+  !fieldRef === !resourceFieldRef && 'must specify exactly one of fieldRef and resourceFieldRef';
+
+const namesContainer = ({ containerName }: ResourceFieldRef): Messages => ({
+  containerName:
+    containerName === undefined &&
+    'Required value: must be specified when resourceFieldRef is used in a volume, because a volume is not tied to one container',
+});
+
+/** The caller validates the file paths. */
+export const validateDownwardItems = rules<DownwardItem[]>({
+  '[]': [
+    singleReference,
+    referenceRules([...plainFields, ...wholeMaps]),
+    { resourceFieldRef: namesContainer },
+  ],
+});

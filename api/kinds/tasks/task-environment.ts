@@ -1,16 +1,11 @@
 /** Schemas and validation for the environment variables of a container. */
 
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
 import { configKeyError, environmentNameError } from '../../meta/names.ts';
-import { objectNameCauses } from '../causes.ts';
+import { type Message, type Messages, type Rule, rules } from '../field-rules.ts';
 import { atomicObject, closedObject, flag, optional, text, withDefault } from '../shapes.ts';
-import {
-  fieldRefShape,
-  resourceFieldRefShape,
-  validateFieldRef,
-  validateResourceFieldRef,
-} from './task-downward.ts';
+import { dnsSubdomain, unlessEmpty } from '../value-rules.ts';
+import { fieldRefShape, resourceFieldRefShape, variableReferenceRules } from './task-downward.ts';
 
 const keyRefShape = (description: string) =>
   atomicObject(
@@ -56,58 +51,30 @@ export const envShape = closedObject({
 type EnvSource = Static<typeof envFromShape>;
 export type EnvVariable = Static<typeof envShape>;
 
-/** Validates the environment variables of the container at `path`. */
-export function validateEnvironment(
-  { env = [], envFrom = [] }: { env?: EnvVariable[]; envFrom?: EnvSource[] },
-  path: string,
-): Cause[] {
-  return [
-    ...envFrom.flatMap((source, index) => validateEnvSource(source, `${path}.envFrom[${index}]`)),
-    ...env.flatMap((variable, index) => validateVariable(variable, `${path}.env[${index}]`)),
-  ];
+export const valueOrSource = ({ value, valueFrom }: EnvVariable): Messages => ({
+  valueFrom: !!value && valueFrom && 'Invalid value: "": may not be specified when `value` is not empty',
+});
+
+function singleSourceError(sources: unknown[], expected: string): Message {
+  const { length } = sources.filter((source) => source !== undefined);
+  return length !== 1 && `must specify exactly one ${expected}, but has ${length}`;
 }
 
-function validateEnvSource({ prefix = '', configMapRef, secretRef }: EnvSource, path: string): Cause[] {
-  const given = [configMapRef, secretRef].filter((ref) => ref !== undefined);
-  if (given.length !== 1)
-    return [
-      {
-        field: path,
-        message: `must specify exactly one of configMapRef and secretRef, but has ${given.length}`,
-      },
-    ];
-  const problem = prefix === '' ? undefined : environmentNameError(prefix);
-  if (problem) return [{ field: `${path}.prefix`, message: problem }];
-  return objectNameCauses(
-    given[0]?.name ?? '',
-    `${path}.${configMapRef ? 'configMapRef' : 'secretRef'}.name`,
-  );
-}
+const sourceRef = ({ name = '' }: { name?: string }): Messages => ({ name: dnsSubdomain(name) });
+const keyRef: Rule<{ key: string }> = [sourceRef, { key: configKeyError }];
 
-function validateVariable({ value, valueFrom }: EnvVariable, path: string): Cause[] {
-  if (!valueFrom) return [];
-  const given = Object.values(valueFrom).filter((source) => source !== undefined).length;
-  if (given !== 1)
-    return [{ field: `${path}.valueFrom`, message: `must specify exactly one source, but has ${given}` }];
-  if (value !== '')
-    return [
-      {
-        field: `${path}.valueFrom`,
-        message: 'Invalid value: "": may not be specified when `value` is not empty',
-      },
-    ];
-  const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef } = valueFrom;
-  const keyRef = configMapKeyRef ?? secretKeyRef;
-  if (keyRef) {
-    const at = `${path}.valueFrom.${configMapKeyRef ? 'configMapKeyRef' : 'secretKeyRef'}`;
-    const problem = configKeyError(keyRef.key);
-    return [
-      ...objectNameCauses(keyRef.name, `${at}.name`),
-      ...(problem ? [{ field: `${at}.key`, message: problem }] : []),
-    ];
-  }
-  if (fieldRef) return validateFieldRef(fieldRef, `${path}.valueFrom.fieldRef`);
-  return resourceFieldRef
-    ? validateResourceFieldRef(resourceFieldRef, `${path}.valueFrom.resourceFieldRef`)
-    : [];
-}
+const valueFromRules: Rule<EnvVariable['valueFrom']> = [
+  (sources: object) => singleSourceError(Object.values(sources), 'source'),
+  { configMapKeyRef: keyRef, secretKeyRef: keyRef },
+  variableReferenceRules,
+];
+
+/** Validates where a container's environment variables come from. */
+export const validateEnvironment = rules<{ env?: EnvVariable[]; envFrom?: EnvSource[] }>({
+  'envFrom[]': [
+    ({ configMapRef, secretRef }: EnvSource) =>
+      singleSourceError([configMapRef, secretRef], 'of configMapRef and secretRef'),
+    { prefix: unlessEmpty(environmentNameError), configMapRef: sourceRef, secretRef: sourceRef },
+  ],
+  'env[]': [valueOrSource, { valueFrom: valueFromRules }],
+});

@@ -51,7 +51,7 @@ export function validateEphemeral(spec: DebuggedSpec): Cause[] {
   const names = ephemeralContainers.map(({ name }) => name);
   const path = 'spec.ephemeralContainers';
   return [
-    ...duplicates(names, path, 'name'),
+    ...duplicates(names, (at) => `${path}[${at}].name`),
     ...ephemeralContainers.flatMap((container, index) => {
       const at = `${path}[${index}]`;
       return [

@@ -3,12 +3,14 @@
  * same fields as in Kubernetes. A probe can set `host` to an address other than the task's own. The probe
  * still connects from the task's network, so it can reach only what the task itself can reach.
  */
+import { isIP } from 'node:net';
 import Type, { type Static } from 'typebox';
-import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
+import type { Rule } from '../field-rules.ts';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';
+import { matching } from '../value-rules.ts';
 import { stopSignal } from './capabilities-and-signals.ts';
 
 export const portReference = Type.Unsafe<number | string>({
@@ -196,82 +198,66 @@ interface ProbedContainer {
   readinessProbe?: Probe;
 }
 
-/** Validates a container's probes, lifecycle hooks and stop signal. */
-export function validateProbes(container: ProbedContainer, path: string): Cause[] {
-  const probes = probeKinds.flatMap((kind) => {
-    const probe = container[`${kind}Probe`];
-    return probe ? validateProbe(kind, probe, `${path}.${kind}Probe`) : [];
-  });
-  const hooks = (['postStart', 'preStop'] as const).flatMap((name) => {
-    const hook = container.lifecycle?.[name];
-    return hook ? validateHandler(hook, `${path}.lifecycle.${name}`) : [];
-  });
-  const signal = container.lifecycle?.stopSignal;
-  if (signal === undefined || stopSignal(signal) !== undefined) return [...probes, ...hooks];
-  const problem = {
-    field: `${path}.lifecycle.stopSignal`,
-    message: 'is not a valid signal; expected a name such as SIGTERM',
-  };
-  return [...probes, ...hooks, problem];
-}
-
-function validateProbe(kind: ProbeKind, probe: Probe, path: string): Cause[] {
-  const causes = validateHandler(probe, path);
-  if (kind !== 'readiness' && probe.successThreshold !== 1)
-    causes.push({ field: `${path}.successThreshold`, message: 'must be 1' });
-  if (kind === 'readiness' && probe.terminationGracePeriodSeconds !== undefined)
-    causes.push({
-      field: `${path}.terminationGracePeriodSeconds`,
-      message: 'must not be set for a readiness probe, which never terminates a container',
-    });
-  return causes;
-}
-
 const hostName = /^[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?$/;
 
-/**
- * Checks that exactly one action is set and that it is valid. Rejects characters that could be used to inject
- * HTTP headers.
- */
-function validateHandler(handler: Handler, path: string): Cause[] {
-  const { exec, httpGet, tcpSocket, grpc, sleep } = handler;
-  const given = Object.entries({ exec, httpGet, tcpSocket, grpc, sleep }).filter(
-    ([, each]) => each !== undefined,
+export function singleHandler(handler: Handler, field: string): Cause[] {
+  const [first, second] = (['exec', 'httpGet', 'tcpSocket', 'grpc', 'sleep'] as const).filter(
+    (type) => handler[type],
   );
-  if (given.length === 0) return [requiredValue(path, 'must specify a handler type')];
-  const [, second] = given;
-  if (second) return [forbidden(`${path}.${second[0]}`, 'may not specify more than 1 handler type')];
-  const causes = Object.entries({ httpGet, tcpSocket }).flatMap(([name, { host = '' } = {}]) =>
-    host === '' || isIpAddress(host, 4) || isIpAddress(host, 6) || hostName.test(host)
-      ? []
-      : [{ field: `${path}.${name}.host`, message: 'must be a valid hostname or IP address' }],
-  );
-  for (const [name, port] of [
-    ['httpGet', httpGet?.port],
-    ['tcpSocket', tcpSocket?.port],
-  ] as const) {
-    if (typeof port !== 'string') continue;
-    const problem = dnsLabelError(port, 15);
-    if (problem) causes.push({ field: `${path}.${name}.port`, message: problem });
-  }
-  if (exec?.command.some((word) => word.includes('\0')))
-    causes.push({ field: `${path}.exec.command`, message: 'must not contain NUL characters' });
-  return httpGet ? [...causes, ...validateHttpGet(httpGet, `${path}.httpGet`)] : causes;
+  if (second) return [forbidden(`${field}.${second}`, 'may not specify more than 1 handler type')];
+  return first ? [] : [requiredValue(field, 'must specify a handler type')];
 }
 
-function validateHttpGet({ path: target, httpHeaders = [] }: HttpGet, path: string): Cause[] {
-  const causes: Cause[] = [];
-  if (/\p{Cc}/u.test(target) || !URL.canParse(target, 'http://task'))
-    causes.push({ field: `${path}.path`, message: 'must be a valid URL path without control characters' });
-  for (const [index, { name, value }] of httpHeaders.entries()) {
-    const field = `${path}.httpHeaders[${index}]`;
-    if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,256}$/.test(name))
-      causes.push({ field: `${field}.name`, message: 'must be a valid HTTP header name' });
-    if (!/^[\x20-\x7e\t]*$/.test(value))
-      causes.push({
-        field: `${field}.value`,
-        message: 'must contain only printable ASCII characters and tabs',
-      });
-  }
-  return causes;
-}
+const oneSuccess: Rule<Probe> = { successThreshold: (count: number) => count !== 1 && 'must be 1' };
+const noGracePeriod: Rule<Probe> = {
+  terminationGracePeriodSeconds: () =>
+    'must not be set for a readiness probe, which never terminates a container',
+};
+
+/** Returns the rules for the probes of a container. Pods and tasks accept different handlers. */
+export const probeRules = (handler: Rule<Handler>): Rule<ProbedContainer> => ({
+  startupProbe: [handler, oneSuccess],
+  livenessProbe: [handler, oneSuccess],
+  readinessProbe: [handler, noGracePeriod],
+});
+
+const addressRules: Rule<Handler['tcpSocket']> = {
+  host: (host: string) =>
+    host !== '' && !isIP(host) && !hostName.test(host) && 'must be a valid hostname or IP address',
+  port: (port: number | string) => typeof port === 'string' && dnsLabelError(port, 15),
+};
+
+/** Rejects characters that could be used to inject HTTP headers. */
+const requestRules: Rule<HttpGet> = {
+  path: (path: string) =>
+    (/\p{Cc}/u.test(path) || !URL.canParse(path, 'http://task')) &&
+    'must be a valid URL path without control characters',
+  'httpHeaders[]': {
+    name: matching(/^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,256}$/, 'a valid HTTP header name'),
+    value: (value: string) =>
+      /[^\x20-\x7e\t]/.test(value) && 'must contain only printable ASCII characters and tabs',
+  },
+};
+
+const handlerRules: Rule<Handler> = [
+  singleHandler,
+  { httpGet: [addressRules, requestRules], tcpSocket: addressRules },
+  {
+    exec: {
+      command: (words: string[]) => words.join('').includes('\0') && 'must not contain NUL characters',
+    },
+  },
+];
+
+/** The rules for the probes, lifecycle hooks and stop signal of a task's container. */
+export const supervisionRules: Rule<ProbedContainer> = [
+  probeRules(handlerRules),
+  {
+    lifecycle: {
+      postStart: handlerRules,
+      preStop: handlerRules,
+      stopSignal: (name: string) =>
+        stopSignal(name) === undefined && 'is not a valid signal; expected a name such as SIGTERM',
+    },
+  },
+];

@@ -5,9 +5,9 @@
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { isQuantity } from '../../meta/quantity.ts';
 import { unsupported } from '../causes.ts';
+import { rules } from '../field-rules.ts';
 import { defaultScheduler } from '../names.ts';
 import {
   atomic,
@@ -24,12 +24,13 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
+import { labels } from '../value-rules.ts';
 import { bandwidthCauses } from './bandwidth.ts';
 import { gpuMilli, wholeDevice } from './devices.ts';
 import { validateHostAccess, validateMountModes } from './host-access.ts';
 import { resourceFieldRefs } from './resource-field-refs.ts';
-import { taskSecurityShape, validateTaskSecurity } from './security-context.ts';
-import { type Affinity, affinityShape, type NodeSelectorTerm, validateAffinity } from './task-affinity.ts';
+import { seccompRules, taskSecurityShape } from './security-context.ts';
+import { type Affinity, affinityShape, type NodeSelectorTerm, taskAffinityRules } from './task-affinity.ts';
 import {
   type Container,
   type ContainerPort,
@@ -51,7 +52,7 @@ import {
 } from './task-request.ts';
 import { validateVolumeMounts } from './task-volume-mounts.ts';
 import { validateVolumes, volumeShape } from './task-volumes.ts';
-import { type SpreadConstraint, spreadConstraintsShape, validateSpread } from './topology-spread.ts';
+import { type SpreadConstraint, spreadConstraintsShape, spreadRules } from './topology-spread.ts';
 
 export {
   type Affinity,
@@ -290,35 +291,21 @@ export function addedGateCauses(
 /**
  * Validates a task spec or template beyond its schema. `path` is the field path of the spec in its object.
  */
-export function validateTemplateSpec(spec: TemplateSpec, path: string): Cause[] {
-  const inits = spec.initContainers ?? [];
-  return [
-    ...duplicates(
-      spec.containers.map(({ name }) => name),
-      `${path}.containers`,
-      'name',
-    ),
-    ...initNameClashes(spec, path),
-    ...inits.flatMap((container, index) =>
-      validateInitContainer(container, `${path}.initContainers[${index}]`),
-    ),
-    ...spec.containers.flatMap((container, index) =>
-      validateContainer(container, `${path}.containers[${index}]`),
-    ),
-    ...validateTaskSecurity(spec.securityContext ?? {}, `${path}.securityContext`),
-    ...validateHostAccess(spec, path),
-    ...validateFiles(spec, path),
-    ...validateTaskNames(spec, path),
-    ...hostPortClashes(spec, path),
-    ...validateTolerations(spec, path),
-    ...validateNodeSelector(spec, path),
-    ...validateDevices(spec, path),
-    ...validateOverhead(spec.overhead, `${path}.overhead`),
-    ...bandwidthCauses(spec, path),
-    ...validateAffinity(spec.affinity, `${path}.affinity`),
-    ...validateSpread(spec.topologySpreadConstraints, `${path}.topologySpreadConstraints`),
-  ];
-}
+export const validateTemplateSpec: (spec: TemplateSpec, path: string) => Cause[] = rules<TemplateSpec>([
+  nameClashes,
+  { 'initContainers[]': validateInitContainer, 'containers[]': validateContainer },
+  { securityContext: seccompRules },
+  validateHostAccess,
+  validateFiles,
+  validateTaskNames,
+  hostPortClashes,
+  validateTolerations,
+  { nodeSelector: labels, overhead: validateOverhead },
+  validateDevices,
+  bandwidthCauses,
+  { affinity: { podAffinity: taskAffinityRules, podAntiAffinity: taskAffinityRules } },
+  { topologySpreadConstraints: [{ '[]': spreadRules }, spreadClashes] },
+]);
 
 function validateFiles(spec: TemplateSpec, path: string): Cause[] {
   const { volumes = [], containers, initContainers = [] } = spec;
@@ -339,14 +326,17 @@ function validateFiles(spec: TemplateSpec, path: string): Cause[] {
  * Checks that init container names are unique across all containers, because statuses and logs are looked up
  * by container name.
  */
-function initNameClashes({ containers, initContainers = [] }: TemplateSpec, path: string): Cause[] {
-  const taken = new Set(containers.map(({ name }) => name));
-  return initContainers.flatMap(({ name }, index): Cause[] => {
-    const isTaken = taken.has(name);
-    taken.add(name);
-    const field = `${path}.initContainers[${index}].name`;
-    return isTaken ? [{ field, message: `Duplicate value: ${JSON.stringify(name)}` }] : [];
-  });
+function nameClashes({ containers, initContainers = [] }: TemplateSpec, path: string): Cause[] {
+  const { length } = containers;
+  return duplicates(
+    [...containers, ...initContainers].map(({ name }) => name),
+    (at) => (at < length ? `${path}.containers[${at}].name` : `${path}.initContainers[${at - length}].name`),
+  );
+}
+
+function spreadClashes(constraints: readonly SpreadConstraint[], path: string): Cause[] {
+  const pairs = constraints.map((each) => `{${each.topologyKey}, ${each.whenUnsatisfiable}}`);
+  return duplicates(pairs, (at) => `${path}[${at}]`);
 }
 
 /**
@@ -400,9 +390,4 @@ export function validateOverhead(overhead: TemplateSpec['overhead'], path: strin
 
 const overheadResources = ['cpu', 'memory', 'ephemeral-storage'];
 
-export function validateNodeSelector(spec: Pick<TemplateSpec, 'nodeSelector'>, path: string): Cause[] {
-  return Object.entries(spec.nodeSelector ?? {}).flatMap(([key, value]): Cause[] => {
-    const problem = qualifiedNameError(key) ?? labelValueError(value);
-    return problem ? [{ field: `${path}.nodeSelector[${key}]`, message: problem }] : [];
-  });
-}
+export const validateNodeSelector = rules<TemplateSpec>({ nodeSelector: labels });

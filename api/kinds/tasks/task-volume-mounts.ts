@@ -1,8 +1,9 @@
 /** Schema and validation for the volume mounts of a container. */
 
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath, isRelativePath } from '../../meta/names.ts';
+import { type Message, type Messages, rules } from '../field-rules.ts';
 import { closedObject, flag, optional, text, withDefault } from '../shapes.ts';
 import type { Volume } from './task-volumes.ts';
 import { inlineSourcesOf } from './volume-types/volume-types.ts';
@@ -49,39 +50,31 @@ export function validateVolumeMounts(
   });
 }
 
-function validateMount(
-  { name, mountPath, subPath, subPathExpr }: VolumeMount,
-  volumes: readonly Volume[],
-  path: string,
-): Cause[] {
-  const causes: Cause[] = [];
-  const volume = volumes.find((each) => each.name === name);
-  if (!volume)
-    causes.push({
-      field: `${path}.name`,
-      message: `Not found: ${JSON.stringify(name)}`,
-      reason: 'FieldValueNotFound',
-    });
-  if (!isPlainPath(mountPath))
-    causes.push({
-      field: `${path}.mountPath`,
-      message: "must be an absolute path other than '/', and must not contain '..'",
-    });
-  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !mayMountOverProcAndSys(volume))
-    causes.push({
-      field: `${path}.mountPath`,
-      message: 'must not be /proc, /sys or a path below them, unless the volume is a hostPath',
-    });
-  for (const [field, within] of Object.entries({ subPath, subPathExpr }))
-    if (within !== undefined && !isRelativePath(within))
-      causes.push({
-        field: `${path}.${field}`,
-        message: "must be a relative path and must not contain '..'",
-      });
-  if (subPath !== undefined && subPathExpr !== undefined)
-    causes.push({ field: `${path}.subPathExpr`, message: 'cannot be set together with subPath' });
-  return causes;
+function validateMount(mount: VolumeMount, volumes: readonly Volume[], path: string): Cause[] {
+  const volume = volumes.find(({ name }) => name === mount.name);
+  return [
+    ...causeIf(`${path}.name`, !volume && `Not found: ${JSON.stringify(mount.name)}`, 'FieldValueNotFound'),
+    ...causeIf(`${path}.mountPath`, mountPathError(mount.mountPath, volume)),
+    ...subPathCauses(mount, path),
+  ];
 }
+
+function mountPathError(path: string, volume: Volume | undefined): Message {
+  if (!isPlainPath(path)) return "must be an absolute path other than '/', and must not contain '..'";
+  const isReserved = /^\/(proc|sys)(\/|$)/.test(path) && !mayMountOverProcAndSys(volume);
+  return isReserved && 'must not be /proc, /sys or a path below them, unless the volume is a hostPath';
+}
+
+export const singleSubPath = ({ subPath, subPathExpr }: VolumeMount): Messages => ({
+  subPathExpr: !!subPath && !!subPathExpr && 'cannot be set together with subPath',
+});
+
+const relativePath = (path: string): Message =>
+  !isRelativePath(path) && "must be a relative path and must not contain '..'";
+const subPathCauses = rules<VolumeMount>([
+  { subPath: relativePath, subPathExpr: relativePath },
+  singleSubPath,
+]);
 
 function mayMountOverProcAndSys(volume: Volume | undefined): boolean {
   const security = volume && inlineSourcesOf(volume)[0]?.type.podSecurity;

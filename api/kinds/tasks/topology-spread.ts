@@ -3,8 +3,7 @@
  * across topology domains, as in the Kubernetes PodSpec.
  */
 import Type, { type Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
-import { qualifiedNameError } from '../../meta/names.ts';
+import type { Messages, Rule } from '../field-rules.ts';
 import { labelKeyClashes, validateSelector } from '../selector-rules.ts';
 import {
   closedObject,
@@ -16,6 +15,7 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
+import { qualifiedName } from '../value-rules.ts';
 
 const inclusionPolicies = ['Honor', 'Ignore'] as const;
 
@@ -75,26 +75,16 @@ export const spreadConstraintsShape = list(
 
 export type SpreadConstraint = Static<typeof spreadConstraintShape>;
 
-export function validateSpread(constraints: readonly SpreadConstraint[] = [], path: string): Cause[] {
-  const seen = new Set<string>();
-  return constraints.flatMap((constraint, index): Cause[] => {
-    const { topologyKey, whenUnsatisfiable, labelSelector, matchLabelKeys = [], minDomains } = constraint;
-    const field = `${path}[${index}]`;
-    const pair = `{${topologyKey}, ${whenUnsatisfiable}}`;
-    const causes: Cause[] = [];
-    const problem = qualifiedNameError(topologyKey);
-    if (problem) causes.push({ field: `${field}.topologyKey`, message: problem });
-    if (seen.has(pair)) causes.push({ field, message: `Duplicate value: ${JSON.stringify(pair)}` });
-    seen.add(pair);
-    if (minDomains !== undefined && whenUnsatisfiable !== 'DoNotSchedule')
-      causes.push({
-        field: `${field}.minDomains`,
-        message: 'may only be set when whenUnsatisfiable is DoNotSchedule',
-      });
-    return [
-      ...causes,
-      ...validateSelector(labelSelector, `${field}.labelSelector`),
-      ...labelKeyClashes(matchLabelKeys, labelSelector, `${field}.matchLabelKeys`),
-    ];
-  });
-}
+export const minDomainsRule = ({ minDomains, whenUnsatisfiable }: SpreadConstraint): Messages => ({
+  minDomains:
+    minDomains !== undefined &&
+    whenUnsatisfiable !== 'DoNotSchedule' &&
+    'may only be set when whenUnsatisfiable is DoNotSchedule',
+});
+
+export const spreadRules: Rule<SpreadConstraint> = [
+  { topologyKey: qualifiedName, labelSelector: validateSelector },
+  minDomainsRule,
+  ({ matchLabelKeys = [], labelSelector }: SpreadConstraint, field: string) =>
+    labelKeyClashes(matchLabelKeys, labelSelector, `${field}.matchLabelKeys`),
+];

@@ -79,7 +79,7 @@ function indexedMessages(spec: BatchJobSpec): Record<string, string | false> {
   };
 }
 
-const ownSpecCauses = rules([
+const ownSpecCauses = rules<BatchJobSpec>([
   { managedBy: [domainPrefixedPath, maxLength(63)] },
   (spec: BatchJobSpec) => spec.completionMode === 'Indexed' && indexedMessages(spec),
   ({ template }: BatchJobSpec) => ({

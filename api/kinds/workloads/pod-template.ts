@@ -79,7 +79,10 @@ export function taskSpecOf(spec: ClaimingSpec): TemplateSpec {
   return { ...taskSpec, volumes: [...new Set([...own, ...claims])] };
 }
 
-const templateMetadataCauses = rules({ labels: labelRules, annotations: annotationRules });
+const templateMetadataCauses = rules<PodTemplate['metadata']>({
+  labels: labelRules,
+  annotations: annotationRules,
+});
 
 /**
  * Validates a template as Kubernetes does. Admission warns about the other values for which Gantry would refuse the

@@ -18,7 +18,7 @@ import {
   validateOverhead,
   validateTolerations,
 } from '../tasks/task-spec.ts';
-import { each, keys, labelValue, qualifiedName, unique } from '../value-rules.ts';
+import { keys, labelValue, qualifiedName, unique } from '../value-rules.ts';
 
 export interface RuntimeClass extends KubeObject {
   handler: string;
@@ -50,17 +50,19 @@ export const runtimeClassKind = messageKind<RuntimeClass>(names.RuntimeClass, {
 
 const overheadCauses = rules([keys(containerResourceName), resourceAmountRules]);
 
-const tolerationCauses = rules([
+const tolerationCauses = rules<Toleration[]>([
   unique(),
-  each([
-    { key: qualifiedName, value: labelValue },
-    ({ effect, tolerationSeconds }: Toleration) => ({
-      effect:
-        tolerationSeconds !== undefined &&
-        effect !== 'NoExecute' &&
-        'must be NoExecute when tolerationSeconds is set',
-    }),
-  ]),
+  {
+    '[]': [
+      { key: qualifiedName, value: labelValue },
+      ({ effect, tolerationSeconds }: Toleration) => ({
+        effect:
+          tolerationSeconds !== undefined &&
+          effect !== 'NoExecute' &&
+          'must be NoExecute when tolerationSeconds is set',
+      }),
+    ],
+  },
 ]);
 
 /** Returns the tolerations of a class in the form that tasks have. */

@@ -204,7 +204,9 @@ export const statefulSetKind = defineKind<StatefulSet>({
   },
 });
 
-const claimRuleCauses = rules({ 'volumeClaimTemplates[]': { spec: claimTemplateRules } });
+const claimRuleCauses = rules<StatefulSet['spec']>({
+  'volumeClaimTemplates[]': { spec: claimTemplateRules },
+});
 
 /** A longer name, with the suffix of a revision, is no valid value for the label of a pod. */
 const maxNameLength = 52;

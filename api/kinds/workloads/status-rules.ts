@@ -3,11 +3,10 @@ import { sameJson } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
-import { rules } from '../field-rules.ts';
+import { type Messages, rules } from '../field-rules.ts';
 import { rangesProblem } from '../jobs/index-ranges.ts';
 import type { BatchJob } from './batch-job-spec.ts';
 
-type Messages = Record<string, string | false | undefined>;
 type Counts = Record<string, number | undefined>;
 
 /** Pairs of a count and another that it cannot exceed. */

@@ -25,13 +25,15 @@ function schemaOf(kind: string): CompiledSchema {
   return schemas.get(kind)!;
 }
 
-function valuesProblem({ operator = '', values = [] }: { operator?: string; values?: string[] }) {
+function valuesProblem({ operator = '', values = [] }: Requirement) {
   if (['In', 'NotIn'].includes(operator)) return { values: values.length === 0 && 'Required value' };
   const takesNone = ['Exists', 'DoesNotExist'].includes(operator);
   return { values: takesNone && values.length > 0 && `Forbidden: the operator ${operator} takes no values` };
 }
 
-const selectorRules = (requirement: Rule): Rule => [
+type Requirement = { key?: string; operator?: string; values?: string[] };
+
+const selectorRules = (requirement: Rule<Requirement>): Rule<Selector> => [
   ({ rawSelector, requirements = [] }: { rawSelector?: string; requirements?: object[] }) =>
     rawSelector
       ? { rawSelector: requirements.length > 0 && 'may not be set together with requirements' }
@@ -39,7 +41,7 @@ const selectorRules = (requirement: Rule): Rule => [
   { 'requirements[]': [requirement, valuesProblem] },
 ];
 
-const attributeCauses = rules([
+const attributeCauses = rules<{ resourceAttributes: Record<'fieldSelector' | 'labelSelector', Selector> }>([
   ({ resourceAttributes: resource, nonResourceAttributes: other }: JsonObject) => ({
     resourceAttributes:
       !resource && !other && 'exactly one of nonResourceAttributes or resourceAttributes must be specified',
@@ -126,7 +128,7 @@ export function validateReview(
 
 interface Selector {
   rawSelector?: string;
-  requirements?: { operator?: string; values?: string[] }[];
+  requirements?: Requirement[];
 }
 
 /** For each kind of selector, returns which of its terms have a meaning. A raw selector counts as one term. */

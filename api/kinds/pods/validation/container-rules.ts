@@ -1,12 +1,9 @@
-/** Kubernetes' rules for the containers of a pod spec. */
-import type { Cause } from '../../../meta/api-error.ts';
 import { configKeyError, environmentNameError } from '../../../meta/names.ts';
-import { forbidden, requiredValue } from '../../causes.ts';
-import { anyValue, type Rule, rules } from '../../field-rules.ts';
+import { anyValue, type Messages, type Rule, rules } from '../../field-rules.ts';
 import { validateMountModes } from '../../tasks/host-access.ts';
-import type { EnvVariable } from '../../tasks/task-environment.ts';
-import type { Probe } from '../../tasks/task-probes.ts';
-import type { VolumeMount } from '../../tasks/task-volume-mounts.ts';
+import { type EnvVariable, valueOrSource } from '../../tasks/task-environment.ts';
+import { type Handler, probeRules, singleHandler } from '../../tasks/task-probes.ts';
+import { singleSubPath } from '../../tasks/task-volume-mounts.ts';
 import {
   among,
   dnsLabel,
@@ -18,19 +15,19 @@ import {
   unique,
 } from '../../value-rules.ts';
 import { containersOf } from '../pod-containers.ts';
-import type { PodContainer, PodSpec } from '../pod-types.ts';
+import type { PodContainer, PodFields, PodSpec } from '../pod-types.ts';
 import { downwardVariableRules } from './downward-rules.ts';
 import { descendingPath, noParentSegment } from './path-rules.ts';
 import { containerResourceRules } from './resource-rules.ts';
 import { containerSecurityRules } from './security-rules.ts';
 
-type Messages = Record<string, string | false | undefined>;
-
-const keyRef: Rule = { 'name!': dnsSubdomain, 'key!': configKeyError };
+const keyRef: Rule<{ name: string; key: string }> = { 'name!': dnsSubdomain, 'key!': configKeyError };
 /** Kubernetes validates this name as a prefix, which may end with a dash. */
-const sourceRef: Rule = { 'name!': (name: string) => dnsSubdomain(name.replace(/.-$/, 'a')) };
+const sourceRef: Rule<{ name: string }> = {
+  'name!': (name: string) => dnsSubdomain(name.replace(/.-$/, 'a')),
+};
 
-const variableRules: Rule = [
+const variableRules: Rule<EnvVariable> = [
   {
     'name!': environmentNameError,
     valueFrom: [
@@ -39,17 +36,11 @@ const variableRules: Rule = [
       { configMapKeyRef: keyRef, secretKeyRef: keyRef },
     ],
   },
-  ({ value, valueFrom }: EnvVariable) => ({
-    valueFrom: !!value && valueFrom && 'Invalid value: "": may not be specified when `value` is not empty',
-  }),
+  valueOrSource,
 ];
 
-const handlerRules: Rule = [
-  (handler: Record<string, unknown>, field: string): Cause[] => {
-    const [first, second] = ['exec', 'httpGet', 'tcpSocket', 'grpc', 'sleep'].filter((type) => handler[type]);
-    if (second) return [forbidden(`${field}.${second}`, 'may not specify more than 1 handler type')];
-    return first ? [] : [requiredValue(field, 'must specify a handler type')];
-  },
+const handlerRules: Rule<Handler> = [
+  singleHandler,
   {
     tcpSocket: { port: portNumberOrName },
     httpGet: {
@@ -57,11 +48,6 @@ const handlerRules: Rule = [
       'httpHeaders[]': { name: matching(/^[-A-Za-z\d]+$/, 'a valid HTTP header name') },
     },
   },
-];
-
-const restartingProbe: Rule = [
-  handlerRules,
-  { successThreshold: (count: number) => count !== 1 && 'must be 1' },
 ];
 
 /** Refuses each of the fields that is set and not empty. */
@@ -76,7 +62,7 @@ const without =
       }),
     );
 
-const commonRules: Rule = [
+const commonRules: Rule<PodContainer> = [
   {
     'name!': dnsLabel,
     ports: (ports: { name?: string }[]) =>
@@ -90,9 +76,7 @@ const commonRules: Rule = [
     volumeMounts: unique('mountPath'),
     'volumeMounts[]': [
       { 'name!': anyValue, 'mountPath!': anyValue, subPath: descendingPath, subPathExpr: descendingPath },
-      ({ subPath, subPathExpr }: VolumeMount) => ({
-        subPathExpr: !!subPath && !!subPathExpr && 'cannot be set together with subPath',
-      }),
+      singleSubPath,
     ],
     volumeDevices: [unique('name'), unique('devicePath')],
     'volumeDevices[]': { 'name!': anyValue, 'devicePath!': noParentSegment },
@@ -100,17 +84,8 @@ const commonRules: Rule = [
     resizePolicy: unique('resourceName'),
     securityContext: containerSecurityRules,
     lifecycle: { postStart: handlerRules, preStop: handlerRules },
-    startupProbe: restartingProbe,
-    livenessProbe: restartingProbe,
-    readinessProbe: [
-      handlerRules,
-      ({ terminationGracePeriodSeconds: seconds }: Probe) => ({
-        terminationGracePeriodSeconds:
-          seconds !== undefined &&
-          'must not be set for a readiness probe, which never terminates a container',
-      }),
-    ],
   },
+  probeRules(handlerRules),
   validateMountModes,
   // Unlike in Kubernetes, a container with a command needs no image. It then runs a program of the node.
   ({ image, command }: PodContainer) => ({
@@ -123,7 +98,7 @@ const withoutSupervision = rules(
   without(supervision, 'must not be set for an init container without restartPolicy: Always'),
 );
 
-const listRules: Rule = {
+const listRules: Rule<PodFields> = {
   'containers[]': commonRules,
   'initContainers[]': [
     commonRules,
@@ -197,4 +172,4 @@ function relationRule(spec: PodSpec): Messages {
 }
 
 /** The rules for all containers of a pod spec. */
-export const containerRules: Rule = [listRules, relationRule];
+export const containerRules: Rule<PodFields> = [listRules, relationRule];

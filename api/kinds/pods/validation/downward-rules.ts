@@ -1,11 +1,16 @@
 /** Kubernetes' rules for the downward API, in environment variables and in files. */
 import { qualifiedNameError } from '../../../meta/names.ts';
 import { anyValue, type Rule } from '../../field-rules.ts';
-import type { ResourceFieldRef } from '../../tasks/task-downward.ts';
+import {
+  type DownwardItem,
+  type FieldRef,
+  type ResourceFieldRef,
+  singleReference,
+} from '../../tasks/task-downward.ts';
 import { among } from '../../value-rules.ts';
 import { projectedPath } from './path-rules.ts';
 
-function fieldRef(...fields: string[]): Rule {
+function fieldRef(...fields: string[]): Rule<FieldRef> {
   const isKnown = among('metadata.name', 'metadata.namespace', 'metadata.uid', ...fields);
   return {
     apiVersion: among('v1'),
@@ -27,7 +32,7 @@ const resourceFieldRef = ({ resource, divisor = '0' }: ResourceFieldRef) => ({
   divisor: divisor !== '0' && among(...(resource.endsWith('.cpu') ? ['1m', '1'] : byteUnits))(divisor),
 });
 
-export const downwardVariableRules: Rule = {
+export const downwardVariableRules: Rule<DownwardItem> = {
   fieldRef: fieldRef(
     ...['spec.nodeName', 'spec.serviceAccountName'],
     ...['status.hostIP', 'status.hostIPs', 'status.podIP', 'status.podIPs'],
@@ -35,12 +40,11 @@ export const downwardVariableRules: Rule = {
   resourceFieldRef,
 };
 
-export const downwardFileRules: Rule = [
+export const downwardFileRules: Rule<DownwardItem> = [
   {
     'path!': projectedPath,
     fieldRef: fieldRef('metadata.labels', 'metadata.annotations'),
     resourceFieldRef: [{ 'containerName!': anyValue }, resourceFieldRef],
   },
-  (file: { fieldRef?: object; resourceFieldRef?: object }) =>
-    !file.fieldRef === !file.resourceFieldRef && 'must specify exactly one of fieldRef and resourceFieldRef',
+  singleReference,
 ];

@@ -1,12 +1,11 @@
 /** Kubernetes' rules for the requests and limits of containers and of whole pods. */
 import { qualifiedNameError } from '../../../meta/names.ts';
 import { isQuantity, parseQuantity, type ResourceList } from '../../../meta/quantity.ts';
-import { anyValue, type Rule } from '../../field-rules.ts';
+import { anyValue, type Message, type Messages, type Rule } from '../../field-rules.ts';
+import { resourceNameError } from '../../tasks/task-container.ts';
 import { dnsLabel, dnsSubdomain, exactlyOne, notNegative, unique, wholeAmount } from '../../value-rules.ts';
 import { containersOf, isPodLevelResource, totalAmounts } from '../pod-containers.ts';
-import type { PodResources, PodSpec } from '../pod-types.ts';
-
-type Messages = Record<string, string | false | undefined>;
+import type { PodFields, PodResources, PodSpec } from '../pod-types.ts';
 
 const nano = (amount: string): bigint => parseQuantity(amount).nano;
 const isHugePages = (name: string): boolean => name.startsWith('hugepages-');
@@ -15,14 +14,10 @@ const isExtended = (name: string): boolean => name.includes('/') && !name.includ
 const needsEqualLimit = (name: string): boolean =>
   isHugePages(name) || (isExtended(name) && !name.startsWith('gantry.dev/'));
 
-function nameError(name: string, part: string): string | false | undefined {
+function nameError(name: string, part: 'requests' | 'limits'): Message {
   if (name.includes('/') || isHugePages(name))
     return qualifiedNameError(name) ?? (name.startsWith('requests.') && "must not start with 'requests.'");
-  if (name === 'pids') return part !== 'limits' && 'pids can be set only as a limit, not as a request';
-  return (
-    !['cpu', 'memory', 'ephemeral-storage'].includes(name) &&
-    'is not a valid resource name; use cpu, memory, ephemeral-storage, pids (limits only) or an extended resource such as example.com/gpu'
-  );
+  return resourceNameError(name, part);
 }
 
 function pageCountError(name: string, amount: string): string | false {
@@ -31,7 +26,7 @@ function pageCountError(name: string, amount: string): string | false {
   return !isWhole && `must be a multiple of the page size ${size}`;
 }
 
-function amountError(name: string, amount: string, part: string): string | false | undefined {
+function amountError(name: string, amount: string, part: 'requests' | 'limits'): Message {
   return (
     nameError(name, part) ||
     notNegative(amount) ||
@@ -63,7 +58,7 @@ function amountsRule({ requests = {}, limits = {} }: PodResources): Messages {
   return messages;
 }
 
-export const containerResourceRules: Rule = [
+export const containerResourceRules: Rule<PodResources> = [
   amountsRule,
   { claims: unique('name', 'request'), 'claims[]': { 'name!': anyValue, request: dnsLabel } },
 ];
@@ -104,7 +99,7 @@ function claimUseRule(spec: PodSpec): Messages {
 }
 
 /** The rules for the resources and the resource claims of a pod spec. */
-export const podResourceRules: Rule = [
+export const podResourceRules: Rule<PodFields> = [
   {
     resources: amountsRule,
     overhead: (limits: ResourceList) => amountsRule({ limits }),

@@ -7,22 +7,27 @@
  */
 import type { Cause } from '../../../meta/api-error.ts';
 import { type Rule, rules } from '../../field-rules.ts';
+import type { TaskSecurity } from '../../tasks/security-context.ts';
+import type { Handler, HttpGet } from '../../tasks/task-probes.ts';
 import { type TemplateSpec, validateTemplateSpec } from '../../tasks/task-spec.ts';
 import { among, maxLength } from '../../value-rules.ts';
+import type { PodContainer, PodFields } from '../pod-types.ts';
 
-const host: Rule = { host: maxLength(253) };
-const handler: Rule = { httpGet: host, tcpSocket: host };
-const seccomp: Rule = {
+const host: Rule<HttpGet> = { host: maxLength(253) };
+const handler: Rule<Handler> = { httpGet: host, tcpSocket: host };
+const seccomp: Rule<TaskSecurity> = {
   seccompProfile: { localhostProfile: (path: string) => !path && 'must not be empty' },
 };
-const container: Rule = {
-  ...Object.fromEntries(['startupProbe', 'livenessProbe', 'readinessProbe'].map((probe) => [probe, handler])),
+const container: Rule<PodContainer> = {
+  startupProbe: handler,
+  livenessProbe: handler,
+  readinessProbe: handler,
   lifecycle: { postStart: handler, preStop: handler },
   securityContext: [seccomp, { capabilities: { 'add[]': maxLength(40), 'drop[]': maxLength(40) } }],
 };
 
 /** The limits of the Task schema that the Pod schema lacks, and that `asTaskSpec` does not enforce. */
-const taskSchemaCauses = rules({
+const taskSchemaCauses = rules<PodFields>({
   securityContext: seccomp,
   'containers[]': container,
   'initContainers[]': container,

@@ -1,8 +1,9 @@
 /** Kubernetes' rules for the fields of a pod spec that choose its node. */
 import type { LabelSelector } from '../../../meta/label-selector.ts';
 import { anyValue, type Rule } from '../../field-rules.ts';
-import type { AffinityTerm } from '../../tasks/task-affinity.ts';
-import type { SpreadConstraint, Toleration } from '../../tasks/task-spec.ts';
+import { type AffinityTerm, affinityTermRules, type NodeSelectorTerm } from '../../tasks/task-affinity.ts';
+import type { Toleration } from '../../tasks/task-spec.ts';
+import { minDomainsRule } from '../../tasks/topology-spread.ts';
 import {
   dnsLabel,
   dnsSubdomain,
@@ -12,6 +13,7 @@ import {
   qualifiedName,
   unique,
 } from '../../value-rules.ts';
+import type { PodFields } from '../pod-types.ts';
 
 interface Requirement {
   operator: string;
@@ -24,7 +26,7 @@ function valueCountError({ operator, values: { length } = [] }: Requirement): st
   return length !== 1 && `Required value: the operator ${operator} needs exactly one value`;
 }
 
-const nodeTerm = (value: Rule): Rule => ({
+const nodeTerm = (value: Rule): Rule<NodeSelectorTerm> => ({
   'matchExpressions[]': [
     { key: qualifiedName, 'values[]': value },
     (requirement: Requirement) => ({ values: valueCountError(requirement) }),
@@ -57,20 +59,15 @@ function labelKeysRule(term: Pick<AffinityTerm, 'labelSelector' | 'matchLabelKey
   };
 }
 
-const podSelection: Rule = [
+const podSelection: Rule<AffinityTerm> = [
   { labelSelector, 'matchLabelKeys[]': qualifiedName, 'mismatchLabelKeys[]': qualifiedName },
   labelKeysRule,
 ];
 
-const podTerm: Rule = [
+const podTerm: Rule<AffinityTerm> = [
   podSelection,
   { topologyKey: qualifiedName, namespaceSelector: labelSelector, 'namespaces[]': dnsLabel },
 ];
-
-const podAffinity: Rule = {
-  'requiredDuringSchedulingIgnoredDuringExecution[]': podTerm,
-  'preferredDuringSchedulingIgnoredDuringExecution[]': { podAffinityTerm: podTerm },
-};
 
 function tolerationRule({ key, operator, value = '', effect, tolerationSeconds }: Toleration) {
   return {
@@ -88,7 +85,7 @@ function tolerationRule({ key, operator, value = '', effect, tolerationSeconds }
   };
 }
 
-export const schedulingRules: Rule = {
+export const schedulingRules: Rule<PodFields> = {
   nodeName: dnsSubdomain,
   nodeSelector: labels,
   priorityClassName: dnsSubdomain,
@@ -98,20 +95,12 @@ export const schedulingRules: Rule = {
       requiredDuringSchedulingIgnoredDuringExecution: { 'nodeSelectorTerms[]': nodeTerm(labelValue) },
       'preferredDuringSchedulingIgnoredDuringExecution[]': { preference: nodeTerm(anyValue) },
     },
-    podAffinity,
-    podAntiAffinity: podAffinity,
+    podAffinity: affinityTermRules(podTerm),
+    podAntiAffinity: affinityTermRules(podTerm),
   },
   'tolerations[]': tolerationRule,
   schedulingGates: unique('name'),
   'schedulingGates[]': { name: qualifiedName },
   topologySpreadConstraints: unique('topologyKey', 'whenUnsatisfiable'),
-  'topologySpreadConstraints[]': [
-    podSelection,
-    ({ minDomains, whenUnsatisfiable }: SpreadConstraint) => ({
-      minDomains:
-        minDomains !== undefined &&
-        whenUnsatisfiable !== 'DoNotSchedule' &&
-        'may only be set when whenUnsatisfiable is DoNotSchedule',
-    }),
-  ],
+  'topologySpreadConstraints[]': [podSelection, minDomainsRule],
 };

@@ -1,24 +1,22 @@
 /** Kubernetes' rules for the security contexts of a pod and its containers, and for the pod's operating system. */
 import { valueAt } from '../../../meta/field-path.ts';
-import type { Rule } from '../../field-rules.ts';
+import type { Messages, Rule } from '../../field-rules.ts';
+import { escalationRule, localhostProfileRule, type SeccompChoice } from '../../tasks/security-context.ts';
 import { among, matching, maxLength } from '../../value-rules.ts';
 import { containersOf } from '../pod-containers.ts';
-import type { PodSpec } from '../pod-types.ts';
+import type { PodFields, PodSpec } from '../pod-types.ts';
 import { descendingPath } from './path-rules.ts';
 
-interface Profile {
-  type?: string;
-  localhostProfile?: string;
+/** The fields of both kinds of security context, most of which tasks do not have. */
+interface SecurityFields {
+  seccompProfile?: SeccompChoice;
+  appArmorProfile?: SeccompChoice;
+  windowsOptions?: Record<'gmsaCredentialSpecName' | 'gmsaCredentialSpec' | 'runAsUserName', string>;
 }
 
-const profile = (localhostProfile: Rule): Rule => [
+const profile = (localhostProfile: Rule): Rule<SeccompChoice> => [
   { 'type!': among('Localhost', 'RuntimeDefault', 'Unconfined'), localhostProfile },
-  ({ type, localhostProfile: name }: Profile) => ({
-    localhostProfile:
-      type === 'Localhost'
-        ? name === undefined && 'Required value: must be set when type is Localhost'
-        : name !== undefined && 'may only be set when type is Localhost',
-  }),
+  localhostProfileRule,
 ];
 
 const windowsUser = matching(
@@ -26,7 +24,7 @@ const windowsUser = matching(
   'a Windows user name, optionally after a domain and a backslash',
 );
 
-const sharedRules: Rule = {
+const sharedRules: Rule<SecurityFields> = {
   seccompProfile: profile(descendingPath),
   appArmorProfile: profile([maxLength(4095), matching(/^\S(.*\S)?$/s, 'a name without surrounding spaces')]),
   windowsOptions: {
@@ -39,22 +37,14 @@ const sharedRules: Rule = {
   },
 };
 
-export const podSecurityRules: Rule = [sharedRules, { seLinuxChangePolicy: among('Recursive') }];
-
-interface Privileges {
-  privileged?: boolean;
-  allowPrivilegeEscalation?: boolean;
-  capabilities?: { add?: string[] };
-}
-
-export const containerSecurityRules: Rule = [
+export const podSecurityRules: Rule<SecurityFields & { seLinuxChangePolicy?: string }> = [
   sharedRules,
-  ({ privileged, allowPrivilegeEscalation, capabilities }: Privileges) => ({
-    allowPrivilegeEscalation:
-      allowPrivilegeEscalation === false &&
-      (privileged || capabilities?.add?.includes('CAP_SYS_ADMIN')) &&
-      'cannot be false for a container that is privileged or has CAP_SYS_ADMIN',
-  }),
+  { seLinuxChangePolicy: among('Recursive') },
+];
+
+export const containerSecurityRules: Rule<SecurityFields> = [
+  sharedRules,
+  escalationRule((added) => added === 'CAP_SYS_ADMIN'),
 ];
 
 const onBothLevels = ['seLinuxOptions', 'seccompProfile', 'appArmorProfile', 'runAsUser', 'runAsGroup'];
@@ -78,8 +68,6 @@ const foreignFields = new Map([
     },
   ],
 ]);
-
-type Messages = Record<string, string | false>;
 
 function operatingSystemRule(spec: PodSpec): Messages {
   const name = spec.os?.name;
@@ -122,7 +110,7 @@ function hostProcessRule(spec: PodSpec): Messages {
 }
 
 /** The rules that relate the security settings of a pod spec to those of its containers. */
-export const isolationRules: Rule = [
+export const isolationRules: Rule<PodFields> = [
   { os: { 'name!': among(...foreignFields.keys()) } },
   operatingSystemRule,
   userNamespaceRule,

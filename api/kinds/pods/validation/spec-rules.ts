@@ -7,7 +7,7 @@ import { rules } from '../../field-rules.ts';
 import { validateHostAccess } from '../../tasks/host-access.ts';
 import { validateTaskNames } from '../../tasks/task-dns.ts';
 import { dnsSubdomain, qualifiedName } from '../../value-rules.ts';
-import type { PodSpec } from '../pod-types.ts';
+import type { PodFields, PodSpec } from '../pod-types.ts';
 import { containerRules } from './container-rules.ts';
 import { podResourceRules } from './resource-rules.ts';
 import { schedulingRules } from './scheduling-rules.ts';
@@ -20,7 +20,7 @@ function hostAndDnsCauses(spec: PodSpec, field: string): Cause[] {
 }
 
 /** Takes the spec and its field path. */
-export const podSpecCauses: (spec: PodSpec, field: string) => Cause[] = rules([
+export const podSpecCauses: (spec: PodSpec, field: string) => Cause[] = rules<PodFields>([
   volumeRules,
   containerRules,
   podResourceRules,

@@ -2,7 +2,7 @@
 import { copyJson, sameJson } from '../../../../lib/json.ts';
 import { type Cause, causeIf } from '../../../meta/api-error.ts';
 import { forbidden } from '../../causes.ts';
-import { changedFields, rules } from '../../field-rules.ts';
+import { changedFields, type Rule, rules } from '../../field-rules.ts';
 import { gatedPlacementCauses, withoutGatedPlacement } from '../../tasks/gated-placement.ts';
 import { immutableSpec } from '../../tasks/task-changes.ts';
 import { addedGateCauses, type Toleration } from '../../tasks/task-spec.ts';
@@ -10,7 +10,6 @@ import {
   atLeast,
   between,
   dnsSubdomain,
-  each,
   ipAddress,
   onePerFamily,
   qualifiedName,
@@ -70,13 +69,14 @@ function tolerationCauses({ tolerations = [] }: PodSpec, old: PodSpec): Cause[] 
 }
 
 const id = between(0, 2 ** 31 - 1);
-const containerStatus = { user: { linux: { uid: id, gid: id, 'supplementalGroups[]': id } } };
+const containerStatus: Rule<{ user: { linux: { uid: number; gid: number; supplementalGroups: number[] } } }> =
+  { user: { linux: { uid: id, gid: id, 'supplementalGroups[]': id } } };
 
-const statusCauses = rules({
+const statusCauses = rules<Pod['status'] & { resourceClaimStatuses: { resourceClaimName: string }[] }>({
   'containerStatuses[]': containerStatus,
   'initContainerStatuses[]': containerStatus,
   'ephemeralContainerStatuses[]': containerStatus,
-  resourceClaimStatuses: [unique('name'), each({ resourceClaimName: dnsSubdomain })],
+  resourceClaimStatuses: [unique('name'), { '[]': { resourceClaimName: dnsSubdomain } }],
   podIP: ipAddress,
   'podIPs[]': { 'ip!': ipAddress },
   'hostIPs[]': { 'ip!': ipAddress },

@@ -2,8 +2,11 @@
 import type { Cause } from '../../../meta/api-error.ts';
 import { forbidden } from '../../causes.ts';
 import { anyValue, type Rule } from '../../field-rules.ts';
-import { legacySourceRules } from '../../tasks/legacy-volume-rules.ts';
+import type { LegacySources } from '../../protobuf/legacy-volume-messages.ts';
+import { legacySourceCauses } from '../../protobuf/legacy-volume-rules.ts';
+import type { ClaimSpec } from '../../tasks/claim-spec.ts';
 import { certificateFiles } from '../../tasks/projected-credentials.ts';
+import type { Volume } from '../../tasks/task-volumes.ts';
 import { type ProjectedSource, validateProjectedSource } from '../../tasks/volume-types/file-sources.ts';
 import { schemaParts } from '../../tasks/volume-types/schema-parts.ts';
 import { inlineTypes } from '../../tasks/volume-types/volume-types.ts';
@@ -17,13 +20,16 @@ import {
   unique,
   unlessEmpty,
 } from '../../value-rules.ts';
+import type { PodFields } from '../pod-types.ts';
 import { downwardFileRules } from './downward-rules.ts';
 import { annotationRules } from './metadata-rules.ts';
 import { descendingPath, noParentSegment, projectedPath } from './path-rules.ts';
 
-const keyFiles: Rule = { 'items[]': { 'key!': anyValue, 'path!': projectedPath } };
-const namedKeyFiles: Rule = [{ 'name!': anyValue }, keyFiles];
-const downwardFiles: Rule = { 'items[]': downwardFileRules };
+const keyFiles: Rule<ProjectedSource['configMap']> = {
+  'items[]': { 'key!': anyValue, 'path!': projectedPath },
+};
+const namedKeyFiles: Rule<ProjectedSource['configMap']> = [{ 'name!': anyValue }, keyFiles];
+const downwardFiles: Rule<ProjectedSource['downwardAPI']> = { 'items[]': downwardFileRules };
 
 /** Applies the rules that a volume type has in tasks. */
 const asInTasks =
@@ -40,7 +46,7 @@ function pathConflictRule({ sources }: { sources: ProjectedSource[] }): string |
   return new Set(paths).size < paths.length && 'conflicting duplicate paths';
 }
 
-const projectedSource: Rule = [
+const projectedSource: Rule<ProjectedSource> = [
   {
     configMap: namedKeyFiles,
     secret: namedKeyFiles,
@@ -53,7 +59,7 @@ const projectedSource: Rule = [
       : (source.podCertificate || source.clusterTrustBundle) && validateProjectedSource(source, field),
 ];
 
-const dataSource: Rule = [
+const dataSource: Rule<ClaimSpec['dataSourceRef']> = [
   {
     apiGroup: unlessEmpty(dnsSubdomain),
     'kind!': anyValue,
@@ -67,7 +73,7 @@ const dataSource: Rule = [
 ];
 
 /** The rules for the spec of a claim template. */
-export const claimTemplateRules: Rule = {
+export const claimTemplateRules: Rule<ClaimSpec> = {
   selector: labelSelector,
   storageClassName: unlessEmpty(dnsSubdomain),
   volumeAttributesClassName: unlessEmpty(dnsSubdomain),
@@ -75,8 +81,7 @@ export const claimTemplateRules: Rule = {
   dataSourceRef: dataSource,
 };
 
-const sourceRules: Record<string, Rule> = {
-  ...legacySourceRules('inline'),
+const sourceRules: Rule<Volume & Pick<LegacySources, 'gitRepo'>> = {
   gitRepo: { 'repository!': anyValue, directory: descendingPath },
   ...Object.fromEntries([...inlineTypes.keys()].map((type) => [type, asInTasks(type)])),
   emptyDir: { sizeLimit: notNegative },
@@ -98,7 +103,7 @@ function singleSourceRule(volume: object, field: string): Cause[] {
   return second ? [forbidden(`${field}.${second}`, 'may not specify more than 1 volume type')] : [];
 }
 
-export const volumeRules: Rule = {
+export const volumeRules: Rule<PodFields> = {
   volumes: unique('name'),
-  'volumes[]': [{ 'name!': dnsLabel }, singleSourceRule, sourceRules],
+  'volumes[]': [{ 'name!': dnsLabel }, singleSourceRule, legacySourceCauses('inline'), sourceRules],
 };

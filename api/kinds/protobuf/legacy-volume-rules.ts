@@ -1,6 +1,7 @@
 /** The defaults and validation of Kubernetes' older volume sources, in a Pod's volume or a PersistentVolume's spec. */
-import { anyValue, type Rule } from '../field-rules.ts';
+import { anyValue, type Rule, rules } from '../field-rules.ts';
 import { among, between, dnsLabel, exactlyOne, keys, matching, maxLength } from '../value-rules.ts';
+import type { LegacySources } from './legacy-volume-messages.ts';
 
 const defaults: Readonly<Record<string, object>> = {
   azureDisk: { cachingMode: 'ReadWrite', fsType: 'ext4', kind: 'Shared', readOnly: false },
@@ -43,10 +44,13 @@ function diskUriProblem({ diskURI = '', kind }: { diskURI?: string; kind?: strin
   return { diskURI: !diskURI.startsWith(start) && `must start with ${start}` };
 }
 
-/** Returns the rules by source. Only the references of a PersistentVolume have a namespace. */
-export function legacySourceRules(place: 'inline' | 'persistent'): Record<string, Rule> {
-  const secretRef: Rule = { 'name!': anyValue, ...(place === 'persistent' && { 'namespace!': anyValue }) };
-  return {
+/** Returns the validation of the sources. Only the references of a PersistentVolume have a namespace. */
+export function legacySourceCauses(place: 'inline' | 'persistent'): Rule {
+  const secretRef: Rule<{ name: string; namespace?: string }> = {
+    'name!': anyValue,
+    ...(place === 'persistent' && { 'namespace!': anyValue }),
+  };
+  return rules<LegacySources>({
     awsElasticBlockStore: { 'volumeID!': anyValue, partition: byte },
     azureDisk: [
       diskUriProblem,
@@ -103,5 +107,5 @@ export function legacySourceRules(place: 'inline' | 'persistent'): Record<string
     scaleIO: { 'gateway!': anyValue, 'system!': anyValue, 'volumeName!': anyValue },
     storageos: { 'volumeName!': dnsLabel, volumeNamespace: dnsLabel, secretRef },
     vsphereVolume: { 'volumePath!': anyValue },
-  };
+  });
 }
