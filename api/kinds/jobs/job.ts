@@ -40,6 +40,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
+import { containerSettingWarnings } from '../tasks/container-settings.ts';
 import { gangCauses, gangShape } from '../tasks/gang.ts';
 import { runPolicyShape } from '../tasks/run-policy.ts';
 import { defaultTemplateSpec, validateTemplateSpec } from '../tasks/task-spec.ts';
@@ -432,6 +433,7 @@ export function jobWarnings({ template, scale }: Job['spec'], path: string): str
   return [
     ...specWarnings(spec, `${path}.template.spec`),
     ...rateWarnings(metadata?.annotations, `${path}.template.metadata`, spec),
+    ...containerSettingWarnings(metadata?.annotations, `${path}.template.metadata`, spec),
     ...scaleWarnings(scale, spec, `${path}.scale`),
   ];
 }

@@ -10,6 +10,7 @@ import { forbidden } from '../causes.ts';
 import { defineKind, type KindDefinition } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
+import { containerSettingWarnings } from '../tasks/container-settings.ts';
 import { withoutHostAccess } from '../tasks/host-access.ts';
 import { type Task, type TaskSpec, taskKind } from '../tasks/task.ts';
 import { taskAddress } from '../tasks/task-address.ts';
@@ -87,6 +88,7 @@ export function podWarnings(
       ...fieldsWithoutEffect(spec, path),
     ]),
     ...rateWarnings(metadata.annotations, `${prefix}metadata`, { hostNetwork: spec.hostNetwork ?? false }),
+    ...containerSettingWarnings(metadata.annotations, `${prefix}metadata`, spec),
   ];
 }
 

@@ -51,46 +51,109 @@ type Annotated = Pick<KubeObject, 'metadata'>;
 
 /** Returns the settings of one container. A setting of the wrong form counts as unset. */
 export function containerSettingsOf(task: Annotated, container: string): ContainerSettings {
-  const text = task.metadata.annotations?.[containersAnnotation];
-  const all = tryParseJson(text);
+  const all = tryParseJson(task.metadata.annotations?.[containersAnnotation]);
   const own = isJsonObject(all) && Object.hasOwn(all, container) ? all[container] : undefined;
   if (!isJsonObject(own)) return {};
   return Object.fromEntries(
-    Object.entries(checks).flatMap(([key, isValid]) => (isValid(own[key]) ? [[key, own[key]]] : [])),
+    Object.entries(schema).flatMap(([key, { accepts }]) => (accepts(own[key]) ? [[key, own[key]]] : [])),
   );
 }
 
-type Check = (value: unknown) => boolean;
+/** The form of a value. The agent reads the settings, and must start without loading TypeBox. */
+interface Form {
+  expected: string;
+  accepts: (value: unknown) => boolean;
+  /** The fields of an object, or of each item of a list. */
+  fields?: Record<string, Form>;
+}
 
-const isText: Check = (value) => typeof value === 'string';
-const isTextList: Check = (value) => Array.isArray(value) && value.every(isText);
-const isFlag: Check = (value) => typeof value === 'boolean';
-const isLimit: Check = (value) => Number.isSafeInteger(value) && (value as number) >= -1;
-const listOf =
-  (fields: Record<string, Check>): Check =>
-  (value) =>
-    Array.isArray(value) &&
-    value.every(
-      (item) => isJsonObject(item) && Object.entries(fields).every(([key, check]) => check(item[key])),
-    );
-
-const checks: Record<keyof ContainerSettings, Check> = {
-  retries: isLimit,
-  user: isText,
-  groups: isTextList,
-  noExecMounts: isTextList,
-  ulimits: listOf({
-    name: (name) => ulimitNames.some((each) => each === name),
-    soft: isLimit,
-    hard: isLimit,
-  }),
-  devices: listOf({
-    mountPath: isText,
-    permissions: (text) => isText(text) && /^[rwm]{1,3}$/.test(`${text}`),
-  }),
-  after: listOf({ container: isText, condition: isText }),
-  writableNameFiles: isFlag,
-  ownResolvers: isFlag,
-  hostGatewayNames: (value) =>
-    Array.isArray(value) && value.every((name) => isText(name) && /^[\w.-]+$/.test(name)),
+const text = (expected = 'a string', pattern = /^/): Form => ({
+  expected,
+  accepts: (value) => typeof value === 'string' && pattern.test(value),
+});
+const flag: Form = { expected: 'true or false', accepts: (value) => typeof value === 'boolean' };
+const limit: Form = {
+  expected: 'a whole number of -1 or more',
+  accepts: (value) => Number.isSafeInteger(value) && (value as number) >= -1,
 };
+const listOf = ({ expected, accepts, fields }: Form): Form => ({
+  expected: `a list in which each item is ${expected}`,
+  accepts: (value) => Array.isArray(value) && value.every(accepts),
+  fields,
+});
+
+function objectsWith(fields: Record<string, Form>): Form {
+  const entries = Object.entries(fields);
+  return listOf({
+    expected: `an object with ${entries.map(([key, { expected }]) => `${key} (${expected})`).join(', ')}`,
+    accepts: (item) => isJsonObject(item) && entries.every(([key, { accepts }]) => accepts(item[key])),
+    fields,
+  });
+}
+
+const schema: Record<keyof ContainerSettings, Form> = {
+  retries: limit,
+  user: text(),
+  groups: listOf(text()),
+  noExecMounts: listOf(text()),
+  ulimits: objectsWith({
+    name: text('a resource such as nofile', new RegExp(`^(${ulimitNames.join('|')})$`)),
+    soft: limit,
+    hard: limit,
+  }),
+  devices: objectsWith({ mountPath: text(), permissions: text('letters of rwm', /^[rwm]{1,3}$/) }),
+  after: objectsWith({ container: text(), condition: text() }),
+  writableNameFiles: flag,
+  ownResolvers: flag,
+  hostGatewayNames: listOf(text('a host name', /^[\w.-]+$/)),
+};
+
+/** Warnings are sent as headers, whose size clients limit. */
+const maxWarnings = 5;
+const quoted = (name: string): string => JSON.stringify(name.slice(0, 63));
+
+/**
+ * Warns about each part of the annotation that the agent ignores. Stored objects may have such parts, so they are
+ * not refused. `path` is the field path of the metadata.
+ */
+export function containerSettingWarnings(
+  annotations: Record<string, string> | undefined,
+  path: string,
+  {
+    containers,
+    initContainers = [],
+  }: { containers: { name: string }[]; initContainers?: { name: string }[] },
+): string[] {
+  const json = annotations?.[containersAnnotation];
+  if (json === undefined) return [];
+  const names = new Set([...containers, ...initContainers].map(({ name }) => name));
+  const warnings: string[] = [];
+  for (const problem of ignoredSettings(tryParseJson(json), names))
+    if (warnings.push(`${path}.annotations[${containersAnnotation}]: ${problem}`) === maxWarnings) break;
+  return warnings;
+}
+
+function* ignoredSettings(all: unknown, containers: ReadonlySet<string>): Generator<string> {
+  if (!isJsonObject(all)) return yield 'the annotation is ignored, because it is not a JSON object';
+  for (const [name, own] of Object.entries(all))
+    if (!containers.has(name)) yield `${quoted(name)} is ignored, because no container has that name`;
+    else if (!isJsonObject(own)) yield `${name} is ignored, because it is not an object`;
+    else {
+      yield* ignoredFields(own, schema, name);
+      const { after = [] }: ContainerSettings = schema.after.accepts(own['after']) ? own : {};
+      for (const { container, condition } of after)
+        if (!containers.has(container)) yield `${name}.after: no container is named ${quoted(container)}`;
+        else if (!['Started', 'Ready', 'Complete'].includes(condition))
+          yield `${name}.after: ${quoted(condition)} is read as Started; use Started, Ready or Complete`;
+    }
+}
+
+function* ignoredFields(object: object, fields: Record<string, Form>, path: string): Generator<string> {
+  for (const [key, value] of Object.entries(object)) {
+    const form = Object.hasOwn(fields, key) ? fields[key] : undefined;
+    if (!form)
+      yield `${path}: unknown field ${quoted(key)} is ignored; use ${Object.keys(fields).join(', ')}`;
+    else if (!form.accepts(value)) yield `${path}.${key} is ignored, because it is not ${form.expected}`;
+    else if (form.fields) for (const item of value) yield* ignoredFields(item, form.fields, `${path}.${key}`);
+  }
+}

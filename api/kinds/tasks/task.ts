@@ -15,6 +15,7 @@ import { isProblem, whyCell } from '../../meta/health.ts';
 import { ageColumn, defineKind, integerColumn, nameColumn, textColumn, wideOnly } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
+import { containerSettingWarnings } from './container-settings.ts';
 import { gatedPlacementCauses, withoutGatedPlacement } from './gated-placement.ts';
 import {
   commonSpec,
@@ -86,6 +87,7 @@ export const taskKind = defineKind<Task>({
     warnings: ({ metadata, spec }) => [
       ...specWarnings(spec, 'spec'),
       ...rateWarnings(metadata.annotations, 'metadata', spec),
+      ...containerSettingWarnings(metadata.annotations, 'metadata', spec),
     ],
     validateStatus: (task, old) => {
       preserveResizeConditions(task, old);
