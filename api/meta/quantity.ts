@@ -217,7 +217,7 @@ export function sumAmounts(parts: readonly ResourceAmounts[]): ResourceAmounts {
  * Returns whether every resource amount in `amounts` is within its limit in `most`. A missing limit counts as
  * 0.
  */
-export function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
+export function amountsFit(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
   return Object.entries(amounts).every(([name, amount]) => amount <= (most[name] ?? 0));
 }
 

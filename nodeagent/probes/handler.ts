@@ -18,6 +18,7 @@ import { dial, type Peer } from './dial.ts';
 
 export interface Outcome {
   isSuccess: boolean;
+  isTimeout?: boolean;
   /**
    * A human-readable message. If the probe or hook failed, it gives the reason. If it succeeded, the message
    * may hold a warning.
@@ -54,8 +55,6 @@ export interface HandlerTarget extends TaskAddress {
 export const maxResponseBytes = 10 * 1024;
 const maxRedirects = 10;
 
-export const timeoutMessage = (timeoutMs: number): string => `timed out after ${timeoutMs / 1000} s`;
-
 /**
  * Runs the action of a probe or lifecycle hook, with a timeout. Never throws; any error is returned as a
  * failed outcome.
@@ -77,7 +76,8 @@ export async function runHandler(
     }
     return await attempt(handler, target, ended.signal);
   } catch (error) {
-    if (ended.signal.aborted) return { isSuccess: false, message: timeoutMessage(timeoutMs) };
+    if (ended.signal.aborted)
+      return { isSuccess: false, isTimeout: true, message: `timed out after ${timeoutMs / 1000} s` };
     return { isSuccess: false, message: messageOf(error) };
   } finally {
     timer.cancel();

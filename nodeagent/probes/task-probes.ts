@@ -1,8 +1,8 @@
 /** Manages a task's probe workers: one for each running container that has probes. */
 
-import { cpuWaitSuffix } from '../../api/kinds/tasks/container-health.ts';
 import type { Probe, ProbeKind } from '../../api/kinds/tasks/task-probes.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import { starvedProbe } from '../../api/meta/message-formats.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -15,7 +15,6 @@ import {
   type Outcome,
   runHandler,
   type TaskAddress,
-  timeoutMessage,
 } from './handler.ts';
 import { type ProbeResult, ProbeWorker } from './probe-worker.ts';
 
@@ -124,8 +123,8 @@ export class TaskProbes {
     });
     const outcome = await runHandler(probe, target, { timeoutMs, clock, signal });
     timer.cancel();
-    const isStarved = outcome.message === timeoutMessage(timeoutMs) && hasWaited();
-    return isStarved ? { ...outcome, message: `${outcome.message}${cpuWaitSuffix}` } : outcome;
+    const isStarved = outcome.isTimeout && hasWaited();
+    return isStarved ? { ...outcome, message: starvedProbe(probe.timeoutSeconds) } : outcome;
   }
 
   #count({ container, kind, result }: Omit<ProbeCount, 'count'>): void {

@@ -8,6 +8,7 @@
  */
 
 import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
+import { aboutVolume } from '../../api/meta/message-formats.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -104,7 +105,8 @@ export class MountCheck {
     if (life.state !== 'running') return;
     const problem = problems.find(({ isBroken }) => isBroken) ?? problems[0];
     const state = problem?.isBroken ? 'has a broken mount' : 'is unavailable';
-    const message = problem && `volume ${problem.volume} of container ${name} ${state}: ${problem.message}`;
+    const message =
+      problem && `${aboutVolume(problem.volume)}of container ${name} ${state}: ${problem.message}`;
     if (life.volumeProblem === message) return;
     const restart = (message: string): void => {
       const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;

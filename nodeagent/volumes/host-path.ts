@@ -1,9 +1,10 @@
 /** Opens host paths, and enforces the agent's allowlist. Paths are compared after resolving symlinks. */
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { HostPathType } from '../../api/kinds/tasks/volume-types/host-path.ts';
 import { hasCode } from '../../lib/errors.ts';
+import { isWithin } from '../../lib/platform.ts';
 import { handlePath, openBelow } from './safe-path.ts';
 
 /**
@@ -136,7 +137,7 @@ export async function findAllowedPath(
   const roots = await Promise.all(
     allowed.map(async (entry) => ({ entry, root: (await resolveRealPath(entry.path)).real })),
   );
-  return roots.filter(({ root }) => isWithin(real, root)).sort((a, b) => b.root.length - a.root.length)[0]
+  return roots.filter(({ root }) => isWithin(root, real)).sort((a, b) => b.root.length - a.root.length)[0]
     ?.entry;
 }
 
@@ -146,8 +147,4 @@ export async function resolveRealPath(path: string): Promise<{ real: string; exi
   if (real !== undefined || path === '/') return { real: real ?? path, exists: true };
   const parent = await resolveRealPath(dirname(path));
   return { real: join(parent.real, basename(path)), exists: false };
-}
-
-export function isWithin(path: string, root: string): boolean {
-  return path === root || path.startsWith(root.endsWith(sep) ? root : root + sep);
 }

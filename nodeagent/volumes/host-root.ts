@@ -10,11 +10,11 @@ import { type FileHandle, mkdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { isWithin } from '../../lib/platform.ts';
 import {
   type AllowedPath,
   findAllowedPath,
   type HostPathRequest,
-  isWithin,
   openHostPath,
   resolveRealPath,
 } from './host-path.ts';
@@ -61,9 +61,9 @@ export async function machinePath(
 ): Promise<string> {
   if (hostRoot === '/') return path;
   const { real, exists } = await resolveRealPath(path);
-  const own = [resolve(path), real].find((each) => nodeDirectories.some((root) => isWithin(each, root)));
+  const own = [resolve(path), real].find((each) => nodeDirectories.some((root) => isWithin(root, each)));
   if (own !== undefined) return join(hostRoot, own);
-  if (exists || !systemDirectories.some((root) => isWithin(real, root))) return path;
+  if (exists || !systemDirectories.some((root) => isWithin(root, real))) return path;
   // If the allowlist permits writing to this path, the administrator wants the data there, so do not redirect it.
   if ((await findAllowedPath(real, allowedHostPaths))?.writable) return path;
   // If the machine has the parent directory, create it in the host root too. The type FileOrCreate needs it.

@@ -86,7 +86,7 @@ export async function listContext({
 }
 
 /** Returns whether a source of COPY, which may have wildcards, matches the path or one of its parents. */
-export function isWithin(path: string, source: string): boolean {
+export function matchesCopySource(path: string, source: string): boolean {
   const names = path.split('/');
   return segmentsOf(source).every(
     (segment, index) => index < names.length && segmentMatcher(segment)(names[index]!),

@@ -18,8 +18,8 @@ import {
   type ContextFile,
   type ContextFilter,
   copyContext,
-  isWithin,
   listContext,
+  matchesCopySource,
   mayMatch,
 } from './context-files.ts';
 import { errorAtLine, parseDockerfile } from './dockerfile.ts';
@@ -116,7 +116,7 @@ async function prepareContext(
     const files = await listContext(request);
     for (const { path } of files.filter(({ type, stats }) => type === 'file' && stats.mode & 0o6000)) {
       const step = copies.find(
-        (each) => !flagOf(each, 'chmod') && pathsOf(each).some((source) => isWithin(path, source)),
+        (each) => !flagOf(each, 'chmod') && pathsOf(each).some((source) => matchesCopySource(path, source)),
       );
       if (step)
         throw errorAtLine(

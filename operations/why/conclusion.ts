@@ -2,9 +2,10 @@
 
 import { X509Certificate } from 'node:crypto';
 import { isKind } from '../../api/kinds/health/related.ts';
-import { Ingress, type Job, Node, Task } from '../../api/kinds/resources.ts';
+import { Ingress, type Job, Node, type Secret, Task } from '../../api/kinds/resources.ts';
 import { isProblem } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { certificateIn, isValidFor } from '../../controllers/networking/ingress/certificate.ts';
 import { age } from '../../lib/terminal/age.ts';
 import type { Cause } from './causes/finding.ts';
 import { Remedies, templateRemedies, workloadOf } from './causes/remedies.ts';
@@ -188,13 +189,20 @@ function byChanges(changes: RecentChange[], { failure: { cause, root }, graph }:
   };
 }
 
-/** A certificate takes effect at once, so the last change to a Secret that the cause names is what broke it. */
+/** A certificate takes effect at once, so the last change to a Secret that is now unusable is what broke it. */
 function certificateChanges({ failure: { root, cause }, histories, graph }: Inquiry): RecentChange[] {
-  if (!isKind(root, Ingress)) return [];
+  if (!isKind(root, Ingress) || !['BadCertificate', 'CertificateExpired'].includes(cause.reason)) return [];
   return configOf(root)
-    .filter(({ name }) => cause.message.includes(`Secret ${name}`))
     .flatMap((id) => histories.get(idKey(id))?.slice(0, 1) ?? [])
-    .filter(({ before }) => before && hasValidCertificate(before, graph.nowMs));
+    .filter(({ before }) => before && hasValidCertificate(before, graph.nowMs))
+    .filter(({ after }) => !after || !hasValidCertificate(after, graph.nowMs) || !servesHosts(after, root));
+}
+
+function servesHosts(secret: KubeObject, { spec }: Ingress): boolean {
+  const read = certificateIn(secret as Secret);
+  const uses = spec?.tls?.filter(({ secretName }) => secretName === secret.metadata.name) ?? [];
+  const hosts = uses.flatMap((use) => use.hosts ?? []);
+  return !('problem' in read) && hosts.every((host) => isValidFor(read.certificate, host));
 }
 
 /** Explains a failure whose cause is gone, or corrected, but whose task has not started since. */

@@ -3,6 +3,7 @@
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type Health, health, isProblem, unprocessedGraceMs, worstFirst } from '../../meta/health.ts';
+import { notRenewed } from '../../meta/message-formats.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { jobHealth } from '../jobs/job-health.ts';
@@ -179,7 +180,7 @@ function certificateHealth(
   const [state, message] = splitAtColon(annotations[certificateStatusAnnotation] ?? '');
   if (state === 'failed') return health('Degraded', 'CertificateFailed', message);
   if (state === 'waiting') return health('Progressing', 'CertificatePending', message);
-  return message.includes('not renewed: ') ? health('Degraded', 'CertificateNotRenewed', message) : undefined;
+  return message.includes(notRenewed) ? health('Degraded', 'CertificateNotRenewed', message) : undefined;
 }
 
 function splitAtColon(line: string): [string, string] {

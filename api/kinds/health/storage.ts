@@ -3,6 +3,7 @@
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, health, isProblem, withSince } from '../../meta/health.ts';
+import { aboutVolume } from '../../meta/message-formats.ts';
 import { targetUseCondition } from '../backups/backup-names.ts';
 import type {
   BackupTarget,
@@ -94,8 +95,7 @@ function mountHealth(claim: PersistentVolumeClaim, tasks: readonly Task[]): Heal
 function mountFailure(task: Task, claim: PersistentVolumeClaim): Condition | undefined {
   const ready = conditionOf(task.status.conditions, 'Ready');
   if (ready?.reason !== volumeUnavailableReason) return undefined;
-  // The agent's message starts with the name of the volume that fails.
-  const failing = task.spec.volumes?.find(({ name }) => ready.message?.startsWith(`volume ${name} `));
+  const failing = task.spec.volumes?.find(({ name }) => ready.message?.startsWith(aboutVolume(name)));
   return failing && claimSourceOf(task, failing)?.claimName === claim.metadata.name
     ? { ...ready, message: `task ${task.metadata.name}: ${ready.message}` }
     : undefined;

@@ -9,7 +9,7 @@ import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, integerColumn, nameColumn, textColumn } from '../define-kind.ts';
 import { count, flag, oneOf, optional, text, time, withDefault } from '../shapes.ts';
-import { scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
+import { neverDue, scheduleProblem, timeZoneProblem } from './cron-schedule.ts';
 
 export const cronFields = {
   schedule: text(
@@ -60,9 +60,14 @@ interface Timed {
   timeZone?: string;
 }
 
-export function timingCauses({ schedule, timeZone }: Timed, old?: Timed): Cause[] {
+export function timingCauses(
+  { schedule, timeZone }: Timed,
+  old?: Timed,
+  { mayNeverRun = false } = {},
+): Cause[] {
+  const found = scheduleProblem(schedule, old?.schedule);
   return [
-    ...problem('spec.schedule', schedule, (text) => scheduleProblem(text, old?.schedule)),
+    ...(mayNeverRun && found === neverDue ? [] : problem('spec.schedule', schedule, () => found)),
     ...(timeZone === undefined ? [] : problem('spec.timeZone', timeZone, timeZoneProblem)),
   ];
 }

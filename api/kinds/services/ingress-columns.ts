@@ -2,6 +2,8 @@
  * Extra columns that `get` shows for Ingresses and Gateways. The controllers publish the column values in
  * annotations. They cannot use status fields, because Kubernetes defines the status schemas of these kinds.
  */
+
+import { aboutHost } from '../../meta/message-formats.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
@@ -42,7 +44,7 @@ export function certificateCell({ metadata }: KubeObject): string {
 }
 
 /** Returns the hosts that lead to another namespace's Ingress. The empty host stands for rules without one. */
-export function takenHostsOf(ingress: Parameters<typeof problemsOf>[0]): Set<string> {
-  const lines = problemsOf(ingress).filter((line) => line.startsWith('HostTaken:'));
-  return new Set(lines.map((line) => /^HostTaken: host (\S+):/.exec(line)?.[1] ?? ''));
+export function takenHostsOf(ingress: KubeObject, hosts: readonly string[]): Set<string> {
+  const starts = new Set(problemsOf(ingress).map((line) => `${line.split(': ', 2).join(': ')}: `));
+  return new Set(hosts.filter((host) => starts.has(`HostTaken: ${aboutHost(host)}`)));
 }

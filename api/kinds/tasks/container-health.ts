@@ -154,11 +154,3 @@ function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline)
 function specOf({ spec }: Task, name: string): Container | undefined {
   return [...spec.containers, ...(spec.initContainers ?? [])].find((container) => container.name === name);
 }
-
-/** The agent appends this to the message of a probe that timed out because its container did not get to run. */
-export const cpuWaitSuffix = ' while the container waited for CPU';
-
-/** Reports whether a health message is about such a probe. */
-export function lacksCpu(message: string): boolean {
-  return new RegExp(`probe[^:]{0,100}: timed out after [\\d.]+ s${cpuWaitSuffix}`).test(message);
-}

@@ -98,7 +98,7 @@ export const batchCronJobKind = defineKind<BatchCronJob>({
     },
     validate: ({ spec }, old) => [
       // As in Kubernetes, a CronJob that users start only by hand may have a date such as February 30.
-      ...timingCauses(spec, old?.spec).filter(({ message }) => !message.endsWith(neverDue)),
+      ...timingCauses(spec, old?.spec, { mayNeverRun: true }),
       ...jobTemplateCauses(spec.jobTemplate.spec, old?.spec.jobTemplate.spec),
     ],
     warnings: ({ spec }) =>

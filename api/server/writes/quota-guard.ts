@@ -27,6 +27,7 @@ import {
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import type { ApiError } from '../../meta/api-error.ts';
+import { exceededQuota } from '../../meta/message-formats.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
@@ -191,7 +192,7 @@ export class QuotaGuard {
     const advice = exceeded.includes(imageStorageResource) ? `; ${imageStorageAdvice}` : '';
     throw refused(
       addition,
-      `exceeded quota: ${quota.metadata.name}, requested: ${shown(wanted)}, used: ${shown(used)}, limited: ${shown(hard)}${advice}`,
+      `${exceededQuota}${quota.metadata.name}, requested: ${shown(wanted)}, used: ${shown(used)}, limited: ${shown(hard)}${advice}`,
     );
   }
 

@@ -78,9 +78,9 @@ function entryOf({ kind }: { kind: string }, { metadata }: KubeObject, urls: rea
 
 function ingressUrls(ingress: Ingress, states: readonly PortState[]): string[] {
   const { rules = [], tls = [] } = ingress.spec ?? {};
-  const taken = takenHostsOf(ingress);
   const secured = new Set(tls.flatMap(({ hosts = [] }) => (hosts.length > 0 ? hosts : '')));
   const hosts = rules.length > 0 ? rules.map(({ host = '' }) => host) : [''];
+  const taken = takenHostsOf(ingress, hosts);
   return hosts
     .filter((host) => !taken.has(host))
     .flatMap((host) =>

@@ -18,7 +18,7 @@ import { formatQuantity, parseQuantity } from '../../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { possiblySelected, requiredLabels } from '../../toolkit/label-index.ts';
-import { isWithin, type MeasuredPod, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
+import { isTolerated, type MeasuredPod, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
 import type { MetricFailure, Proposal } from './recommend.ts';
 import { kindOf, type Scale } from './target.ts';
 
@@ -231,13 +231,13 @@ class MetricEvaluator {
     const current = this.#current;
     if (target.averageValue !== undefined) {
       const goal = numberOf(target.averageValue);
-      const isSame = isWithin(total / (goal * this.#question.scale.status.replicas), this.#tolerance);
+      const isSame = isTolerated(total / (goal * this.#question.scale.status.replicas), this.#tolerance);
       const averageValue = quantityOf(total / Math.max(1, this.#question.scale.status.replicas));
       return { replicas: isSame ? current : Math.ceil(total / goal), what, current: { averageValue } };
     }
     const ratio = total / numberOf(target.value ?? '1');
     const ready = this.#tasks().filter(({ status }) => status.phase === 'Running').length;
-    const replicas = isWithin(ratio, this.#tolerance) ? current : Math.ceil(ratio * ready);
+    const replicas = isTolerated(ratio, this.#tolerance) ? current : Math.ceil(ratio * ready);
     return { replicas, what, current: { value: quantityOf(total) } };
   }
 

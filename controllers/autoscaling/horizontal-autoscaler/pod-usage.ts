@@ -73,7 +73,7 @@ export function replicasByUsage(question: UsageInput): UsageResult | undefined {
   };
   const isMore = ratio > 1;
   if (missing.length === 0 && !(isMore && unready.length > 0))
-    return { ...answer, replicas: isWithin(ratio, tolerance) ? current : Math.ceil(ratio * ready.length) };
+    return { ...answer, replicas: isTolerated(ratio, tolerance) ? current : Math.ceil(ratio * ready.length) };
   const busy = ({ request = 0 }: MeasuredPod): number =>
     'average' in goal ? goal.average : (request * Math.max(100, goal.utilization)) / 100;
   const guessed = [
@@ -84,10 +84,10 @@ export function replicasByUsage(question: UsageInput): UsageResult | undefined {
   const likely = ratioOf(all, goal);
   const replicas = Math.ceil(likely * all.length);
   const isTurned = isMore ? likely < 1 || replicas < current : likely > 1 || replicas > current;
-  return { ...answer, replicas: isTurned || isWithin(likely, tolerance) ? current : replicas };
+  return { ...answer, replicas: isTurned || isTolerated(likely, tolerance) ? current : replicas };
 }
 
-export function isWithin(ratio: number, { up, down }: Tolerance): boolean {
+export function isTolerated(ratio: number, { up, down }: Tolerance): boolean {
   return ratio >= 1 - down && ratio <= 1 + up;
 }
 

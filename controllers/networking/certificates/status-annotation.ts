@@ -3,6 +3,7 @@
  * the full message for `describe`.
  */
 import { certificateStatusAnnotation } from '../../../api/kinds/certificates/certificate-names.ts';
+import { notRenewed } from '../../../api/meta/message-formats.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { ignoringChanges } from '../../toolkit/ignoring-changes.ts';
@@ -29,7 +30,7 @@ export function pendingCertificateStatus(
   const isValid = untilMs !== undefined && untilMs > nowMs;
   return {
     short: isValid ? `until ${dayOf(untilMs)}` : state,
-    message: isValid ? `not renewed: ${message}` : message,
+    message: isValid ? notRenewed + message : message,
   };
 }
 

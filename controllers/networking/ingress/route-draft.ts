@@ -4,6 +4,7 @@
  */
 import { shareWildcardAnnotation } from '../../../api/kinds/networking/host-claims.ts';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../../api/kinds/resources.ts';
+import { aboutHost } from '../../../api/meta/message-formats.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { AnnotatedIngresses } from './annotations/annotated-ingresses.ts';
@@ -40,10 +41,10 @@ export interface IngressClusterState {
 }
 
 export function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
-  const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
+  const what = aboutHost(site === anySite ? '' : site);
   return host === site
-    ? `${what}: Ingress ${keyOf(ingress)} used this host first, so only the namespace of that Ingress can use the host`
-    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
+    ? `${what}Ingress ${keyOf(ingress)} used this host first, so only the namespace of that Ingress can use the host`
+    : `${what}Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
 /** Limits the problems of one Ingress, because each problem is checked for duplicates and becomes an event. */

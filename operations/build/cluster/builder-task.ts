@@ -5,6 +5,7 @@ import { defaultAccount } from '../../../api/kinds/names.ts';
 import { LimitRange, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
 import { isTerminal, whyNotRunning } from '../../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason, undefinedIf } from '../../../api/meta/api-error.ts';
+import { exceededQuota } from '../../../api/meta/message-formats.ts';
 import type { Draft } from '../../../client/client.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -54,7 +55,7 @@ function isAdmitted(request: BuildRequest, limits: NamespaceLimits): Promise<boo
 }
 
 function isOverQuota({ message }: ApiError): boolean {
-  return message.includes('exceeded quota');
+  return message.includes(exceededQuota);
 }
 
 async function limitsOf({ client, namespace, signal }: BuildRequest): Promise<NamespaceLimits> {

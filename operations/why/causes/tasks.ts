@@ -2,7 +2,7 @@
 
 import { templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
-import { containerStatusesOf, lacksCpu } from '../../../api/kinds/tasks/container-health.ts';
+import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing } from '../../../api/kinds/tasks/task-phase.ts';
@@ -10,6 +10,7 @@ import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import { isProblem } from '../../../api/meta/health.ts';
+import { starvedProbe } from '../../../api/meta/message-formats.ts';
 import { formatRoundedBytes, milliCpu, wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Remedy } from '../diagnosis.ts';
 import type { ObjectGraph } from '../object-graph.ts';
@@ -48,7 +49,8 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
   const own = { reason: health.reason, message: `task ${metadata.name}: ${health.message || health.reason}` };
   if (status.phase === 'Unknown') return { cause: own, next: graph.get(Node, task, spec.nodeName) };
   const container = failingContainer(task, graph);
-  if (container && lacksCpu(health.message)) return { cause: cpuCause(container, own.message, graph) };
+  if (container && lacksCpu(container, health.message))
+    return { cause: cpuCause(container, own.message, graph) };
   const advice = container ? adviceFor(container, health.reason, graph) : {};
   const cause = brokenReference(task, health.message, graph) ?? {
     ...own,
@@ -61,6 +63,11 @@ export function examineTask(task: Task, graph: ObjectGraph): Finding {
     ? blockingClaim(task, graph)
     : undefined;
   return { cause, next, program: programFailures.includes(health.reason) ? task : undefined };
+}
+
+function lacksCpu({ spec }: FailingContainer, message: string): boolean {
+  const probes = [spec.startupProbe, spec.livenessProbe, spec.readinessProbe];
+  return probes.some((probe) => probe && message.includes(starvedProbe(probe.timeoutSeconds)));
 }
 
 /** Returns a claim that the task cannot use. A volume that is only almost full still accepts writes. */

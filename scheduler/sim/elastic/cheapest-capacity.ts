@@ -3,7 +3,7 @@
  * solving a small integer program.
  */
 import { type Constraint, solve } from 'yalps';
-import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, amountsFit, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 
 /**
@@ -50,7 +50,7 @@ export class CheapestCapacity {
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);
     const known = this.#solutions.findLast(
-      (one) => isWithin(one.needed, needed) && isWithin(needed, one.capacity),
+      (one) => amountsFit(one.needed, needed) && amountsFit(needed, one.capacity),
     );
     if (known) return known.cost;
     const kinds = this.#kinds;

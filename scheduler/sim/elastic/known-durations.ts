@@ -7,7 +7,7 @@
  * bound (lower-bound.ts) shows how much extra uptime results from being unable to move tasks.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
-import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, amountsFit, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import type { SimTask } from '../trace.ts';
 import type { SimPool } from './elastic-simulation.ts';
@@ -54,7 +54,7 @@ export function knownEndsMachineSeconds(
   for (const { task, arrival, duration = forEver } of longestFirst(trace)) {
     retire(arrival);
     const run = { endsAt: arrival + duration, requests: { ...taskRequests(task.spec), pods: 1 } };
-    if (!isWithin(run.requests, allocatable)) continue;
+    if (!amountsFit(run.requests, allocatable)) continue;
     for (const machine of machines) endRuns(machine, arrival);
     const machine = bestFor(run, arrival, machines) ?? {
       since: arrival,
@@ -92,7 +92,7 @@ function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machi
   for (const machine of machines) {
     const longer = Math.max(0, endsAt - machine.until);
     const isFuller = best !== undefined && longer === least && freeCpu(machine) < freeCpu(best);
-    if ((longer < least || isFuller) && isWithin(requests, machine.free)) [best, least] = [machine, longer];
+    if ((longer < least || isFuller) && amountsFit(requests, machine.free)) [best, least] = [machine, longer];
   }
   return best;
 }

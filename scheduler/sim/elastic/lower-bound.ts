@@ -7,7 +7,7 @@
  * provisioned and removed instantly.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
-import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { addAmounts, amountsFit, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import type { SimTask } from '../trace.ts';
@@ -88,5 +88,5 @@ class RunningCosts {
 }
 
 export function fits({ pods: _pods, ...requests }: ResourceAmounts, allocatable: ResourceAmounts): boolean {
-  return isWithin(requests, allocatable);
+  return amountsFit(requests, allocatable);
 }

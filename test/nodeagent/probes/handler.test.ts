@@ -97,6 +97,7 @@ describe('runHandler', () => {
     const httpGet = { path: '/hangs', port, scheme: 'HTTP' } as const;
     expect(await run({ httpGet }, { timeoutMs: 300 })).toEqual({
       isSuccess: false,
+      isTimeout: true,
       message: 'timed out after 0.3 s',
     });
   });

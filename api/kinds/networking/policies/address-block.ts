@@ -5,7 +5,7 @@
 import { type AddressRange, networkOf } from '../../../../lib/ip-address.ts';
 
 /** Reports whether `part` is a strict subset of `whole`. */
-export function isWithin(part: AddressRange, whole: AddressRange): boolean {
+export function isStrictSubrange(part: AddressRange, whole: AddressRange): boolean {
   return (
     part.size < whole.size && part.base >= whole.base && part.base + part.size <= whole.base + whole.size
   );

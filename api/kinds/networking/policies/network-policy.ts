@@ -8,7 +8,7 @@ import { forbidden, requiredValue, unsupported } from '../../causes.ts';
 import { names } from '../../names.ts';
 import { messageKind } from '../../stored-only/message-kind.ts';
 import { labelSelectorCauses, maxItems, portNumberOrName } from '../../value-rules.ts';
-import { isWithin } from './address-block.ts';
+import { isStrictSubrange } from './address-block.ts';
 
 export type Protocol = 'TCP' | 'UDP' | 'SCTP';
 
@@ -107,6 +107,8 @@ function blockCauses({ cidr, except = [] }: IpBlock, field: string): Cause[] {
     const at = `${field}.except[${index}]`;
     const range = networkOf(part);
     if (!range) return [wrong(at)];
-    return isWithin(range, whole) ? [] : [{ field: at, message: `must be a strict subset of \`cidr\`` }];
+    return isStrictSubrange(range, whole)
+      ? []
+      : [{ field: at, message: `must be a strict subset of \`cidr\`` }];
   });
 }
